@@ -14,8 +14,7 @@ import contextlib
 import os
 import pickle
 import sys
-from collections.abc import Callable, Iterable, Set
-from os import getcwd
+from collections.abc import Callable, Iterable
 from time import monotonic
 from types import CoroutineType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
@@ -30,6 +29,7 @@ from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import Outcome, Task
+from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.wrap import reveal
@@ -43,15 +43,12 @@ OWN_FILES = (__file__,)
 
 PYPLOT = "matplotlib.pyplot"
 
-CONTEXTS_MAX = 8
 KEPT_BYTES = 65_536
 """Smaller results may be kept for a repetition (``output_kept_bytes_max``)."""
 LOAD_MS_MIN = 250.0
 """What took less to load is not spoken of: nobody looks for so little, and most functions are such."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
-OWN_ENVIRONMENT = dict(os.environ)
-"""What the runtime was started with; the environments of clients are laid over it."""
 
 
 class Interrupted(BaseException):
@@ -66,7 +63,6 @@ class Loaded(NamedTuple):
     keeps_library: bool
     """An instance may have kept the one that its ``__init__`` got."""
     context: Context
-    """Equal contexts are one object, so that a change of function is seldom a change of place."""
 
 
 class Sandbox:
@@ -110,17 +106,9 @@ class Sandbox:
         self.tasks: list[Task] = []
         self.forked = False
         self._loaded: dict[tuple[str, int], Loaded] = {}
-        self._context: Context | None = None
-        self._contexts: list[Context] = []
-        self._directory = ""
-        self._lent: Set[str] = frozenset()
-        """The variables that the last client to have some has given."""
+        self.whereabouts = Whereabouts()
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
-        self._strayed = False
-        """Whether user code may have gone to another directory since the last `look_back`."""
-        self._hears = False
-        """Whether Python says when it does."""
         self._asyncio: asyncio.AbstractEventLoop | None = None
         os.register_at_fork(after_in_child=self._after_fork)
 
@@ -183,8 +171,9 @@ class Sandbox:
         """Call the task's function; (failure, result, started, ended, milliseconds of decoding)."""
         function = task.function
         assert function is not None
-        if self._strayed:
-            self.look_back()
+        where = self.whereabouts
+        if where.strayed:
+            where.look_back()
         failure, result = None, None
         began = started = monotonic() * 1000
         decode_ms = 0.0
@@ -200,8 +189,8 @@ class Sandbox:
                 if began - started >= LOAD_MS_MIN:
                     self.load_ms = began - started
             args, kwargs = arguments(task)
-            if loaded.context is not self._context:
-                self._enter_context(loaded.context)
+            if loaded.context is not where.context:
+                where.enter(loaded.context)
             if loaded.keeps_library:
                 self.library._task = self.witnessing._task = _by_itself(task)
             if loaded.library:
@@ -237,32 +226,9 @@ class Sandbox:
         if PYPLOT in sys.modules:
             _close_figures()
         self.library._task = self.witnessing._task = None
-        if not self._hears:
-            self._strayed = True
+        if not where.hears:
+            where.strayed = True
         return failure, result, started, ended, decode_ms
-
-    def hear_of_moves(self) -> None:
-        """Have Python say when user code goes to another directory: between the calls of a row, or of a DAG
-        that is one task, nobody has to look. (Where C code goes, `look_back` sees afterwards.)"""
-
-        def hear(event: str, arguments: tuple[Any, ...]) -> None:
-            if event == "os.chdir":
-                self._strayed = True
-
-        sys.addaudithook(hear)
-        self._hears = True
-
-    def look_back(self) -> None:
-        """See whether user code went to another directory: the next call is not to begin there.
-
-        That is a system call, and can wait until the result is sent, or the next call begins.
-        """
-        self._strayed = False
-        try:
-            if getcwd() != self._directory:
-                self._context = None
-        except OSError:  # and removed it
-            self._context = None
 
     def _library_for(self, task: Task) -> UserLibrary:
         return (self.witnessing if task.header.record else self.library)._for(task)
@@ -379,12 +345,9 @@ class Sandbox:
     def _load(self, function: FunctionSpec) -> Loaded:
         bytecode.check(function.name, function.python)
         self._unload()
-        context = next((known for known in self._contexts if known == function.context), None)
-        if context is None:
-            context = function.context
-            self._contexts = [*self._contexts[-CONTEXTS_MAX:], context]
-        if context is not self._context:
-            self._enter_context(context)
+        context = self.whereabouts.known(function.context)
+        if context is not self.whereabouts.context:
+            self.whereabouts.enter(context)
         failures.remember_cells(function.cells)
         call = self._load_class(function) if function.kind == "class" else pickle.loads(function.payload)
         loaded = Loaded(call, function.library, function.library_init, context)
@@ -407,33 +370,6 @@ class Sandbox:
         """Forget the versions that no call needs any more, with all that they captured or built."""
         for key in self._dropped():
             self._loaded.pop(key, None)
-
-    def _enter_context(self, context: Context) -> None:
-        """Be where the function was registered: working directory, environment, import path."""
-        self._context = None  # should it fail, the next call is not to take this place for that one
-        if context.cwd:
-            try:
-                os.chdir(context.cwd)
-            except OSError as error:
-                raise FileNotFoundError(
-                    f"the notebook's directory {context.cwd!r} is gone: {error}"
-                ) from None
-        if context.sys_path:
-            sys.path[:] = context.sys_path
-        if context.environ:
-            self._lay_over(context.environ)
-        self._directory = _directory()
-        self._context = context
-
-    def _lay_over(self, environ: dict[str, str]) -> None:
-        """Set a client's variables; those that only the one before had are as the runtime was started."""
-        for name in self._lent - environ.keys():
-            if name in OWN_ENVIRONMENT:
-                os.environ[name] = OWN_ENVIRONMENT[name]
-            else:
-                os.environ.pop(name, None)
-        os.environ.update(environ)
-        self._lent = environ.keys()
 
 
 def _end_child(error: BaseException | None = None) -> NoReturn:
@@ -458,14 +394,6 @@ def _close_figures() -> None:
     if pyplot is not None:
         with contextlib.suppress(Exception):
             pyplot.close("all")
-
-
-def _directory() -> str:
-    """Where this process is; empty if that directory was removed."""
-    try:
-        return os.getcwd()
-    except OSError:
-        return ""
 
 
 def _explain_arguments(error: BaseException, task: Task) -> None:

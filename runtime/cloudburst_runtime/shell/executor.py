@@ -153,7 +153,7 @@ class ExecutorProcess:
     def run(self) -> NoReturn:
         """Serve calls until the node is gone or says to leave."""
         self.streams.install()
-        self.sandbox.hear_of_moves()
+        self.sandbox.whereabouts.hear_of_moves()
         sys.breakpointhook = _no_debugger
         signal.signal(INTERRUPT_SIGNAL, self._on_interrupt)
         interrupts.interrupting = int(INTERRUPT_SIGNAL)  # the clients that functions have put it off, too
@@ -175,7 +175,7 @@ class ExecutorProcess:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at):  # type: ignore[arg-type]
                     self._rest(now_ms())
             self._run_next(todo.popleft())
-            sandbox.look_back()
+            sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
             if HOLDING.ended:
                 HOLDING.settle()

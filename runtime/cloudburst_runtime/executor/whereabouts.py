@@ -1,0 +1,106 @@
+"""Where user code runs: the working directory, environment and import path of whoever registered it.
+
+Law: a call begins where its function was registered, wherever the one before it went. To go there takes
+system calls, so it is done only if the process is elsewhere.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Set
+from typing import Any
+
+from cloudburst_runtime.messages import Context
+
+CONTEXTS_MAX = 8
+OWN_ENVIRONMENT = dict(os.environ)
+"""What the runtime was started with; the environments of clients are laid over it."""
+
+
+class Whereabouts:
+    """Those of this process.
+
+    Attributes
+    ----------
+    context
+        Where it is; None: nobody knows.
+    strayed
+        Whether user code may have gone to another directory since the last `look_back`.
+    hears
+        Whether it is told when that happens; else each call may have strayed.
+    """
+
+    def __init__(self) -> None:
+        self.context: Context | None = None
+        self.strayed = self.hears = False
+        self._contexts: list[Context] = []
+        self._directory = ""
+        self._lent: Set[str] = frozenset()
+        """The variables that the last client to have some has given."""
+
+    def known(self, context: Context) -> Context:
+        """Equal contexts as one object, so that a change of function is seldom a change of place."""
+        for known in self._contexts:
+            if known == context:
+                return known
+        self._contexts = [*self._contexts[-CONTEXTS_MAX:], context]
+        return context
+
+    def enter(self, context: Context) -> None:
+        """Be where the function was registered: working directory, environment, import path."""
+        self.context = None  # should it fail, the next call is not to take this place for that one
+        if context.cwd:
+            try:
+                os.chdir(context.cwd)
+            except OSError as error:
+                raise FileNotFoundError(
+                    f"the notebook's directory {context.cwd!r} is gone: {error}"
+                ) from None
+        if context.sys_path:
+            sys.path[:] = context.sys_path
+        if context.environ:
+            self._lay_over(context.environ)
+        self._directory = _directory()
+        self.context = context
+
+    def _lay_over(self, environ: dict[str, str]) -> None:
+        """Set a client's variables; those that only the one before had are as the runtime was started."""
+        for name in self._lent - environ.keys():
+            if name in OWN_ENVIRONMENT:
+                os.environ[name] = OWN_ENVIRONMENT[name]
+            else:
+                os.environ.pop(name, None)
+        os.environ.update(environ)
+        self._lent = environ.keys()
+
+    def hear_of_moves(self) -> None:
+        """Have Python say when user code goes to another directory: between the calls of a row, or of a DAG
+        that is one task, nobody has to look. (Where C code goes, `look_back` sees afterwards.)"""
+
+        def hear(event: str, arguments: tuple[Any, ...]) -> None:
+            if event == "os.chdir":
+                self.strayed = True
+
+        sys.addaudithook(hear)
+        self.hears = True
+
+    def look_back(self) -> None:
+        """See whether user code went to another directory: the next call is not to begin there.
+
+        That is a system call, and can wait until the result is sent, or the next call begins.
+        """
+        self.strayed = False
+        try:
+            if os.getcwd() != self._directory:
+                self.context = None
+        except OSError:  # and removed it
+            self.context = None
+
+
+def _directory() -> str:
+    """Where this process is; empty if that directory was removed."""
+    try:
+        return os.getcwd()
+    except OSError:
+        return ""
