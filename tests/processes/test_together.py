@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
+import sys
 import threading
 import time
+import tracemalloc
 
 import pytest
 
@@ -145,6 +148,44 @@ def test_each_step_of_a_dag_begins_there_also_if_it_is_one_task():
     dag = cb.dag("away", leave >> where)
     for _ in range(10):
         assert dag("/").get(timeout=LIMIT) == ("/", os.getcwd())
+
+
+def by_descriptor(place):
+    fd = os.open(place, os.O_RDONLY)
+    os.fchdir(fd)
+    os.close(fd)
+
+
+def in_c(place):
+    ctypes.CDLL(None).chdir(place.encode())
+
+
+@pytest.mark.parametrize("move", [os.chdir, by_descriptor, in_c])
+def test_so_it_does_however_the_step_before_has_left(move):
+    where("/").get(timeout=LIMIT)
+    dag = cb.dag("away", cb.function(lambda place: move(place), name="move") >> where)
+    for _ in range(30):
+        assert dag("/").get(timeout=LIMIT) == (None, os.getcwd())
+
+
+def test_a_directory_that_is_not_there_is_an_error_of_the_function_alone():
+    error = leave("/no/such/place").exception(LIMIT)
+    assert isinstance(error, FileNotFoundError)
+    assert "cloudburst_runtime" not in str(error.__cause__)
+
+
+def test_nobody_listens_to_all_that_user_code_does():
+    """An audit hook is called for each ``id()``, and ``copy.deepcopy`` takes two thirds longer with one."""
+
+    @cb.function
+    def allocated():
+        """A hook gets its own copy of an event's name."""
+        name = "x" * 1_000_000
+        tracemalloc.start()
+        sys.audit(name)
+        return tracemalloc.get_traced_memory()[1]
+
+    assert allocated().get(LIMIT) < 500_000
 
 
 @cb.function(retries=3)

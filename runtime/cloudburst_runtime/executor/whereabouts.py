@@ -6,9 +6,11 @@ system calls, so it is done only if the process is elsewhere.
 
 from __future__ import annotations
 
+import functools
 import os
+import posix
 import sys
-from collections.abc import Set
+from collections.abc import Callable, Set
 from typing import Any
 
 from cloudburst_runtime.messages import Context
@@ -62,7 +64,7 @@ class Whereabouts:
         if context.environ:
             self._lay_over(context.environ)
         self._directory = _directory()
-        self.context = context
+        self.context, self.strayed = context, False
 
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""
@@ -75,27 +77,43 @@ class Whereabouts:
         self._lent = environ.keys()
 
     def hear_of_moves(self) -> None:
-        """Have Python say when user code goes to another directory: between the calls of a row, or of a DAG
-        that is one task, nobody has to look. (Where C code goes, `look_back` sees afterwards.)"""
+        """Have `os` say when user code goes to another directory: between the calls of a row, or of a DAG
+        that is one task, nobody has to look.
 
-        def hear(event: str, arguments: tuple[Any, ...]) -> None:
-            if event == "os.chdir":
+        An audit hook would hear of it, too, and of each ``id()`` besides: ``copy.deepcopy`` would take two
+        thirds longer than in the notebook.
+        """
+        for move in (os.chdir, os.fchdir):
+            telling = self._telling(move)
+            for module in (os, posix):  # pickles know it by the second
+                setattr(module, move.__name__, telling)
+            if move in os.supports_fd:
+                os.supports_fd.add(telling)
+        self.hears = True
+
+    def _telling(self, move: Callable[..., None]) -> Callable[..., None]:
+        @functools.wraps(move)
+        def telling(*args: Any, **kwargs: Any) -> None:
+            try:
+                move(*args, **kwargs)
+            except OSError as error:
+                error.__traceback__ = None  # it ends at the user's line
+                raise
+            finally:
                 self.strayed = True
 
-        sys.addaudithook(hear)
-        self.hears = True
+        return telling
 
     def look_back(self) -> None:
         """See whether user code went to another directory: the next call is not to begin there.
 
-        That is a system call, and can wait until the result is sent, or the next call begins.
+        That is a system call, and can wait until the result is sent, or the next call begins. Once somebody
+        has gone unheard, as C code does, it is made after each call.
         """
-        self.strayed = False
-        try:
-            if os.getcwd() != self._directory:
-                self.context = None
-        except OSError:  # and removed it
+        heard, self.strayed = self.strayed, False
+        if self.context is not None and _directory() != self._directory:
             self.context = None
+            self.hears &= heard
 
 
 def _directory() -> str:
