@@ -207,7 +207,7 @@ def test_an_interrupted_look_loses_nothing(pair: Pair, monkeypatch: pytest.Monke
     here, there = pair
     here.spin_for(100.0)
 
-    def interrupted(self: lines.Lines, scans: range = lines.SCANS) -> bool:
+    def interrupted(self: lines.Lines) -> bool:
         there.send("e1", Done(1))
         raise KeyboardInterrupt
 

@@ -109,7 +109,8 @@ class Interrupts:
             return False
         if type(_getsignal(interrupting)) is not _Handler:
             _stand_before(interrupting)
-        if type(_getsignal(ALARM)) is not _Handler:
+        alarm = _getsignal(ALARM)
+        if type(alarm) is not _Handler and callable(alarm):  # mostly there is none
             _stand_before(ALARM)
         self._depth += 1
         return True

@@ -52,8 +52,8 @@ LINES_MAX = 100
 
 NEAR_MAX = 6
 """So many lines are looked at: those of the peers that were last spoken to."""
-SCANS = range(24)
-"""How often, before the sockets' turn comes: for some microseconds."""
+LOOKS_MAX = 96
+"""So many looks at them, however many they are, before the sockets' turn comes: some microseconds."""
 
 
 _alive: weakref.WeakSet[Line] = weakref.WeakSet()
@@ -255,7 +255,7 @@ class Lines:
         self.open = self._ended = ()
 
     def _choose(self, near: tuple[Line, ...]) -> None:
-        self._places = tuple((line.words, line.into) for line in near)
+        self._places = tuple((line.words, line.into) for line in near) * (LOOKS_MAX // max(1, len(near)))
         self.near = near
 
     def begin(self) -> None:
@@ -269,18 +269,18 @@ class Lines:
                 line.words[line.into + LOOKS] = 1
             self.open = near  # again, as a finalizer that waits may have called `end` meanwhile
 
-    def watch(self, scans: range = SCANS) -> bool:
+    def watch(self) -> bool:
         """Look for some microseconds, without a system call; returns whether there is something."""
-        places = self._places
-        for _ in scans:
-            for words, into in places:
-                if words[into]:
-                    return True
+        for words, into in self._places:  # noqa: SIM110  (a generator would hold the message up)
+            if words[into]:
+                return True
         return False
 
-    def found(self) -> list[tuple[int, int]]:
-        """What there is, as descriptors that are ready; others still need not ring."""
-        return [(line.fd, IN_MEMORY) for line in self.open if line.words[line.into]]
+    def add_found(self, ready: list[tuple[int, int]]) -> None:
+        """Add what there is to some descriptors that are ready; others still need not ring."""
+        for line in self.open:
+            if line.words[line.into]:
+                ready += ((line.fd, IN_MEMORY),)
 
     def has_piece(self) -> bool:
         """Whether there is something that nobody has taken yet, also after a look; from any thread."""

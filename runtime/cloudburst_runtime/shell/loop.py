@@ -358,7 +358,7 @@ class Loop:
             return self._read_on(done, deadline)
         guard = self._guard()
         try:
-            while not self._role.acquire(blocking=False):
+            while not self._role.acquire(False):
                 if self._wait_for_role(done, deadline, guard):
                     return done()
             try:
@@ -366,7 +366,7 @@ class Loop:
                 self._entries += 1
                 self._inside = True
                 while not (finished := done()) and not self.closed:
-                    self._step(deadline, guard, eager=True)
+                    self._step(deadline, guard, True)
                     if self._waiters:
                         self._release_finished()
                     if deadline is not None and self.read_at >= deadline:
@@ -417,7 +417,7 @@ class Loop:
             return
         guard = self._guard()
         try:
-            if not self._role.acquire(blocking=False):
+            if not self._role.acquire(False):
                 self._refuse()
                 return
             try:
@@ -504,7 +504,7 @@ class Loop:
                 self.afterwards.popleft()()
             elif self._inside:
                 self._doze()
-            elif self._is_away() and self._role.acquire(blocking=False):
+            elif self._is_away() and self._role.acquire(False):
                 try:
                     self._reads = True
                     self._reader = threading.get_ident()

@@ -74,10 +74,6 @@ MOVE_SHARE = 0.9
 STAY_S = 0.05
 """How long a sleep after a look is on the same processor; after that the kernel may find a better one."""
 
-CATCH_SCANS = range(60)
-CATCHES = range(12)
-"""How often memory and then the sockets are looked at in passing: for some tens of microseconds."""
-
 POWER_S = 30.0
 """How often to ask whether this machine lives on its battery."""
 
@@ -265,6 +261,7 @@ class Spin:
         lines: Lines | None = None,
     ) -> None:
         self._poll = poll
+        self._limit_us = limit_us
         self._rhythm = Rhythm(limit_us)
         self._patience = Patience()
         self._allowed = allowed
@@ -279,7 +276,7 @@ class Spin:
         self._found: tuple[float, int, float, float, float] | None = None
 
     def catch(self) -> list[Any]:
-        """What comes in some tens of microseconds, if the last look was worth it and nobody else wanted this
+        """What comes within a usual look, if the last look was worth it and nobody else wanted this
         processor; else nothing, and `wait` is to go on.
 
         Most messages of short calls come here, so it does without all that `wait` does to learn and to
@@ -292,10 +289,12 @@ class Spin:
             lines.begin()
         watch, give_way, clock = lines.watch, self._give_way, self._clock
         now = clock()
-        for _ in CATCHES:
+        end = now + self._limit_us
+        while now < end:
             ready = poll(0)
-            if ready or watch(CATCH_SCANS):
-                return ready + lines.found()
+            if ready or watch():
+                lines.add_found(ready)
+                return ready
             give_way()
             last, now = now, clock()
             if now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
