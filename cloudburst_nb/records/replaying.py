@@ -16,6 +16,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+import msgspec
+
 from cloudburst_nb.coroutines import completed
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.format import Called, Kept, KeptArgs, KeptStep
@@ -98,7 +100,7 @@ class _Sandbox(Sandbox):
 
     def _load(self, function: FunctionSpec) -> Any:
         loaded = super()._load(function)
-        return loaded if self.wrap is None else loaded._replace(call=self.wrap(loaded.call))
+        return loaded if self.wrap is None else msgspec.structs.replace(loaded, call=self.wrap(loaded.call))
 
 
 @dataclass

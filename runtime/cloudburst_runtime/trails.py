@@ -41,7 +41,7 @@ def grown(trail: Trail, step: Step, behind: int | None = None) -> Trail:
     """
     if not trail:  # as of each call's first
         return {step.node: (1, _pack(step))}
-    others = dict(trail)
+    others = trail.copy()
     length, packed = (0, b"") if behind is None else others.pop(behind, (0, b""))
     others[step.node] = length + 1, packed + _pack(step)
     return others
@@ -62,10 +62,7 @@ def trail_of(steps: Iterable[Step]) -> Trail:
 
 def steps_of(trail: Trail, last: Iterable[Step] = ()) -> list[Step]:
     """Its steps, and those that came ``last``: each node's once, as it was in the end."""
-    told = [step for packed in _lists(trail) for step in _unpack(packed)]
-    if len(trail) == 1 and not any(step.node in trail for step in last):  # a chain, as mostly
-        return [*told, *last]
-    steps = {step.node: step for step in told}
+    steps = {step.node: step for step in _unpack(_as_list(trail))}
     for step in last:
         steps.pop(step.node, None)
         steps[step.node] = step
@@ -74,14 +71,21 @@ def steps_of(trail: Trail, last: Iterable[Step] = ()) -> list[Step]:
 
 def nodes_of(trail: Trail) -> set[int]:
     """The nodes of its steps."""
-    return {head.node for packed in _lists(trail) for head in _unpack_heads(packed)}
+    return {head.node for head in _unpack_heads(_as_list(trail))}
 
 
 def size_of(trail: Trail) -> int:
     """How many bytes its steps have."""
-    return sum([len(packed) for _, packed in trail.values()])
+    size = 0
+    for _, packed in trail.values():
+        size += len(packed)
+    return size
 
 
-def _lists(trail: Trail) -> list[bytes]:
-    """Its stretches as lists of steps, packed."""
-    return [_LIST + length.to_bytes(4, "big") + packed for length, packed in trail.values()]
+def _as_list(trail: Trail) -> bytes:
+    """Its stretches as one list of steps, packed."""
+    count, stretches = 0, []
+    for length, packed in trail.values():
+        count += length
+        stretches.append(packed)
+    return _LIST + count.to_bytes(4, "big") + b"".join(stretches)

@@ -9,10 +9,10 @@ The plan of a whole DAG as one task (`dag.fused`) is made here, of the DAG's own
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.effects import Record, Send, SetTimer
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.tasks import Known, Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -23,7 +23,7 @@ FunctionKey: TypeAlias = tuple[str, int]
 """A function's name and version."""
 
 
-class Ready(NamedTuple):
+class Ready(Record, frozen=True):
     """All that the tasks of a node need, but their arguments."""
 
     known: Known
@@ -63,7 +63,7 @@ class Catalog:
         self.plans: dict[int, Known] = {}
         self.functions: dict[FunctionKey, FunctionSpec] = {}
         self._ready: dict[int, Ready | None] = {}
-        self._behind: dict[tuple[int, int], Ready | None] = {}
+        self._steps: dict[tuple[int, int, int], Ready | None] = {}
         self._asked: dict[int | FunctionKey, None] = {}
         self._armed = False
         self._dropped: dict[FunctionKey, None] = {}
@@ -86,18 +86,18 @@ class Catalog:
         function = self.functions.get((node.function, known.plan.versions[number]))
         return None if function is None else Ready(known, node, function)
 
-    def behind(self, number: int, node: int) -> Ready | None:
-        """What tasks of this node need, if that is one input besides, and all of it is here."""
-        place = (number, node)
+    def step(self, number: int, node: int, inputs: int) -> Ready | None:
+        """What tasks of this node of a DAG need, if that is so many inputs besides, and all of it is here."""
+        place = (number, node, inputs)
         try:
-            return self._behind[place]
+            return self._steps[place]
         except KeyError:
             known, ready = self.plan(number), None
-            if known is not None and len(known.topology.preds[node]) == 1:
+            if known is not None and not known.single and len(known.topology.preds[node]) == inputs:
                 ready = self._all_of(known, node)
             if ready is not None and (ready.node.invalid is not None or ready.function.timeout is not None):
                 ready = None  # it takes inputs one at a time, or is watched while it runs
-            self._behind[place] = ready
+            self._steps[place] = ready
             return ready
 
     def plan(self, number: int) -> Known | None:
@@ -151,7 +151,7 @@ class Catalog:
         """Keep what the node sent."""
         self._asked.clear()
         self._ready.clear()
-        self._behind.clear()
+        self._steps.clear()
         for function in pin.functions:
             key = (function.name, function.version)
             self.functions[key] = function
@@ -162,7 +162,7 @@ class Catalog:
     def on_unpin(self, message: Unpin, now: Millis) -> list[Any]:
         """Drop functions that nothing new needs."""
         self._ready.clear()
-        self._behind.clear()
+        self._steps.clear()
         for key in message.functions:
             self.functions.pop(key, None)
             self._dropped[key] = None

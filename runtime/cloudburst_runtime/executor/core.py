@@ -364,10 +364,12 @@ class ExecutorCore:
             self.load.loaded(tasks[0], outcomes[0].load_ms)
             self.runner.since += outcomes[0].load_ms  # which the next run will not take
         self.runner.ended(tasks, now)
-        if tasks[0].given is not None or all(map(_is_plain, tasks)):
+        effects: Effects = []
+        if tasks[0].given is not None:
+            self.endings.after_giving(tasks[0], outcomes[0])
+        elif all(map(_is_plain, tasks)):
             effects = self.endings.plain(tasks, outcomes)
         else:
-            effects = []
             for task, outcome in zip(tasks, outcomes, strict=True):
                 effects += self._on_outcome(task, outcome, tasks, now)
         if len(tasks) > 1:

@@ -94,11 +94,21 @@ class Endings:
         conclude(task, step_of(task, outcome, self._name, None))
         sent = outputs(task, outcome.value, None, task.targets, clock, floor)
         task.given = Finished(sent)
-        return [sending(*each) for each in sent]
+        ((peer, message),) = sent
+        return [sending(peer, message)]
+
+    def after_giving(self, task: Task, outcome: Outcome) -> None:
+        """The rest of the end of a task that has given what it gave."""
+        assert task.given is not None
+        del self._tasks[task.id]
+        if not task.cancelled:
+            is_kept = self._is_kept(outcome.value, outcome.given)
+            if task.trail and self._has_long_trail(task) and task.targets:
+                is_kept = False
+            self._past.finished[task.id] = task.given if is_kept else DROPPED
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
-        """The common case, without detours: plain tasks give their client a result, and what others gave was
-        sent before."""
+        """The common case, without detours: plain tasks give their client a result."""
         name, clock, seen = self._name, self._clock.last, self._operations.cache.floor
         limit = self._output_kept_bytes_max
         effects: Effects = []
@@ -108,18 +118,13 @@ class Endings:
             del self._tasks[task_id]
             if task.cancelled:
                 continue
-            given, value = task.given, outcome.value
+            value = outcome.value
             common = (
                 value is not None and not value.buffers and value.shared is None and len(value.data) <= limit
             )
-            if given is None:
-                given = result = plain_result(task, outcome, name, clock, joined(task.floor, seen))
-                peer = task_id.client
-                effects.append(Send(peer, result) if common else sending(peer, result))
-            is_kept = common or self._is_kept(value, outcome.given)
-            if task.trail is not None and task.targets and self._has_long_trail(task):
-                is_kept = False
-            kept[task_id] = given if is_kept else DROPPED
+            result = plain_result(task, outcome, name, clock, joined(task.floor, seen))
+            effects.append(Send(task_id.client, result) if common else sending(task_id.client, result))
+            kept[task_id] = result if common or self._is_kept(value, outcome.given) else DROPPED
         self._past.give(kept)
         return effects
 

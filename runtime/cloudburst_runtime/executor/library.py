@@ -105,7 +105,7 @@ class UserLibrary:
             If the version that the call must read is no longer kept anywhere.
         """
         show = self._reveal_all if siblings else self._reveal
-        if isinstance(key, Text) or not isinstance(key, Iterable):
+        if type(key) is str or isinstance(key, Text) or not isinstance(key, Iterable):
             return show(self._lookup_one(key), deserialize, key)
         keys = [check_name(each, "key") for each in key]
         found = zip(keys, self._lookup(keys), strict=True)
@@ -237,7 +237,7 @@ class UserLibrary:
 
     def _do(self, kind: str, arguments: Any) -> Any:
         result = self._perform(kind, (arguments,) if kind == "read" else arguments)
-        if isinstance(result, Failure):
+        if type(result) is Failure:
             raise ErrorKinds.revive(result.kind, result.message)
         return result
 

@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from cloudburst_runtime.effects import Hand, Send
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
-from cloudburst_runtime.ids import Micros, Millis, PeerName
+from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.levels import REPEATABLE
 from cloudburst_runtime.messages import (
     Arrival,
@@ -59,10 +59,11 @@ def outputs(
         return [(task.id.client, result)]
     header = _onward(task.header, clock, floor, task.session)
     node, trail = task.id.node, _trail(task)
-    triggers: Outputs = [
-        (header.place(target), Trigger(header, node, target, value, trail, failure)) for target in targets
-    ]
-    return [*_produced(task, value, failure), *triggers] if header.watched else triggers
+    sent = _produced(task, value, failure) if header.watched else []
+    for target in targets:
+        trigger = Trigger(header, node, target, value, trail, failure)
+        sent.append((header.place(target), trigger))
+    return sent
 
 
 def sending(peer: PeerName, message: Message) -> Send | Hand:
@@ -77,20 +78,20 @@ def sending(peer: PeerName, message: Message) -> Send | Hand:
 
 
 def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Result:
-    """What comes of a `Task.plain` task: the same as of others, without detours."""
+    """What comes of a `Task.plain` task, the only node of a first attempt: as of others, without detours."""
     assert task.function is not None
-    _, number, attempt, node = task.id
+    number = task.id.number
     if outcome.steps is not None:
         value, steps, failure, given = outcome.value, outcome.steps, outcome.failure, outcome.given
-        return Result(number, attempt, value, steps, failure, clock, floor, given=given)
+        return Result(number, 0, value, steps, failure, clock, floor, given=given)
     told = task.hits or task.misses or outcome.load_ms  # as in `step_of`
     intake = _intake(task, outcome) if told else None
     version, printed, errors = task.function.version, outcome.stdout, outcome.stderr
     started, ended, shown = outcome.started, outcome.ended, outcome.figures
     step = Step(
-        node, executor, task.ready_at, started, ended, printed, errors, None, intake, None, version, shown
+        0, executor, task.ready_at, started, ended, printed, errors, None, intake, None, version, shown
     )
-    return Result(number, attempt, outcome.value, [step], outcome.failure, clock, floor)
+    return Result(number, 0, outcome.value, [step], outcome.failure, clock, floor)
 
 
 def _produced(task: Task, value: Value | None, failure: Failure | None) -> Outputs:
@@ -156,18 +157,18 @@ def step_of(task: Task, outcome: Outcome, executor: PeerName, witness: Witness |
         outcome.stderr,
         witness,
         _intake(task, outcome) if told else None,
-        version=0 if task.function is None else task.function.version,
-        figures=outcome.figures,
+        None,
+        0 if task.function is None else task.function.version,
+        outcome.figures,
     )
 
 
 def _intake(task: Task, outcome: Outcome) -> Intake:
-    arrivals = [_arrival(trigger, task.arrived[trigger.source]) for trigger in task.inputs]
+    arrivals = []
+    for trigger in task.inputs:
+        source, value = trigger.source, trigger.value
+        arrivals.append(Arrival(source, 0 if value is None else value.nbytes, task.arrived[source]))
     return Intake(outcome.decode_ms, arrivals, task.hits, task.misses, outcome.load_ms)
-
-
-def _arrival(trigger: Trigger, at: Millis) -> Arrival:
-    return Arrival(trigger.source, 0 if trigger.value is None else trigger.value.nbytes, at)
 
 
 def conclude(task: Task, step: Step) -> None:

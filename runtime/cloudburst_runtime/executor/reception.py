@@ -123,7 +123,7 @@ class Reception:
             return None
         if clock > self._clock.last:
             self._clock.observe(clock)
-        known, node, function = ready
+        known, node, function = ready.known, ready.node, ready.function
         task = self._tasks[task_id] = Task(
             task_id,
             header,
@@ -143,13 +143,11 @@ class Reception:
         )
         return task
 
-    def _begin_behind(self, trigger: Trigger, task_id: TaskId, ready: Ready, now: Millis) -> Task:
-        """The task of a step that needs nothing but this input."""
-        header, source = trigger.header, trigger.source
-        clock, floor = header.clock, header.floor
+    def _begin_step(self, task_id: TaskId, header: Header, ready: Ready, now: Millis) -> Task:
+        """The task of a step of a DAG that needs nothing but what has just come: arguments, or one input."""
+        clock, floor, known, node = header.clock, header.floor, ready.known, ready.node
         if clock > self._clock.last:
             self._clock.observe(clock)
-        known, node, function = ready
         task = self._tasks[task_id] = Task(
             task_id,
             header,
@@ -161,14 +159,11 @@ class Reception:
             node.batching,
             False,
             goes_out(known, header, task_id.node, self._name),
-            function,
+            ready.function,
             now,
             clock,
             floor,
             floor,
-            {source: trigger},
-            arrived={source: now},
-            inputs=[trigger],
         )
         return task
 
@@ -180,6 +175,11 @@ class Reception:
             answer = self._answer(task_id, header, 0, now)
             if answer is not None:
                 return answer
+            ready = None if args.refs else self._catalog.step(header.plan, node, 0)
+            if ready is not None and is_plain(header):
+                task = self._begin_step(task_id, header, ready, now)
+                task.started, task.args = True, args
+                return self._runner.start(task, now)
             task = self._new_task(task_id, header)
         elif task.started:
             return []
@@ -198,9 +198,11 @@ class Reception:
             answer = self._answer(task_id, header, message.asked, now)
             if answer is not None:
                 return answer + self._send_after(message, task_id)
-            ready = self._catalog.behind(header.plan, message.target)
+            ready = self._catalog.step(header.plan, message.target, 1)
             if ready is not None and message.failure is None and is_plain(header) and not header.fixed:
-                return self._runner.start(self._begin_behind(message, task_id, ready, now), now)
+                task, source = self._begin_step(task_id, header, ready, now), message.source
+                task.triggers, task.arrived, task.inputs = {source: message}, {source: now}, [message]
+                return self._runner.start(task, now)
             task = self._new_task(task_id, header)
         if message.source in task.triggers:
             return []

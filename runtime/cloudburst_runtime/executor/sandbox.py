@@ -17,8 +17,9 @@ import sys
 from collections.abc import Callable, Iterable
 from time import monotonic
 from types import CoroutineType, FunctionType
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, inplace
@@ -55,7 +56,7 @@ class Interrupted(BaseException):
     """Raised in user code whose call was cancelled; no ``except Exception`` catches it."""
 
 
-class Loaded(NamedTuple):
+class Loaded(Struct, frozen=True):
     """A function ready to be called."""
 
     call: Callable[..., Any]
@@ -138,7 +139,7 @@ class Sandbox:
         return walk.outcome(stdout, stderr)
 
     def _run(self, task: Task | Walk, waits: bool, by_descriptor: bool = True) -> Outcome:
-        failure, result, started, ended, decode_ms = self._attempt(task, self._arguments)
+        failure, result, started, ended, decode_ms = self._attempt(task, _arguments)
         value, invalid = None, False
         if failure is None:
             try:
@@ -175,7 +176,7 @@ class Sandbox:
         if where.strayed:
             where.look_back()
         failure, result = None, None
-        began = started = monotonic() * 1000
+        began = started = monotonic() * 1000.0
         decode_ms = 0.0
         try:
             loaded = self._loaded.get((function.name, function.version))
@@ -185,7 +186,7 @@ class Sandbox:
                     loaded = self._load(function)
                 finally:
                     self.loading = False
-                began = monotonic() * 1000
+                began = monotonic() * 1000.0
                 if began - started >= LOAD_MS_MIN:
                     self.load_ms = began - started
             args, kwargs = arguments(task)
@@ -197,7 +198,7 @@ class Sandbox:
                 args.insert(0, self._library_for(_by_itself(task)))
             if self.seeds is not None:
                 self.seeds.for_task(_by_itself(task))
-            started = monotonic() * 1000
+            started = monotonic() * 1000.0
             decode_ms = started - began
             self.in_user_code = True
             if self.tasks[0].cancelled and all(each.cancelled for each in self.tasks):
@@ -220,7 +221,7 @@ class Sandbox:
             if function.library or _by_itself(task).resolved:
                 _explain_views(error)
             failure = failures.failure_of(error, function.name, OWN_FILES)
-        ended = monotonic() * 1000
+        ended = monotonic() * 1000.0
         if self.forked:  # user code forked, and the child came back here: it is no executor
             _end_child()
         if PYPLOT in sys.modules:
@@ -261,33 +262,6 @@ class Sandbox:
         if pending:  # it will not be cancelled: its event loop is left behind with it
             self._asyncio = None
 
-    # ------------------------------------------------------------ arguments
-
-    def _arguments(self, task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
-        """Fixed arguments with references filled in, then the predecessors' results in order.
-
-        A predecessor that returned a tuple supplies several arguments.
-        """
-        if task.args is None:
-            args, kwargs = [], {}
-        else:
-            given, kwargs = decode_own(task.args.value)
-            args = list(given)
-            if task.resolved:
-                for slot, kept in task.resolved.items():  # a pair, nearly always
-                    value = decode(kept.value.frozen()) if type(kept) is LWW else reveal(kept, decode)
-                    _fill(args, kwargs, slot, value)
-            for inline in task.args.inline:
-                _fill(args, kwargs, inline.slot, decode_own(inline.value))
-        for trigger in task.inputs:
-            assert trigger.value is not None
-            value = decode_own(trigger.value)
-            if type(value) is tuple:
-                args.extend(value)
-            else:
-                args.append(value)
-        return args, kwargs
-
     # ------------------------------------------------------------ batches
 
     def _run_batch(self, tasks: list[Task]) -> list[Outcome]:
@@ -317,7 +291,7 @@ class Sandbox:
         return outcomes
 
     def _columns(self, tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
-        rows = [self._arguments(task) for task in tasks]
+        rows = [_arguments(task) for task in tasks]
         counts = {(len(args), tuple(sorted(kwargs))) for args, kwargs in rows}
         if len(counts) > 1:
             raise TypeError(f"requests of the batching function {function.name!r} differ in their arguments")
@@ -450,6 +424,32 @@ def _captured_by(error: BaseException) -> str:
 
 def _is_captured(value: Any) -> bool:
     return type(value) is FunctionType and value in inplace.captured
+
+
+def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
+    """Fixed arguments with references filled in, then the predecessors' results in order.
+
+    A predecessor that returned a tuple supplies several arguments.
+    """
+    if task.args is None:
+        args, kwargs = [], {}
+    else:
+        given, kwargs = decode_own(task.args.value)
+        args = [*given]
+        if task.resolved:
+            for slot, kept in task.resolved.items():  # a pair, nearly always
+                value = decode(kept.value.frozen()) if type(kept) is LWW else reveal(kept, decode)
+                _fill(args, kwargs, slot, value)
+        for inline in task.args.inline:
+            _fill(args, kwargs, inline.slot, decode_own(inline.value))
+    for trigger in task.inputs:
+        assert trigger.value is not None
+        value = decode_own(trigger.value)
+        if type(value) is tuple:
+            args.extend(value)
+        else:
+            args.append(value)
+    return args, kwargs
 
 
 def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:

@@ -40,7 +40,7 @@ Attempt: TypeAlias = tuple[PeerName, int, int]
 """The first three of a `TaskId`: a client, the number of its call, and which try of it."""
 
 
-class Known(NamedTuple):
+class Known(Record, frozen=True):
     """A plan and its topology, computed once.
 
     Attributes
@@ -170,9 +170,8 @@ def is_plain(header: Header) -> bool:
 
 def goes_out(known: Known, header: Header, node: int, executor: PeerName) -> bool:
     """Whether what this node of a call without options gives is for one other process, and nothing else."""
-    return known.links[node] and all(
-        header.place(target) != executor for target in known.topology.succs[node]
-    )
+    after = known.topology.succs[node]  # of a link: one at most
+    return known.links[node] and not (after and header.place(after[0]) == executor)
 
 
 class Outcome(Record, frozen=True):

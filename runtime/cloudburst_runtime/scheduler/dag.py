@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
+from cloudburst_runtime.effects import Record
 from cloudburst_runtime.errors import FunctionNotFound, InvalidDag
 from cloudburst_runtime.messages import DagNode, DagSpec, Plan
 from cloudburst_runtime.scheduler.names import suggest
@@ -32,7 +33,7 @@ class Graph(Protocol):
     edges: list[tuple[int, int]]
 
 
-class Topology(NamedTuple):
+class Topology(Record, frozen=True):
     """Who feeds whom in a plan, computed once: executors and clients keep it by the plan's number.
 
     Attributes
