@@ -54,6 +54,8 @@ REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
 """What pickle itself raises; all else comes from code that it calls, or that is called amid it."""
 _NO_BUFFERS: list[memoryview] = []
 """Of the many values that have none: one list, which nobody changes."""
+_NONE, _NO_ARGUMENTS = pickle.dumps(None, 5), pickle.dumps(((), {}), 5)
+"""What many functions return, and what many are given."""
 
 
 class Value(msgspec.Struct, array_like=True, gc=False):
@@ -162,7 +164,7 @@ def encode(value: object) -> Value:
     {'x': [1, 2]}
     """
     if type(value) in NUMBERS:
-        return Value(pickle.dumps(value, 5), _NO_BUFFERS)
+        return Value(_NONE if value is None else pickle.dumps(value, 5), _NO_BUFFERS)
     buffers: list[memoryview] = []
     pieces: list[Any] = []
     try:
@@ -219,7 +221,7 @@ def encode_numbers(args: tuple[Any, ...]) -> Value:
     >>> decode(encode_numbers((1, 2.5)))
     ((1, 2.5), {})
     """
-    return Value(pickle.dumps((args, {}), 5), _NO_BUFFERS)
+    return Value(pickle.dumps((args, {}), 5) if args else _NO_ARGUMENTS, _NO_BUFFERS)
 
 
 def encode_by_value(value: object) -> Value:

@@ -43,7 +43,7 @@ def joined(vector: Vector, other: Vector) -> Vector:
     >>> joined({"a": 3, "b": 1}, {"a": 2, "c": 4})
     {'a': 3, 'b': 1, 'c': 4}
     """
-    if not other or other is vector:
+    if not other or other is vector or other == vector:
         return vector
     if len(vector) == len(other) == 1:  # there is one store, mostly
         for store, number in other.items():

@@ -7,7 +7,6 @@ business.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
 
 import msgspec
 
@@ -15,6 +14,7 @@ from cloudburst_runtime.anna.outbox import UNMARKED, Outbox, Terms
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.totals import Draft, Totals
+from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
 from cloudburst_runtime.lattices import LWW, AnyLattice, SetLattice, lub
 from cloudburst_runtime.lattices.compound import newest
@@ -29,21 +29,18 @@ MISSING_MAX = 8
 """So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
 
 
-class Left(NamedTuple):
+class Left(Record, frozen=True):
     """A write that is about to be left: what the store is to find, and what is then true.
 
-    ``large``: the value lies in shared memory.
+    ``large``: the value lies in shared memory. ``begins``: it is under a key that this writer is not
+    entrusted with: one without a mark (`marks`).
     """
 
     put: Put
     draft: Draft | None
     value: AnyLattice | None
     large: bool
-
-    @property
-    def begins(self) -> bool:
-        """Whether it is under a key that this writer is not entrusted with: one without a mark (`marks`)."""
-        return self.put.left < 0
+    begins: bool = False
 
 
 class _Trust:
@@ -161,7 +158,7 @@ class Own:
             return None
         stamp = self._clock.last
         put = Put(self._next_req(), key, delta, self._withdrawn, False, stamp, seen=known(), left=-1)
-        return Left(put, None, None, False)
+        return Left(put, None, None, False, begins=True)
 
     def wrote(self, left: Left) -> None:
         """The store finds what was left."""

@@ -12,8 +12,9 @@ kept under a fresh writer's name; the counter sums over names, and nothing is lo
 from __future__ import annotations
 
 import math
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
 
+from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice, Counter, Grow, MapLattice, Number
 
@@ -37,7 +38,7 @@ class Tally:
         self.sums: Sums = {}
 
 
-class Draft(NamedTuple):
+class Draft(Record, frozen=True):
     """A delta made into totals, not yet acknowledged: what to put, and what is then true."""
 
     lattice: AnyLattice

@@ -86,7 +86,7 @@ def delta(
     """
     if lattice is None and level not in CAUSAL and type(value) in ORDINARY:  # as most values
         return _lww(value, "lww", writer, stamp)
-    if isinstance(value, Lattice):
+    if type(value) not in ORDINARY and isinstance(value, Lattice):
         return cast(AnyLattice, value)
     if lattice is None:
         kind = kind_of(value)
@@ -95,10 +95,9 @@ def delta(
         if not isinstance(value, set) and level not in CAUSAL:
             return _lww(value, "lww", writer, stamp)
         lattice = "set" if isinstance(value, set) else "causal"
-    inner = _inner(lattice)
-    if lattice == "map" or inner is not None:
-        return _map(value, lattice, inner, writer, stamp)
-    return MAKERS[lattice](value, lattice, writer, stamp)
+    if isinstance(lattice, str) and lattice in MAKERS:
+        return MAKERS[lattice](value, lattice, writer, stamp)
+    return _map(value, lattice, _inner(lattice), writer, stamp)
 
 
 def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, key: str = "") -> Any:
@@ -252,6 +251,8 @@ def detached(lattice: AnyLattice) -> AnyLattice:
 
 def is_view(lattice: AnyLattice) -> bool:
     """Whether values of an element have buffers, which may be somebody's arrays."""
+    if type(lattice) is LWW:
+        return bool(lattice.value.buffers)
     if type(lattice) in WITHOUT_VALUES:
         return False
     if isinstance(lattice, MapLattice):
@@ -429,6 +430,8 @@ LATTICES = (*MAKERS, "map")
 
 
 def _amount(value: object, name: str) -> Number:
+    if type(value) is int and 0 <= value <= INTEGER_MAX:  # as nearly all that is counted
+        return value
     amount = _number(value, name, "an amount to add,")
     if math.isinf(amount):
         raise ValueError(f"lattice={name!r} takes a finite amount to add")

@@ -15,7 +15,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
 from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
@@ -48,7 +48,7 @@ from cloudburst_runtime.executor.tasks import (
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
 from cloudburst_runtime.ids import NODE, Millis, TaskId
-from cloudburst_runtime.lattices.wrap import detached
+from cloudburst_runtime.lattices.wrap import detached, is_view
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import heap, holding, interrupts
@@ -63,6 +63,10 @@ from cloudburst_runtime.shell.spinning import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
 from cloudburst_runtime.values import Value
+
+A = TypeVar("A")
+B = TypeVar("B")
+T = TypeVar("T")
 
 LIVE_CHARACTERS_MAX = 10_000
 """How much of a long call's output is shown while it runs; all that is kept comes with the result."""
@@ -202,7 +206,7 @@ class ExecutorProcess:
         ran = row.ran()
         if ran is not None:
             self.loop.post(ran)
-        self._count(tasks[: len(outcomes)], outcomes)
+        self._count(tasks, outcomes)
 
     def _share(self, value: Value, task: Task) -> Value | None:
         """What a task gives in shared memory, if it is large and those who get it can look there."""
@@ -229,16 +233,17 @@ class ExecutorProcess:
     # ------------------------------------------------------------ what is counted
 
     def _count(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
-        """Count these runs; their results are on the way already."""
+        """Count the runs of the first of these tasks; their results are on the way already."""
         now = now_ms()
-        if outcomes and outcomes[0].steps is not None:
-            runs = [run for each in zip(tasks, outcomes, strict=True) for run in fusion.runs(*each)]
-        else:
-            runs = [
-                (task.function.name, outcome.failure is not None, outcome.ended - outcome.started)
-                for task, outcome in zip(tasks, outcomes, strict=True)
-                if task.function is not None and not task.cancelled
-            ]
+        runs = []
+        for index, outcome in enumerate(outcomes):
+            task = tasks[index]
+            if outcome.steps is not None:
+                runs += fusion.runs(task, outcome)
+            elif task.function is not None and not task.cancelled:
+                runs.append(
+                    (task.function.name, outcome.failure is not None, outcome.ended - outcome.started)
+                )
         self.counter.note(runs, now)
         self._tell_if_due(now)
         began = outcomes[0].started if outcomes else now
@@ -286,25 +291,48 @@ class ExecutorProcess:
         task = self._asking()
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
-        with _Outside(self):
-            result = self._carry_out(task, kind, arguments)
-        self._raise_if_cancelled()  # nobody was interrupted out there
+        return self._outside(self._write if kind == "write" else self._ask, task, kind, arguments)
+
+    def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
+        """Meanwhile the main thread is in the runtime, not in user code: it is not interrupted, and an alarm
+        of user code waits until it is over, or polls."""
+        sandbox = self.sandbox
+        if not self.interrupts.guard():  # a thread of user code
+            return act(task, first, second)
+        was, sandbox.in_user_code = sandbox.in_user_code, False
+        try:
+            result = act(task, first, second)
+        finally:
+            sandbox.in_user_code = was
+            self.interrupts.end()
+        if task.cancelled:
+            self._raise_if_cancelled()  # nobody was interrupted out there
         return result
 
-    def _carry_out(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
-        plain = task.session is None
-        if kind == "read" and plain and (found := self._leaving.read(arguments[0])) is not None:
+    def _write(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
+        key, lattice, rest = arguments[0], arguments[1], arguments[2:]
+        if is_view(lattice):
+            lattice = self.arena.moved(lattice, partial(self._rouse_store, key))
+        if (
+            task.session is None
+            and True not in rest
+            and self._leaving.write(key, lattice, partial(Levels.known, task, key))
+        ):
+            self.core.operations.left(task)
+            return None
+        return self._ask(task, kind, (key, lattice, *rest))
+
+    def _rouse_store(self, key: str) -> None:
+        self.loop.rouse(self.core.cache.store_of(key))
+
+    def _ask(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
+        if (
+            kind == "read"
+            and task.session is None
+            and (found := self._leaving.read(arguments[0])) is not None
+        ):
             task.hits += len(found)
             return found
-        if kind == "write":
-            key, lattice, *rest = arguments
-            cache = self.core.cache
-            moved = self.arena.moved(lattice, lambda: self.loop.rouse(cache.store_of(key)))
-            known = partial(Levels.known, task, key)
-            if plain and not any(rest) and self._leaving.write(key, moved, known):
-                self.core.operations.left(task)
-                return None
-            arguments = (key, moved, *rest)
         number, began = next(self._numbers), now_ms()
         self.loop.post(Op(task, number, kind, arguments))
         self.loop.wait(lambda: number in self._replies or task.cancelled)
@@ -334,16 +362,15 @@ class ExecutorProcess:
         task = self._asking()
         self._looks += 1
         deadline = None if timeout is None else now_ms() + timeout * 1000
-        finished = False
-        with _Outside(self):
-            while not finished:
-                due = self._report_if_due()
-                until = deadline if due is None or (deadline is not None and deadline < due) else due
-                finished = self.loop.wait(lambda: done() or task.cancelled, until)
-                if deadline is not None and now_ms() >= deadline:
-                    break
-        self._raise_if_cancelled()
-        return finished
+        return self._outside(self._serve, task, done, deadline)
+
+    def _serve(self, task: Task, done: Callable[[], bool], deadline: Millis | None) -> bool:
+        while True:
+            due = self._report_if_due()
+            until = deadline if due is None or (deadline is not None and deadline < due) else due
+            finished = self.loop.wait(lambda: done() or task.cancelled, until)
+            if finished or (deadline is not None and now_ms() >= deadline):
+                return finished
 
     # ------------------------------------------------------------ cancelling
 
@@ -409,26 +436,3 @@ def _no_debugger(*args: object, **kwargs: object) -> NoReturn:
         "breakpoint() has nobody to talk to in an executor: f.local(...) runs a function in the notebook, "
         "and cb.replay(future, pdb=True) a call that was recorded"
     )
-
-
-class _Outside:
-    """While in this block the main thread is in the runtime, not in user code: it is not interrupted, and an
-    alarm of user code waits until it is over, or polls."""
-
-    __slots__ = ("guards", "process", "was")
-
-    def __init__(self, process: ExecutorProcess) -> None:
-        self.process = process
-        self.guards = self.was = False
-
-    def __enter__(self) -> None:
-        self.guards = self.process.interrupts.guard()
-        if self.guards:
-            self.was = self.process.sandbox.in_user_code
-            self.process.sandbox.in_user_code = False
-
-    def __exit__(self, *exc: object) -> None:
-        if self.was:
-            self.process.sandbox.in_user_code = True
-        if self.guards:
-            self.process.interrupts.end()

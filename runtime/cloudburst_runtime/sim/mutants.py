@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
@@ -333,7 +334,7 @@ class _OwnWay(ExecutorCore):
 
 class _Uncounted(Own):
     def wrote(self, left: Left) -> None:
-        super().wrote(left._replace(draft=None))
+        super().wrote(replace(left, draft=None))
 
 
 class _Miscounting(ExecutorCore):
