@@ -147,6 +147,11 @@ def leaves(cls: type) -> None:
         _defined_here.add(cls)
 
 
+def has_come(cls: type) -> bool:
+    """Whether a class was defined in another process."""
+    return cls in _came_here
+
+
 def alone(function: Callable[..., Any], leading: int, /, *args: Any, **kwargs: Any) -> Any:
     """Call a function that takes batches for one request: with a list of one per argument.
 

@@ -25,20 +25,24 @@ import threading
 import types
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import Any
 
 import cloudpickle
 import msgspec
 from cloudpickle.cloudpickle import _class_setstate, _find_imported_submodules, _function_setstate
 
-from . import annotated, arrays, bytecode, decorated, guards, inplace, streams, structs, tensors
+from . import annotated, arrays, bytecode, decorated, definitions, guards, inplace, streams, structs, tensors
 from .config import PYTHON
 from .errors import SerializationError
 from .imported import imported
+from .makeup import Unsteady, is_imported
 from .named import refers_to
 from .segments import HUGE_BYTES
 from .shared import Shared
 from .streams import LONG_BYTES_MIN, has_long
+
+Collect = Callable[[pickle.PickleBuffer], Any]
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""
@@ -120,7 +124,9 @@ class ByValueModules:
 
     def set(self, modules: Iterable[types.ModuleType]) -> None:
         """Replace the modules that travel by value."""
-        self.names = {module.__name__: module for module in modules}
+        before, self.names = self.names, {module.__name__: module for module in modules}
+        if before != self.names:
+            definitions.forget()  # they name what was imported then
         # What lies in a package that is there too has its name within its own.
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))
@@ -239,6 +245,10 @@ def encode_by_value(value: object) -> Value:
 def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
+        try:
+            return Value(_Sparing.dumps(value, _collector(buffers)), buffers)
+        except Unsteady:
+            buffers.clear()
         return Value(dumps_by_value(value, _collector(buffers)), buffers)
 
 
@@ -258,7 +268,7 @@ def fails(act: Callable[[Any], object], value: object) -> bool:
     return False
 
 
-def dumps_by_value(value: object, collect: Callable[[pickle.PickleBuffer], Any] | None = None) -> bytes:
+def dumps_by_value(value: object, collect: Collect | None = None) -> bytes:
     """The pickle of a value, its code by value where need be; large buffers go to ``collect``, if given."""
     file = io.BytesIO()
     Pickler(file, 5, buffer_callback=collect).dump(value)
@@ -337,6 +347,52 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if decorated.is_dispatcher(function):
             return decorated.dispatcher(function)
         return super()._dynamic_function_reduce(annotated.sayable(function))
+
+
+class _Sparing(Pickler):
+    """The same for values, which are many: classes go as their `definitions`, and of the objects of a class
+    the first alone is looked at.
+
+    Other code may share functions and variables with those classes. So once there was some, classes go along
+    with it; and where it comes after a definition, `Unsteady` is raised.
+    """
+
+    def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
+        self.dispatch_table = {}  # one that is a dict is looked into without Python
+        for reducers in reversed(Pickler.dispatch_table.maps):
+            self.dispatch_table.update(reducers)
+        super().__init__(file, 5, buffer_callback=collect)
+        self._own = own
+        self._ordinary: set[type] = set()
+        self._has_code = self._has_definitions = False
+
+    @classmethod
+    def dumps(cls, value: object, collect: Collect | None = None, own: type | None = None) -> bytes:
+        """The pickle of a value; ``own``: it is the definition of this class."""
+        file = io.BytesIO()
+        cls(file, collect, own).dump(value)
+        return file.getvalue()
+
+    def reducer_override(self, obj: Any) -> Any:
+        kind = type(obj)
+        if kind in self._ordinary:
+            return NotImplemented
+        if not issubclass(kind, (type, types.FunctionType)):
+            reduced = super().reducer_override(obj)
+            if reduced is NotImplemented:
+                self._ordinary.add(kind)
+            return reduced
+        if obj is definitions.defined:
+            return NotImplemented
+        if not (self._has_code or obj is self._own or is_imported(obj)):
+            if isinstance(obj, type) and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
+                self._has_definitions = True
+                return definitions.defined, (data,)
+            if self._own is None:
+                if self._has_definitions:
+                    raise Unsteady
+                self._has_code = True
+        return super().reducer_override(obj)
 
 
 def submodules(function: types.FunctionType) -> list[types.ModuleType]:

@@ -1,0 +1,203 @@
+"""What a class is made of, so that some microseconds tell whether its pickle would still be the same.
+
+Law: in doubt there is no `Makeup`. One is had only of a class that reaches nothing but constants, what is
+imported, and functions and classes of which the same is true. A list, an array or any other object may be
+changed in place, and may be a part of the value that the class travels with: the two are to stay one.
+"""
+
+from __future__ import annotations
+
+import dis
+import enum
+import gc
+import sys
+import types
+import typing
+from collections.abc import Iterable
+from itertools import chain, repeat
+from operator import is_
+from typing import Any
+
+from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, _should_pickle_by_reference
+
+from . import annotated
+
+PARTS_MAX = 5_000
+"""To look through more takes about as long as to pickle them."""
+
+_CONSTANTS = frozenset(
+    (
+        *(type(None), type(...), type(NotImplemented), bool, int, float, complex, str, bytes, range),
+        *(types.GetSetDescriptorType, types.MemberDescriptorType),
+        *(types.WrapperDescriptorType, types.MethodDescriptorType),
+        *(typing.ForwardRef, type(typing.ClassVar), type(typing.Literal)),
+    )
+)
+_WRAPPERS = frozenset((property, staticmethod, classmethod))
+_BOOKS = frozenset((dict, list, set, types.MappingProxyType))
+"""In what Python keeps its books on a class: fields, annotations, members."""
+_NOT_SENT = frozenset((*annotated.LEFT_OUT, "__annotate_func__"))
+_SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
+_SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
+_MISSING = object()
+
+
+class Unsteady(Exception):
+    """A class reaches something of which nobody can quickly say that it is as it was."""
+
+
+def is_imported(part: Any) -> bool:
+    """Whether a class, function or module travels by its name.
+
+    Examples
+    --------
+    >>> is_imported(dict), is_imported(lambda: 0)
+    (True, False)
+    """
+    return bool(_should_pickle_by_reference(part) or part in _BUILTIN_TYPE_NAMES)
+
+
+class Makeup:
+    """All places that the pickle of a class is taken from, and what is in them now.
+
+    Attributes
+    ----------
+    names
+        Of the attributes that users have given to it, and to the classes that it reaches.
+
+    Raises
+    ------
+    Unsteady
+        If there can be none; also of classes that reach each other.
+
+    Examples
+    --------
+    >>> class Point:
+    ...     unit = "m"
+    >>> makeup = Makeup(Point)
+    >>> makeup.holds()
+    True
+    >>> Point.unit = "km"
+    >>> makeup.holds()
+    False
+    """
+
+    def __init__(self, cls: type) -> None:
+        self.names: set[str] = set()
+        self._holders: list[Any] = []
+        self._tables: list[Iterable[Any]] = []
+        self._spaces: list[dict[str, Any]] = []
+        self._globals: list[str] = []
+        self._within: list[type] = []
+        self._seen: dict[tuple[int, int], Any] = {}
+        self._modules: int | None = None
+        """How many there were, if it names one: what is imported of a package goes along."""
+        self._class(cls)
+        self._parts = self._look()
+
+    def holds(self) -> bool:
+        """Whether each of the places still has the very same object in it."""
+        parts = self._look()
+        return (
+            len(parts) == len(self._parts)
+            and all(map(is_, parts, self._parts))
+            and self._modules in (None, len(sys.modules))
+        )
+
+    def _look(self) -> list[Any]:
+        parts = gc.get_referents(*self._holders)
+        parts += chain.from_iterable(self._tables)  # keys that are texts are no referents
+        parts += map(dict.get, self._spaces, self._globals, repeat(_MISSING))
+        return parts
+
+    def _all(self, parts: Iterable[Any]) -> None:
+        for part in parts:
+            place = (id(self._within[-1]), id(part))  # for each class anew: it may lead back to another
+            if type(part) not in _CONSTANTS and place not in self._seen:
+                self._seen[place] = part
+                if len(self._seen) > PARTS_MAX:
+                    raise Unsteady
+                self._one(part)
+
+    def _one(self, part: Any) -> None:
+        kind = type(part)
+        if kind is tuple or kind is frozenset:
+            self._all(part)
+        elif issubclass(kind, type):
+            if part is not self._within[-1] and not is_imported(part):
+                self._class(part)
+        elif kind is types.FunctionType:
+            if not is_imported(part):
+                self._function(part)
+        elif kind is types.ModuleType and is_imported(part):
+            self._modules = len(sys.modules)
+        elif kind is types.BuiltinFunctionType:
+            self._all([] if type(part.__self__) is types.ModuleType else [part.__self__])
+        elif issubclass(kind, enum.Enum):
+            self._all([kind])
+        elif kind in _WRAPPERS or kind.__module__ == "dataclasses" or kind.__name__ == "_tuplegetter":
+            self._holders.append(part)
+            self._books(gc.get_referents(part))
+        elif kind is typing.TypeVar:
+            self._all([part.__bound__, part.__constraints__])
+        elif kind.__module__ in ("typing", "types") and typing.get_origin(part) is not None:
+            self._all([getattr(part, name, None) for name in ("__origin__", "__args__", "__metadata__")])
+        else:
+            raise Unsteady
+
+    def _books(self, parts: Iterable[Any]) -> None:
+        """As `_all`, where dicts and lists are Python's own, and no value has them in it."""
+        for part in parts:
+            if type(part) in _BOOKS:
+                self._holders.append(part)
+                if type(part) is dict:
+                    self._tables.append(part)
+                self._books(gc.get_referents(part))
+            else:
+                self._all([part])
+
+    def _class(self, cls: type) -> None:
+        if type(cls) not in (type, enum.EnumType) or cls in self._within:
+            raise Unsteady
+        self._within.append(cls)
+        self._all([cls.__bases__, *annotated.annotations_of(cls).values()])
+        self._holders.append(cls)
+        self._attributes(gc.get_referents(vars(cls))[0], cls.__name__)
+        if issubclass(cls, enum.Enum):
+            for member in cls.__members__.values():
+                self._attributes(vars(member), cls.__name__)
+        self._within.pop()
+
+    def _attributes(self, table: dict[str, Any], owner: str) -> None:
+        self._holders.append(table)
+        self._tables.append(table)
+        for name, part in list(table.items()):
+            if name in _NOT_SENT:
+                continue
+            if name[:1] == name[-1:] == "_" or name == "_field_defaults":
+                self._books([part])
+            else:
+                self.names.add(f"{owner}.{name}")
+                self._all([part])
+
+    def _function(self, function: types.FunctionType) -> None:
+        code, space = function.__code__, function.__globals__
+        names = list(_extract_code_globals(code))
+        if _assigns(code, _SETS_GLOBAL | _SETS_CELL if code.co_freevars else _SETS_GLOBAL):
+            raise Unsteady  # other functions of the same value are to see that
+        self._holders.append(function)
+        self._spaces += repeat(space, len(names))
+        self._globals += names
+        self._all([function.__defaults__, *map(space.get, names), *(function.__kwdefaults__ or {}).values()])
+        self._books([function.__kwdefaults__, annotated.sayable(function).__annotations__])
+        self._attributes(vars(function), function.__name__)
+        for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):
+            self._holders.append(cell)
+            take = self._books if name == "repr_running" else self._all  # of each dataclass's `__repr__`
+            take(gc.get_referents(cell))
+
+
+def _assigns(code: types.CodeType, operations: frozenset[int]) -> bool:
+    """Whether some code, or code within it, has one of these operations."""
+    inner = (part for part in code.co_consts if type(part) is types.CodeType)
+    return not operations.isdisjoint(code.co_code[::2]) or any(_assigns(part, operations) for part in inner)

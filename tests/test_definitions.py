@@ -1,0 +1,184 @@
+"""Classes of a notebook are pickled once, and nobody can tell but by the time that it takes."""
+
+from __future__ import annotations
+
+import pickle
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cloudburst_runtime import definitions
+from cloudburst_runtime.values import decode, dumps_by_value, encode
+from tests.packing import cell, elsewhere
+from tests.test_growth import bytecodes
+
+CLASSES = """
+    import collections, dataclasses, enum, math, typing
+    RATE = 2
+
+    def scaled(x, by=1, *, plus=0):
+        return RATE * by * x + plus
+
+    def adding(more):
+        return lambda self: more
+
+    class Colour(enum.Enum):
+        RED = 1
+
+    class Base:
+        unit = "m"
+        extra = adding(1)
+
+    @dataclasses.dataclass(frozen=True)
+    class Item(Base):
+        price: float
+        colour: Colour | None = Colour.RED
+        tags: list[str] = dataclasses.field(default_factory=list)
+        @property
+        def gross(self): return scaled(math.floor(self.price))
+        @classmethod
+        def late(cls): return LATE
+
+    @dataclasses.dataclass(slots=True)
+    class Order:
+        items: typing.Optional[list[Item]]
+        after: "Order | None" = None
+
+    class Pair(typing.NamedTuple):
+        left: int
+        right: int = 2
+
+    Old = collections.namedtuple("Old", "a b")
+
+    class Plain(Base):
+        def __init__(self): super().__init__(); self.x = 1
+        def __repr__(self): return f"Plain({self.x})"
+    """
+VALUES = ["Item(1.5)", "Order([Item(1), Item(2)])", "Colour.RED", "Pair(1)", "Old(1, 2)", "Plain()"]
+
+
+@pytest.fixture
+def notebook() -> dict[str, Any]:
+    return cell(CLASSES)
+
+
+def usual(value: object) -> bytes:
+    """Its pickle, once it was sent a few times."""
+    return [encode(value).data for _ in range(3)][-1]
+
+
+def told(pickles: list[bytes], steps: str, folder: Path) -> Any:
+    """The last of some steps in another process, to which ``read(n)`` gives the value of a pickle."""
+    return elsewhere(pickle.dumps(pickles), f"(read := lambda n: pickle.loads(f[n]), {steps})[-1]", folder)
+
+
+@pytest.mark.parametrize("text", VALUES)
+def test_a_class_is_not_pickled_again_with_each_object(notebook: dict[str, Any], text: str) -> None:
+    value = eval(text, notebook)
+    usual(value)
+    whole = bytecodes(lambda: pickle.loads(dumps_by_value(value)))
+    assert bytecodes(lambda: decode(encode(value))) < whole / 2
+    assert type(decode(encode(value))) is type(value)
+
+
+def test_who_has_never_seen_the_classes_reads_them_and_sends_them_on_as_they_came(
+    notebook: dict[str, Any], tmp_path: Path
+) -> None:
+    values = [eval(text, notebook) for text in VALUES]
+    sent = usual(values)
+    encoded = "__import__('cloudburst_runtime.values').values.encode(read(0)).data"
+    shown, back = told([sent], f"{encoded}, (repr(read(0)), {encoded})", tmp_path)
+    assert shown == repr(values)
+    for value in values:
+        assert definitions.definition(type(value), pytest.fail) in back
+
+
+@pytest.mark.parametrize(
+    ("change", "question", "answer"),
+    [
+        ("RATE = 5", "item.gross", 15),
+        ("def scaled(x): return -x", "item.gross", -3),
+        ("scaled.__defaults__ = (10,)", "item.gross", 60),
+        ("scaled.__kwdefaults__['plus'] = 1", "item.gross", 7),
+        ("scaled.__code__ = (lambda x, by, *, plus: 0).__code__", "item.gross", 0),
+        ("LATE = 'now'", "item.late()", "now"),
+        ("LATE = ['a list']", "item.late()", ["a list"]),
+        ("Base.unit = 'km'", "item.unit", "km"),
+        ("Item.more = 4", "item.more", 4),
+        ("Base.extra.__closure__[0].cell_contents = 9", "item.extra()", 9),
+        ("Base.extra.note = 'new'", "item.extra.note", "new"),
+        ("Colour.shout = lambda self: self.name", "item.colour.shout()", "RED"),
+    ],
+)
+def test_what_is_changed_goes_with_the_next_object(
+    notebook: dict[str, Any], tmp_path: Path, change: str, question: str, answer: object
+) -> None:
+    order = eval("Order([Item(3)])", notebook)
+    before = usual(order)
+    exec(change, notebook)
+    steps = f"read(0), read(0), item := read(1).items[0], {question}"
+    assert told([before, encode(order).data], steps, tmp_path) == answer
+
+
+def test_what_a_reader_did_to_the_class_is_undone_by_the_next_object(
+    notebook: dict[str, Any], tmp_path: Path
+) -> None:
+    steps = "setattr(type(read(0)).__base__, 'unit', 'inch'), read(0).unit"
+    assert told([usual(notebook["Item"](1))], steps, tmp_path) == "m"
+
+
+def test_what_a_reader_added_to_the_class_goes_on_with_it(notebook: dict[str, Any], tmp_path: Path) -> None:
+    encoded = "__import__('cloudburst_runtime.values').values.encode(read(0)).data"
+    sent_on = told([usual(notebook["Item"](1))], f"setattr(type(read(0)), 'more', 4), {encoded}", tmp_path)
+    assert told([sent_on], "read(0).more", tmp_path) == 4
+
+
+@pytest.mark.parametrize("shared", ["[]", "object()", "lambda: 0"])
+def test_what_an_object_shares_with_its_class_stays_one(tmp_path: Path, shared: str) -> None:
+    made = cell(f"""
+        SHARED = {shared}
+        class Holder:
+            def __init__(self): self.held = SHARED
+            def has_it(self): return self.held is SHARED
+        """)
+    assert told([usual(made["Holder"]())], "read(0).has_it()", tmp_path)
+
+
+def test_classes_share_the_variables_that_they_assign(tmp_path: Path) -> None:
+    made = cell("""
+        count = 0
+        class Reads:
+            def get(self): return count
+        class Writes:
+            def bump(self):
+                global count
+                count += 1
+        """)
+    sent = usual([made["Reads"](), made["Writes"]()])
+    assert told([sent], "both := read(0), both[1].bump(), both[0].get()", tmp_path) == 1
+
+
+def test_classes_may_name_each_other(tmp_path: Path) -> None:
+    made = cell("""
+        def other(thing): return Egg() if type(thing) is Hen else Hen()
+        class Hen:
+            next = other
+        class Egg:
+            next = other
+        """)
+    assert told([usual(made["Hen"]())], "type(read(0).next().next()) is type(read(0))", tmp_path)
+
+
+def test_a_class_that_changes_all_the_time_is_soon_left_alone(notebook: dict[str, Any]) -> None:
+    item, apart = notebook["Plain"](), 0
+    for count in range(2 * definitions.AGAIN_AFTER):
+        notebook["Plain"].count = count
+        apart += definitions.__name__.encode() in encode(item).data
+    assert apart == definitions.TRIES_MAX + 2
+
+
+def test_no_more_definitions_are_kept_than_may_be() -> None:
+    for _ in range(definitions.KEPT_MAX + 10):
+        encode(type("Passing", (), {})())
+    assert len(definitions._sent) <= len(definitions._read) <= definitions.KEPT_MAX
