@@ -93,8 +93,12 @@ def plain_arguments(
     >>> plain_arguments("f", (CloudburstReference("key"),), {}) is None
     True
     """
-    if not kwargs and NUMBERS.issuperset(map(type, args)):  # as in most calls that are to be quick
-        return Args(encode_numbers(args), _NO_REFS, _NO_INLINE)
+    for arg in args:  # they are few: a loop begins sooner than `map`
+        if type(arg) not in NUMBERS:
+            break
+    else:
+        if not kwargs:  # as in most calls that are to be quick
+            return Args(encode_numbers(args), _NO_REFS, _NO_INLINE)
     if BY_KEY.isdisjoint(map(type, args)) and BY_KEY.isdisjoint(map(type, kwargs.values())):
         return Args(encode_arguments(name, args, kwargs, settled), _NO_REFS, _NO_INLINE)
     return None

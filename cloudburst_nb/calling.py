@@ -34,6 +34,9 @@ if TYPE_CHECKING:
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.shell.client import ClientShell
 
+ByNode = dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]]
+"""Arguments by position and by keyword, by the name of the function; None stands for the only source."""
+
 KINDS = ("function", "dag")
 TOGETHER_MIN, TOGETHER_MAX = 32, 128
 """So many calls of a ``map`` are sent in one piece: few at first, or the executors would wait for them."""
@@ -97,11 +100,7 @@ class Caller(Connection):
         check_name(name, "DAG" if kind == "dag" else kind)
         check_arguments(args, kwargs, node_args)
         runtimes.settle(self)
-        by_node: dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]] = {}
-        if args or kwargs or not node_args:
-            by_node[None] = (args, kwargs or {})
-        for node, given in (node_args or {}).items():
-            by_node[node] = (tuple(given) if isinstance(given, list) else (given,), {})
+        by_node = _by_node(args, kwargs or {}, node_args or {})
         return self._submit(kind, name, by_node, consistency, output_key, timeout, continuation, retries)
 
     def _call_plain(
@@ -163,7 +162,9 @@ class Caller(Connection):
     ) -> CloudburstFuture:
         nodes = self._nodes[dag.name] = dag.functions
         plain = consistency is None and output_key is None and timeout is None and continuation is None
-        if plain and not node_args and retries is None:
+        if plain and retries is None:
+            if node_args:
+                return self._submit("dag", dag.name, _by_node(args, {}, node_args))
             return self._call_plain("dag", dag.name, args, {}, nodes)
         return self.call(
             dag.name,
@@ -181,7 +182,7 @@ class Caller(Connection):
         self,
         kind: str,
         name: str,
-        by_node: dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]],
+        by_node: ByNode,
         consistency: object = None,
         output_key: str | None = None,
         timeout: float | None = None,
@@ -285,6 +286,13 @@ class Caller(Connection):
         with self._shell.loop.lock:
             stamp = self._shell.core.clock.tick(now_ms())
         self._shell.store("write", done._key, LWW(stamp, self.name, result.value))
+
+
+def _by_node(args: tuple[Any, ...], kwargs: dict[str, Any], node_args: dict[str, Any]) -> ByNode:
+    by_node: ByNode = {None: (args, kwargs)} if args or kwargs or not node_args else {}
+    for node, given in node_args.items():
+        by_node[node] = (tuple(given) if isinstance(given, list) else (given,), {})
+    return by_node
 
 
 def _retries(retries: int | None) -> int | None:

@@ -322,11 +322,10 @@ def cancels(header: Header) -> Effects:
 
 def starts(call: OwnedCall, header: Header, held: Held) -> Effects:
     """A `Call` to each source and to each other node that has fixed arguments, which the header notes."""
-    if held.simple and len(call.args) == 1 and None in call.args:
-        args = call.args[None]
-        return [Send(header.schedule[0], Call(header, 0, args))]
-    by_node = _args_by_node(call, held)
     sources = held.topology.sources
+    if len(sources) == len(call.args) == 1 and None in call.args and (held.simple or not call.pinned):
+        return [Send(header.place(sources[0]), Call(header.brief(), sources[0], call.args[None]))]
+    by_node = _args_by_node(call, held)
     if call.pinned:
         return _starts_behind(call, header, held, by_node)
     header.fixed = [node for node in by_node if node not in sources]
@@ -378,6 +377,8 @@ def _needed(topology: Topology, pinned: Container[int]) -> set[int]:
 
 def together(sends: Effects) -> Effects:
     """The same with the calls of one executor in one message."""
+    if len(sends) == 1:
+        return sends
     gathered = Gathered()
     rest = []
     for send in sends:

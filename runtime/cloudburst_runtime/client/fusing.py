@@ -19,7 +19,6 @@ CALLS_MAX = 64
 """After how many short calls in a row a DAG is fused at the latest, however often that was a mistake."""
 NO_ARGS = encode(((), {}))
 
-_started, _ended = attrgetter("started"), attrgetter("ended")
 _value, _inline = attrgetter("value"), attrgetter("inline")
 
 
@@ -66,7 +65,9 @@ class Fusing:
         if result.given is not None:
             self._short, self._after = 0, min(2 * max(1, self._after), CALLS_MAX)
         elif result.failure is None and len(result.steps) == len(self.names):
-            took_ms = sum(map(_ended, result.steps)) - sum(map(_started, result.steps))
+            took_ms = 0.0
+            for step in result.steps:
+                took_ms += step.ended - step.started
             self._short = self._short + 1 if took_ms <= self._short_ms else 0
 
     def takes(self, call: OwnedCall) -> bool:

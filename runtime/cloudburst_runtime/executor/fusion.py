@@ -25,9 +25,8 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.values import Value
 
-_NO_INPUTS: list[Input] = []
 _NO_TRAIL: Trail = {}
-"""Of the many that have none: one of each, which nobody changes."""
+"""Of the many that have none: one, which nobody changes."""
 
 
 class Fused(FunctionSpec):
@@ -115,15 +114,15 @@ class Walk:
             function = self.function = members[number]
             self.node = nodes[number]
             self.args = None if value is None else Args(value)
-            self.inputs = [given[source] for source in sources] if sources else _NO_INPUTS
+            self.inputs, arrivals, ready_at = [], [], task.ready_at
+            for source in sources:
+                self.inputs.append(given[source])
+                arrivals.append(arrival := arrived[source])
+                if arrival.at > ready_at:
+                    ready_at = arrival.at
             yield self
             gave = self.gave
             value, started, ended = gave.value, gave.started, gave.ended
-            ready_at, intake = task.ready_at, None
-            if sources:
-                arrivals = [arrived[source] for source in sources]
-                ready_at = max([arrival.at for arrival in arrivals])
-                intake = Intake(gave.decode_ms, arrivals)
             steps.append(
                 Step(
                     number,
@@ -134,7 +133,7 @@ class Walk:
                     gave.stdout,
                     gave.stderr,
                     None,
-                    intake,
+                    Intake(gave.decode_ms, arrivals) if sources else None,
                     None,
                     function.version,
                     gave.figures,
