@@ -68,6 +68,10 @@ class Contender:
         """A call that returns its argument."""
         return None
 
+    def noop_with_record(self) -> Probe | None:
+        """The same with an object whose class has to travel, too."""
+        return None
+
     def square_increment(self) -> Probe | None:
         """``square(increment(x))``."""
         return None

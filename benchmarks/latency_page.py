@@ -9,8 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from benchmarks import runs
-from benchmarks.cases.parts import PARTS, WHOLES, title
-from benchmarks.cases.stages import GROUP, TOTAL
+from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, title
 from benchmarks.chosen import ours, row
 from benchmarks.goals import AWAITED, in_plain_python, verdicts
 from benchmarks.table import seconds_text
@@ -36,7 +35,7 @@ cb.summary(futures)  # total, queued, transfer, run; and the stages below
 futures[0].timings["stages"]
 ```
 
-A call of one function has its stages. Those of a DAG overlap: it has `timings["nodes"]`, per function.
+The stages of a DAG are added up along its critical path; `timings["nodes"]` has each function by itself.
 
 ## The stages of a no-op call
 
@@ -55,14 +54,14 @@ rest is Python at work in the client and the executor, one after the other, so i
 interpreter: a few dozen function calls in each process, every one run once, as fast as the caches allow.
 
 That is why a process that waits looks for up to 100 µs whether a message has come before it lets the kernel
-put it to sleep ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)); three times as long
-while messages come so shortly one after the other that a sleep would hardly have begun. If both ends sleep
+put it to sleep ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)); up to four times as
+long while messages come so shortly after each other that a sleep would hardly have begun. If both ends sleep
 between messages, the same call takes up to three times as long, and more of the processors as well: waking
 up costs more than looking, and the processor comes back with cold caches. The ping-pong sleeps, as most
 programs do; so a call can take less than it. A single call after a pause, or on a machine whose cores are all
 taken, has processes to wake up, and takes what it takes without looking.
 
-{parts}## What tracing costs when it is off
+{longer}## What tracing costs when it is off
 
 Nothing. A runtime that is started with `trace=True` puts its stamps in front of the core, the socket's
 `wait` and the sandbox, once, when a process starts
@@ -80,11 +79,12 @@ interpreter's.
 {goals}
 {machines}"""
 
-PARTS_TEXT = """\
-## The parts of longer calls
+LONGER_TEXT = """\
+## The stages of longer calls
 
-What a future's `timings` say of a call, medians again. A part is what goes on at a time: what two executors
-do at once counts once.
+Medians again. A DAG has two stages more:
+
+{more}
 
 {table}
 
@@ -101,12 +101,11 @@ Python does for a call is all the more of it. Earlier runs are of earlier versio
 """
 
 WHY = {
-    "10-way": "eleven tasks run on two executors, six of them one after the other on one, each through the "
-    "executor's stages (**receive** to **end**), and the client encodes the arguments of ten: **queued** and "
-    "**there** in the table of parts; the limit is ten messages of 64 bytes, in two pieces, that nobody "
-    "looks at",
-    "further hop": "a hop is half a ping-pong, and the executor's stages (**receive** to **end**), once; the "
-    "table of parts has ten of them",
+    "10-way": "the eleven functions run as one task, and each has its arguments decoded, its result encoded "
+    "and its step noted (**between**); the client encodes the arguments of ten (**encode**). The limit is "
+    "ten messages of 64 bytes, in two pieces, that nobody looks at",
+    "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
+    "has nine of the first and ten of the others",
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
     "cores that three processes share; each call has a future, a header and retries of its own",
     "shared counter": "it is a call that writes: the stages of the table above, and within **run** a write "
@@ -125,7 +124,8 @@ WHY = {
     "durable puts": "those that wait are synced together; the rest is what a put takes of the store's "
     "processor, and a sync of the disk",
     "no-op call, to": "the sum of the stages of the table above that are not **request** and **reply**",
-    "on two executors": "the stages of the table above, from **receive** to **end**, twice, and the client's",
+    "on two executors": "the stages of the table above, from **receive** to **pack**, twice, a **hop**, "
+    "and the client's; three processes share two cores, so that one waits for its turn at a processor",
     "at dsrr": "what was read, in which version and where it is kept, is noted at each read and travels "
     "along, which takes the time of some more reads; the functions of the case do nothing but read",
     "more functions": "client and executor execute as many bytecodes as with one function "
@@ -135,7 +135,8 @@ WHY = {
     "import": "modules are read and run, which takes as long as the machine needs for it at that time: what "
     "others need for theirs says how fast that is",
     "up, to the first": "what the runtime's processes do in that time is mostly to import, and to fork",
-    "ahead of": "the other system does less for a call: it keeps no record of it, for one",
+    "ahead of": "it is the no-op call, whose stages are above",
+    "get inside": "no message is sent: the key is looked up, its version noted, and its value unpickled",
 }
 """Why a goal whose text has these words is not met."""
 
@@ -153,7 +154,7 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
         **{name: machine[name] for name in ("date", "cores", "python")},
         samples=min(found["samples"] for _, found in measured),
         stages="\n".join(_table(measured)),
-        parts=_parts(result),
+        longer=_longer(result),
         goals="\n".join(_goals(result)),
         machines=MACHINES_TEXT.format(table="\n".join(runs.table(known))) if known else "",
         traced=_median(row(result, TOTAL)),
@@ -177,20 +178,23 @@ def _table(measured: list[tuple[dict[str, Any], dict[str, Any]]]) -> Iterator[st
     yield f"| | the sum of the medians | {seconds_text(whole)} | | |"
 
 
-def _parts(result: dict[str, Any]) -> str:
-    """The section on the parts; empty if they were not measured."""
-    columns = {whole.name: [row(result, title(whole, part)) for part in PARTS] for whole in WHOLES}
-    measured = {name: [found["p50"] for found in column if found] for name, column in columns.items()}
-    measured = {name: figures for name, figures in measured.items() if len(figures) == len(PARTS)}
+def _longer(result: dict[str, Any]) -> str:
+    """The section on longer calls; empty if their stages were not measured."""
+    from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
+
+    columns = {whole.name: [row(result, title(whole, stage)) for stage in DAG_STAGES] for whole in WHOLES}
+    measured = {name: [found["p50"] for found in column] for name, column in columns.items() if all(column)}
     if not measured:
         return ""
-    lines = [f"| part | what goes on | {' | '.join(measured)} |", "|---|---|" + "---:|" * len(measured)]
-    for index, (part, what) in enumerate(PARTS.items()):
-        figures = " | ".join(seconds_text(column[index]) for column in measured.values())
-        lines.append(f"| **{part}** | {what} | {figures} |")
+    lines = [f"| stage | {' | '.join(measured)} |", "|---|" + "---:|" * len(measured)]
+    for stage, *figures in zip(DAG_STAGES, *measured.values(), strict=True):
+        lines.append(
+            f"| **{stage}** | {' | '.join(seconds_text(took) if took else '' for took in figures)} |"
+        )
     sums = " | ".join(seconds_text(sum(column)) for column in measured.values())
-    lines.append(f"| | the sum of the medians | {sums} |")
-    return PARTS_TEXT.format(table="\n".join(lines))
+    lines.append(f"| the sum of the medians | {sums} |")
+    more = [f"- **{stage}**: {what}." for stage, what in DAG_STAGES.items() if stage not in STAGES]
+    return LONGER_TEXT.format(more="\n".join(more), table="\n".join(lines))
 
 
 def _goals(result: dict[str, Any]) -> Iterator[str]:

@@ -73,6 +73,7 @@ cb.down()
         self._names = itertools.count()
         self._stations: list[Any] = []
         self._made: dict[str, Any] = {}
+        self._traced: dict[tuple[Any, ...], tuple[Call, list[list[dict[str, float]]]]] = {}
 
     def start(self) -> None:
         import cloudburst_nb as cb
@@ -114,21 +115,30 @@ cb.down()
         same = self.same
         return timed(lambda: same(1).get(), expect=1)
 
-    def stage(self, name: str) -> Probe:
-        """What one stage of a no-op call takes; the runtime must be traced."""
-        return _figures(lambda: self.same(1), lambda timings: timings["stages"].get(name))
+    def noop_with_record(self) -> Probe:
+        same, record = self.same, work.record()
+        return timed(lambda: same(record).get().name, expect=record.name)
 
-    def parts_of_counter(self, name: str) -> Probe:
-        """What one part of an increment of the shared counter takes (`benchmarks.cases.parts`)."""
-        return _figures(self._counting(), lambda timings: _part_of(timings, name))
+    def stage(self, name: str, making: str, *args: Any) -> Probe:
+        """What one stage takes of the calls that a method makes; the runtime must be traced.
 
-    def parts_of_fan(self, name: str, width: int) -> Probe:
-        """The same of several calls at once and their sum."""
-        return _figures(self._fanning(width), lambda timings: _part_of(timings, name))
+        The stage that is asked for first has the calls made, and the others are read off the same.
+        """
+        if (making, args) not in self._traced:
+            self._traced[making, args] = getattr(self, making)(*args), []
+        call, blocks = self._traced[making, args]
+        rounds = itertools.count()
 
-    def parts_of_chain(self, name: str, length: int) -> Probe:
-        """The same of a chain."""
-        return _figures(self._chaining(length), lambda timings: _part_of(timings, name))
+        def block(count: int, seconds: float) -> list[float]:
+            index = next(rounds)
+            if index == len(blocks):
+                blocks.append(_stages_of(call, count, seconds))
+            return [took.get(name, 0.0) for took in blocks[index]]
+
+        return block
+
+    def calling(self) -> Call:
+        return lambda: self.same(1)
 
     def noop_awaited(self) -> Probe:
         """The same call with ``await``, in one event loop per block."""
@@ -157,20 +167,20 @@ cb.down()
         return self._made[name]
 
     def chain(self, length: int) -> Probe:
-        call = self._chaining(length)
+        call = self.chaining(length)
         return timed(lambda: call().get(), expect=1 + length)
 
-    def _chaining(self, length: int) -> Call:
+    def chaining(self, length: int) -> Call:
         names = [self._function(f"link{index}", work.increment).name for index in range(length)]
         edges = list(itertools.pairwise(names))
         dag = self.cb.dag(f"chain{length}", functions=names, edges=edges)
         return lambda: dag(1)
 
     def fan(self, width: int) -> Probe:
-        call = self._fanning(width)
+        call = self.fanning(width)
         return timed(lambda: call().get(), expect=sum(range(1, width + 1)))
 
-    def _fanning(self, width: int) -> Call:
+    def fanning(self, width: int) -> Call:
         names = [self._function(f"link{index}", work.increment).name for index in range(width)]
         sink = self._function("add", work.add).name
         dag = self.cb.dag("fan", functions=[*names, sink], edges=[(name, sink) for name in names])
@@ -193,6 +203,16 @@ cb.down()
     # ------------------------------------------------------------ arrays and state
 
     def arrays(self, size: int, state: str) -> Probe:
+        call, store = self._stored_arrays(size)
+        return timed(
+            lambda: call().get(), expect=work.sum_of_arrays(size), before=store if state == "cold" else None
+        )
+
+    def summing(self, size: int) -> Call:
+        return self._stored_arrays(size)[0]
+
+    def _stored_arrays(self, size: int) -> tuple[Call, Callable[[], None]]:
+        """What sums ten arrays of the store, and what puts new ones in their place."""
         total = self._function("total", work.total)
         arrays = work.new_arrays(size)
         kept: list[str] = []
@@ -205,21 +225,17 @@ cb.down()
                 self.cb.put(key, array)
 
         store()
-        return timed(
-            lambda: total(*[self.cb.ref(key) for key in kept]).get(),
-            expect=work.sum_of_arrays(size),
-            before=store if state == "cold" else None,
-        )
+        return lambda: total(*[self.cb.ref(key) for key in kept]), store
 
     def there_and_back(self, size: int) -> Probe:
         same, array = self.same, work.value_of(size)
         return timed(lambda: same(array).get().nbytes, expect=array.nbytes)
 
     def counter(self) -> Probe:
-        call = self._counting()
+        call = self.counting()
         return timed(lambda: call().get())
 
-    def _counting(self) -> Call:
+    def counting(self) -> Call:
         def bump(cloudburst: Any) -> None:
             cloudburst.put("counter", 1, lattice="counter")
 
@@ -378,37 +394,13 @@ cb.down()
         return lambda count, seconds: [sample / length for sample in chain(count, seconds)]
 
 
-def _figures(call: Call, figure: Callable[[dict[str, Any]], float | None]) -> Probe:
-    """A probe that reads a figure off the timings of each of some calls, one after the other.
+def _stages_of(call: Call, count: int, seconds: float) -> list[dict[str, float]]:
+    """The stages of each of some calls, one after the other."""
+    futures: list[Any] = []
 
-    Not all have it: a call that is done before it is waited for has no last stage.
-    """
+    def once() -> None:
+        futures.append(call())
+        futures[-1].get()
 
-    def block(count: int, seconds: float) -> list[float]:
-        futures: list[Any] = []
-
-        def once() -> None:
-            futures.append(call())
-            futures[-1].get()
-
-        samples: list[float] = []
-        while not samples:
-            timed(once)(count, seconds)
-            samples = [took for future in futures if (took := figure(future.timings)) is not None]
-        return samples
-
-    return block
-
-
-def _part_of(timings: dict[str, Any], name: str) -> float:
-    """A part of a call (`benchmarks.cases.parts`), in seconds.
-
-    Examples
-    --------
-    >>> timings = {"total": 10.0, "transfer": 5.0, "return": 2.0, "queued": 1.0, "run": 4.0}
-    >>> [_part_of(timings, name) for name in ("there", "queued", "run", "back")]
-    [3.0, 1.0, 4.0, 2.0]
-    """
-    back = timings.get("return", 0.0)
-    figures = {"there": timings["transfer"] - back, "back": back}
-    return float(figures[name] if name in figures else timings[name])
+    timed(once)(count, seconds)
+    return [future.timings["stages"] for future in futures]

@@ -5,6 +5,7 @@ Law: a module that every worker can import, with nothing in it but this work.
 
 from __future__ import annotations
 
+import dataclasses
 from typing import Any
 
 import numpy
@@ -36,6 +37,17 @@ def add(*numbers: int) -> int:
 def total(*arrays: Any) -> float:
     """The sum of all elements of some arrays."""
     return float(sum(array.sum() for array in arrays))
+
+
+def record() -> Any:
+    """An object of a dataclass that no worker can import, as those of a notebook are."""
+
+    @dataclasses.dataclass
+    class Record:
+        number: int
+        name: str
+
+    return Record(1, "one")
 
 
 def value_of(size: int) -> Any:

@@ -55,8 +55,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         user code), ``total``, and ``return``, what of the transfer was the way back (unknown to a client on
         another host). If it took long to load the function there, such as for the ``__init__`` of a class,
         ``load`` is what of ``queued`` went into that. For a DAG also ``nodes``, the same per function. Empty
-        until it is done. In a runtime that is up with ``trace=True`` a call of one function has ``stages``
-        besides, in their order.
+        until it is done. In a runtime that is up with ``trace=True`` a call has ``stages`` besides, in
+        their order; those of a DAG are added up along its critical path.
     stdout, stderr : str
         What the call has printed; live while a long call runs, complete when it is done.
     figures : list of Picture
@@ -491,8 +491,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             return {}
         timings = past.timings
         trace = self._client._shell.trace
-        if trace is not None and len(past.steps) == 1:
-            timings["stages"] = trace.stages(self._number, past.steps[0])
+        if trace is not None:
+            timings["stages"] = trace.stages(self._number, past.steps)
         return timings
 
     def _past(self) -> PastCall | None:

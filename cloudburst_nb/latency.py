@@ -46,7 +46,7 @@ class Summary:
     total, queued, transfer, run : Percentiles
         ``summary.total.p99``.
     stages : dict of str to Percentiles
-        The stages that calls of one function went through, if the runtime is up with ``trace=True``.
+        The stages that the calls went through, if the runtime is up with ``trace=True``.
 
     Examples
     --------

@@ -1,18 +1,55 @@
-"""Where the time of a no-op call goes: a runtime that takes the stamps of each stage."""
+"""Where the time of calls goes: runtimes that take the stamps of each stage.
+
+Law: all stages of a kind of call are read off the same calls, and together they are the whole of them.
+"""
 
 from __future__ import annotations
+
+from typing import Any, NamedTuple
 
 from benchmarks.case import Case, Effort, cases_of, messages_limit
 
 GROUP = "Where the time of a call goes"
 TOTAL = "the whole call, traced"
 TRACED = {"trace": True, "only_for": "stages"}
+IN_TURN = {**TRACED, "policy": "round-robin"}
+
+
+class Whole(NamedTuple):
+    """What is taken apart: its name, what makes its calls and of what, and the options of its runtime."""
+
+    name: str
+    making: tuple[Any, ...]
+    options: dict[str, Any] = TRACED
+
+
+WHOLES = (
+    Whole("shared counter", ("counting",)),
+    Whole("10 × 8 MB, hot", ("summing", 8_000_000)),
+    Whole("10 at once and their sum", ("fanning", 10)),
+    Whole("chain of 2 on two executors", ("chaining", 2), IN_TURN),
+    Whole("chain of 10 on two executors", ("chaining", 10), IN_TURN),
+)
+
+
+def title(whole: Whole, stage: str) -> str:
+    """What the case of one of its stages is called."""
+    return f"{whole.name}: {stage}"
 
 
 @cases_of
 def stages(effort: Effort) -> list[Case]:
-    """The traced call as a whole, and a case for each of its stages."""
-    from cloudburst_runtime.shell.tracing import STAGES
+    """The traced no-op as a whole, a case for each of its stages, and for each of those of longer calls."""
+    from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
 
-    whole = Case(GROUP, TOTAL, "noop", peers=False, options=TRACED, **messages_limit("ping_pong"))
-    return [whole, *[Case(GROUP, name, "stage", (name,), peers=False, options=TRACED) for name in STAGES]]
+    return [
+        Case(GROUP, TOTAL, "noop", peers=False, options=TRACED, **messages_limit("ping_pong")),
+        *(Case(GROUP, name, "stage", (name, "calling"), peers=False, options=TRACED) for name in STAGES),
+        *(
+            Case(
+                GROUP, title(whole, name), "stage", (name, *whole.making), peers=False, options=whole.options
+            )
+            for whole in (() if effort.quick else WHOLES)
+            for name in DAG_STAGES
+        ),
+    ]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from benchmarks import work
+from benchmarks.measure import Probe, timed
 from benchmarks.peers.pools import WORKERS, Pool
 
 
@@ -33,3 +35,7 @@ pool.shutdown()
 
         self.pool = loky.get_reusable_executor(max_workers=WORKERS, timeout=None)
         self.warm()
+
+    def noop_with_record(self) -> Probe:
+        submit, record = self.pool.submit, work.record()
+        return timed(lambda: submit(work.same, record).result().name, expect=record.name)

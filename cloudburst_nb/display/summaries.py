@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from cloudburst_nb.display.futures import STAGES
 from cloudburst_nb.display.html import STATES, bold, card, faint, line, spans, table
 from cloudburst_nb.latency import Percentiles, microseconds
-from cloudburst_runtime.shell.tracing import STAGES as WHAT
+from cloudburst_runtime.shell.tracing import DAG_STAGES as WHAT
 
 if TYPE_CHECKING:
     from cloudburst_nb.latency import Summary
@@ -27,7 +27,7 @@ def html(summary: Summary) -> str:
         stages = microseconds(summary.stages)
         longest = max(values.p50 for values in stages.values())
         parts += [
-            line(faint("stages of the calls of one function, in microseconds; the bars are medians")),
+            line(faint("stages of the calls, in microseconds; the bars are medians")),
             table(list(_rows(stages, longest, "µs")), HEADINGS),
         ]
     return card(STATES["done"], *parts)

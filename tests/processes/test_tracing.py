@@ -10,8 +10,9 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.future import CloudburstFuture
-from cloudburst_runtime.shell.tracing import STAGES
-from tests.processes.watching import PATIENCE, forget_all
+from cloudburst_runtime.messages import Arrival, Intake, Step
+from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES, stages
+from tests.processes.watching import PATIENCE, eventually, forget_all
 
 
 @pytest.fixture(scope="module")
@@ -55,12 +56,13 @@ def test_calls_that_were_not_waited_for_one_by_one_have_what_happened_until_they
         assert list(future.timings["stages"])[:13] == list(STAGES)[:13]
 
 
-def test_a_dag_has_its_nodes_and_a_failed_call_its_stages(traced: Client) -> None:
+def test_calls_that_failed_have_their_stages(traced: Client) -> None:
     bad = traced.function(lambda x: 1 / x, name="bad")
     same = traced.function(lambda x: x, name="same")
-    future = traced.dag("pair", same >> bad)(0)
+    pair = traced.dag("pair", same >> bad)
+    future = waited_for(lambda: pair(0))
     assert isinstance(future.exception(PATIENCE), ZeroDivisionError)
-    assert "stages" not in future.timings
+    assert list(future.timings["stages"]) == list(DAG_STAGES)
     future = waited_for(lambda: bad(0))
     assert isinstance(future.exception(PATIENCE), ZeroDivisionError)
     assert list(future.timings["stages"]) == list(STAGES)
@@ -84,6 +86,34 @@ def test_a_runtime_that_is_not_traced_has_nothing_in_front_of_its_cores(alone: N
         assert "stages" not in future.timings
     with cb.up(executors=(1, 1), trace=True):
         assert cb.function(in_front, name="in_front")().get(PATIENCE) == ["ExecutorTrace", "wait"]
+
+
+@pytest.mark.parametrize(("policy", "link"), [("locality", "between"), ("round-robin", "hop")])
+def test_the_stages_of_a_chain_are_all_of_it_however_it_is_run(alone: None, policy: str, link: str) -> None:
+    with cb.up(executors=(2, 2), trace=True, policy=policy):
+        first, second, third = (cb.function(lambda x: x + 1, name=name) for name in "abc")
+        chain = cb.dag("chain", first >> second >> third)
+
+        def is_linked() -> bool:
+            timings = waited_for(lambda: chain(0)).timings
+            took = timings["stages"]
+            assert list(took) == list(DAG_STAGES)
+            assert (
+                sum(took.values()) - took["encode"] - took["resume"] <= timings["total"] <= sum(took.values())
+            )
+            assert took["run"] == pytest.approx(timings["run"])
+            return all(took[name] > 0 for name in (link, "receive", "turn", "prepare", "pack", "end"))
+
+        eventually(is_linked)
+
+
+def test_of_branches_that_ran_side_by_side_the_one_counts_that_was_waited_for() -> None:
+    quick = Step(0, "e1", 0.0, 8.0, 9.0, stamps=[4.0, 5.0, 6.0, 7.0, 10.0])
+    slow = Step(1, "e2", 0.0, 8.0, 108.0, stamps=[4.0, 5.0, 6.0, 7.0, 109.0])
+    both = Intake(0.0, [Arrival(1, 5, 130.0), Arrival(0, 5, 10.0)])
+    join = Step(2, "e1", 0.0, 133.0, 135.0, intake=both, stamps=[129.0, 130.0, 131.0, 132.0, 136.0, 137.0])
+    took = stages([1.0, 2.0, 3.0, 138.0, 139.0, 140.0, 141.0], [slow, quick, join])
+    assert (took["run"], took["hop"], sum(took.values())) == pytest.approx((0.102, 0.020, 0.140))
 
 
 def in_front() -> list[str]:

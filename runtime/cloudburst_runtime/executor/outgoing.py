@@ -89,7 +89,7 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
     version, printed, errors = task.function.version, outcome.stdout, outcome.stderr
     started, ended, shown = outcome.started, outcome.ended, outcome.figures
     step = Step(
-        0, executor, task.ready_at, started, ended, printed, errors, None, intake, None, version, shown
+        0, executor, task.ready_at, started, ended, printed, errors, None, intake, task.stamps, version, shown
     )
     return Result(number, 0, outcome.value, [step], outcome.failure, clock, floor)
 
@@ -157,7 +157,7 @@ def step_of(task: Task, outcome: Outcome, executor: PeerName, witness: Witness |
         outcome.stderr,
         witness,
         _intake(task, outcome) if told else None,
-        None,
+        task.stamps,
         0 if task.function is None else task.function.version,
         outcome.figures,
     )

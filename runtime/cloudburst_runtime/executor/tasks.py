@@ -147,6 +147,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     """What has been sent of it already, while it still counts as running (`Gave`)."""
     hits: int = 0
     misses: int = 0
+    stamps: list[Millis] | None = None
+    """For its step, if the runtime is traced (`shell.tracing`)."""
 
     @property
     def targets(self) -> tuple[int, ...]:

@@ -12,16 +12,20 @@ it is.
 
 An executor's stamps travel in the `Step` of its task; the client keeps its own. Both are of the host's
 monotonic clock, so a client on another host has no stages.
+
+The stages of a DAG are added up along its *critical path*: back from the last step, by way of the input that
+was made last. Where one executor has run all steps, none overlap, and all count.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections import OrderedDict
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.client.calls import OwnedCall, Submit, SubmitAll
-from cloudburst_runtime.effects import Core, Received, Send
+from cloudburst_runtime.effects import Core, Hand, Received, Send
 from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran, Task
 from cloudburst_runtime.ids import Millis, TaskId
 from cloudburst_runtime.messages import Call, Calls, Result, Results, Step, Trigger, Triggers
@@ -49,27 +53,69 @@ STAGES = {
 }
 """The stages of one call, in their order, and what happens in each."""
 
+_PACKED = list(STAGES).index("pack") + 1
+DAG_STAGES = {
+    **dict(list(STAGES.items())[:_PACKED]),
+    "between": "executor: from one function to the next, within a DAG that runs as one task",
+    "hop": "a step is ended, its trigger is encoded and sent, and the next executor wakes up",
+    **dict(list(STAGES.items())[_PACKED:]),
+}
+"""Those of a call of several steps."""
+
+UNKNOWN = 0.0
+"""In place of a stamp that was not taken: its stage is a part of the next one."""
+
 TRACES_MAX = 20_000
 """So many calls' stamps a client keeps, and tasks' an executor."""
 
 Stamps = list[Millis]
 
 
-def stages(mine: Stamps, step: Step) -> dict[str, float]:
-    """The seconds that each stage took, of a call that was a single task; empty if it was not traced.
+def stages(mine: Stamps, steps: list[Step]) -> dict[str, float]:
+    """The seconds that each stage of a call took; empty if it was not traced.
 
     Examples
     --------
     >>> step = Step(0, "e1", 0.0, 8.0, 9.0, stamps=[4.0, 5.0, 6.0, 7.0, 10.0, 11.0])
-    >>> took = stages([1.0, 2.0, 3.0, 12.0, 13.0, 14.0, 15.0], step)
+    >>> took = stages([1.0, 2.0, 3.0, 12.0, 13.0, 14.0, 15.0], [step])
     >>> list(took) == list(STAGES), set(took.values())
     (True, {0.001})
     """
-    theirs = step.stamps
-    if not theirs or len(mine) < 6:
+    if len(mine) < 6:
         return {}
-    marks = [*mine[:3], *theirs[:4], step.started, step.ended, *theirs[4:], *mine[3:]]
-    return {name: (end - start) / 1000.0 for name, start, end in zip(STAGES, marks, marks[1:], strict=False)}
+    names = list(STAGES if len(steps) == 1 else DAG_STAGES)
+    took, reached = dict.fromkeys(names if len(mine) > 6 else names[:-1], 0.0), mine[0]
+    for name, end in _ends(mine, _critical_path(steps)):
+        if end > reached:  # else it went on beside an earlier stage
+            took[name] += (end - reached) / 1000.0
+            reached = end
+    return took
+
+
+def _ends(mine: Stamps, path: list[Step]) -> Iterator[tuple[str, Millis]]:
+    """Each stage that a call went through, and when it was over."""
+    yield from zip(("encode", "place"), mine[1:], strict=False)
+    for step in path:
+        stamps, first = step.stamps or [], step is path[0]
+        yield from zip(("request" if first else "hop", "receive", "accept", "turn"), stamps, strict=False)
+        yield "prepare" if first or any(stamps[:4]) else "between", step.started
+        yield "run", step.ended
+        yield from zip(("pack", "end"), stamps[4:], strict=False)
+    yield from zip(("reply", "read", "resolve", "resume"), mine[3:], strict=False)
+
+
+def _critical_path(steps: list[Step]) -> list[Step]:
+    """The steps that a call has waited for, one after the other."""
+    if len({step.executor for step in steps}) == 1:
+        return sorted(steps, key=lambda step: step.started)
+    by_node, path = {step.node: step for step in steps}, [steps[-1]]
+    while (intake := path[-1].intake) is not None:
+        ran = [arrival for arrival in intake.arrivals if arrival.source in by_node]  # others were pinned
+        if not ran:
+            break
+        last = max(ran, key=lambda arrival: by_node[arrival.source].ended)
+        path.append(by_node[last.source])
+    return path[::-1]
 
 
 class _Traced:
@@ -77,7 +123,7 @@ class _Traced:
 
     def __init__(self, core: Core, hub: Hub) -> None:
         self.core = core
-        self.kept: dict[Any, Stamps] = {}
+        self.kept: OrderedDict[Any, Stamps] = OrderedDict()
         self.woken = 0.0
         wait, catch = hub.wait, hub.catch
 
@@ -103,7 +149,7 @@ class _Traced:
     def keep(self, key: Any, stamps: Stamps) -> None:
         self.kept[key] = stamps
         if len(self.kept) > TRACES_MAX:
-            del self.kept[next(iter(self.kept))]
+            self.kept.popitem(last=False)  # a dict would look for its first key past all that it has lost
 
 
 class ClientTrace(_Traced):
@@ -124,9 +170,9 @@ class ClientTrace(_Traced):
         shell.wait = self._waited  # type: ignore[method-assign]
         shell.loop.core = self
 
-    def stages(self, number: int, step: Step) -> dict[str, float]:
+    def stages(self, number: int, steps: list[Step]) -> dict[str, float]:
         """The stages of a call, as `stages`."""
-        return stages(self.kept.get(number, []), step)
+        return stages(self.kept.get(number, []), steps)
 
     def _begin(self) -> int:
         begun = clock()
@@ -143,9 +189,9 @@ class ClientTrace(_Traced):
 
     def handle(self, event: Any, now: Millis) -> list[Any]:
         """Take one event."""
-        if isinstance(event, Submit | SubmitAll):
+        if type(event) is Submit or type(event) is SubmitAll:
             traced = self._submitted(event.calls if isinstance(event, SubmitAll) else [event.call])
-        elif type(event) is Received and isinstance(event.message, Result | Results):
+        elif type(event) is Received and type(event.message) in (Result, Results):
             traced = self._arrived(_results_in(event.message))
         else:
             return self.core.handle(event, now)
@@ -163,7 +209,7 @@ class ClientTrace(_Traced):
 
     def _arrived(self, results: list[Result]) -> list[Stamps]:
         """Of the calls that end now; a repetition is none of them."""
-        traced = [self.kept.get(result.number, []) for result in results]
+        traced = [self.kept.get(result.number, []) for result in results if result.given is None]
         traced = [stamps for stamps in traced if len(stamps) == 3]
         for stamps in traced:
             self._resolved = stamps
@@ -184,37 +230,32 @@ class ExecutorTrace(_Traced):
         running = clock()
         outcomes = self._run(tasks)
         ran = clock()
-        for task in tasks:
-            self.kept.get(task.id, []).extend((running, ran))
+        for task, outcome in zip(tasks, outcomes, strict=True):
+            begun = [*self.kept.pop(task.id, [UNKNOWN] * 3), running]  # this executor may have fed it
+            task.stamps = [*begun, ran]
+            if outcome.steps is not None:  # a whole DAG
+                outcome.steps[0].stamps = begun
+                outcome.steps[-1].stamps = [*(outcome.steps[-1].stamps or [UNKNOWN] * 4), ran]
         return outcomes
 
     def handle(self, event: Any, now: Millis) -> list[Any]:
         """Take one event."""
         read = clock()
         effects = self.core.handle(event, now)
-        if type(event) is Gave:
-            self._tell([event.task], effects)
-        elif type(event) is Ran:
-            self._tell(event.tasks, effects)
+        if type(event) is Gave or type(event) is Ran:
+            self._tell(effects)
         elif type(event) is Received:
             for task_id in _tasks(event.message):
                 self.keep(task_id, [self.woken, read, clock()])
         return effects
 
-    def _tell(self, tasks: list[Task], effects: list[Any]) -> None:
-        """Let the outcomes that are sent now carry the stamps of their tasks."""
+    def _tell(self, effects: list[Any]) -> None:
+        """Let the results that are sent now say when they were worded."""
         ended = clock()
-        sent = {
-            (effect.peer, result.number): result
-            for effect in effects
-            if type(effect) is Send
-            for result in _results_in(effect.message)
-        }
-        for task in tasks:
-            stamps = self.kept.pop(task.id, [])
-            result = sent.get((task.id.client, task.id.number))
-            if result is not None and result.steps:
-                result.steps[-1].stamps = [*stamps, ended]
+        for effect in effects:
+            for result in _results_in(effect.message) if type(effect) in (Send, Hand) else ():
+                if result.steps and (stamps := result.steps[-1].stamps):
+                    stamps.append(ended)
 
 
 def _results_in(message: Any) -> list[Result]:
