@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import gc
 import pickle
+import sys
+import types
+import weakref
 from pathlib import Path
 from typing import Any
 
+import cloudpickle
 import pytest
 
 from cloudburst_runtime import definitions
-from cloudburst_runtime.values import decode, dumps_by_value, encode
-from tests.packing import cell, elsewhere
+from cloudburst_runtime.values import BY_VALUE, decode, dumps_by_value, encode
+from tests.packing import MODEL, cell, elsewhere
 from tests.test_growth import bytecodes
 
 CLASSES = """
@@ -105,6 +110,7 @@ def test_who_has_never_seen_the_classes_reads_them_and_sends_them_on_as_they_cam
         ("LATE = 'now'", "item.late()", "now"),
         ("LATE = ['a list']", "item.late()", ["a list"]),
         ("Base.unit = 'km'", "item.unit", "km"),
+        ("Item.__annotations__['new'] = int", "'new' in type(item).__annotations__", True),
         ("Item.more = 4", "item.more", 4),
         ("Base.extra.__closure__[0].cell_contents = 9", "item.extra()", 9),
         ("Base.extra.note = 'new'", "item.extra.note", "new"),
@@ -121,6 +127,12 @@ def test_what_is_changed_goes_with_the_next_object(
     assert told([before, encode(order).data], steps, tmp_path) == answer
 
 
+def test_so_does_a_new_name(notebook: dict[str, Any], tmp_path: Path) -> None:
+    usual(notebook["Plain"])
+    notebook["Plain"].__name__ = "Thing"
+    assert told([encode(notebook["Plain"]).data], "read(0).__name__", tmp_path) == "Thing"
+
+
 def test_what_a_reader_did_to_the_class_is_undone_by_the_next_object(
     notebook: dict[str, Any], tmp_path: Path
 ) -> None:
@@ -134,7 +146,7 @@ def test_what_a_reader_added_to_the_class_goes_on_with_it(notebook: dict[str, An
     assert told([sent_on], "read(0).more", tmp_path) == 4
 
 
-@pytest.mark.parametrize("shared", ["[]", "object()", "lambda: 0"])
+@pytest.mark.parametrize("shared", ["[]", "object()", "lambda: 0", "'not set!'", "('all',)"])
 def test_what_an_object_shares_with_its_class_stays_one(tmp_path: Path, shared: str) -> None:
     made = cell(f"""
         SHARED = {shared}
@@ -179,6 +191,86 @@ def test_a_class_that_changes_all_the_time_is_soon_left_alone(notebook: dict[str
 
 
 def test_no_more_definitions_are_kept_than_may_be() -> None:
-    for _ in range(definitions.KEPT_MAX + 10):
-        encode(type("Passing", (), {})())
-    assert len(definitions._sent) <= len(definitions._read) <= definitions.KEPT_MAX
+    for number in range(definitions.KEPT_MAX + 10):
+        usual(type(f"Passing{number}", (), {})())
+    assert 0 < len(definitions._sent) <= len(definitions._read) <= definitions.KEPT_MAX
+
+
+@pytest.mark.parametrize(
+    ("text", "question"),
+    [
+        ("class A: __all__ = []\nvalue = A(), A.__all__", "v[0].__all__ is v[1]"),
+        ("import enum\nclass E(enum.Enum): A = [1]\nvalue = E.A, E.A.value", "v[0].value is v[1]"),
+        ("h = lambda: 0\nclass A: f = h\nclass B(A): g = h\nvalue = B", "v.f is v.g"),
+        ("h = lambda: 0\nh.n = 0\nclass A: f = h\nclass B: f = h\nvalue = A, B", "v[0].f is v[1].f"),
+    ],
+)
+def test_what_can_be_changed_does_not_arrive_twice(tmp_path: Path, text: str, question: str) -> None:
+    assert told([usual(cell(text)["value"])], f"v := read(0), {question}", tmp_path)
+
+
+def test_a_class_whose_cell_has_run_again_is_let_go() -> None:
+    """With it goes all that its methods have for globals: in an executor, what a function has captured."""
+    first = weakref.ref(type(pickle.loads(usual(cell(MODEL)["Model"](1)))))
+    usual(cell(MODEL)["Model"](1))
+    gc.collect()
+    assert first() is None
+
+
+def test_what_many_classes_have_in_common_is_not_sent_with_each() -> None:
+    base = type("Base", (), {"text": "x" * 10_000})
+    value = [type(f"Sub{number}", (base,), {})() for number in range(30)]
+    assert len(usual(value)) < 2 * len(dumps_by_value(value))
+
+
+def test_a_class_that_another_thread_changes_meanwhile_is_not_remembered_so() -> None:
+    cls: Any = type("Model", (), {"training": False})
+    states = iter([True])
+
+    def dumps(value: object) -> bytes:
+        cls.training = next(states, False)
+        data, cls.training = b"%r" % cls.training, False
+        return data
+
+    definitions.definition(cls, dumps)
+    assert definitions.definition(cls, dumps) == b"False"
+
+
+def test_a_module_that_is_to_go_by_value_from_now_on_does(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    module = types.ModuleType("only_here")
+    exec("def one(): return 1", vars(module))
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+    value = cell("class A:\n def get(self): return one()", one=module.one)["A"]()
+    usual(value)
+    cloudpickle.register_pickle_by_value(module)
+    try:
+        assert told([encode(value).data], "read(0).get()", tmp_path) == 1
+    finally:
+        cloudpickle.unregister_pickle_by_value(module)
+
+
+def test_it_takes_no_more_beside_hundreds_of_modules(
+    notebook: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    value, counts = notebook["Plain"](), []
+    modules = [types.ModuleType(f"beside{number}") for number in range(300)]
+    for module in modules:
+        monkeypatch.setitem(sys.modules, module.__name__, module)
+    for some in (modules, []):
+        BY_VALUE.set(some)
+        usual(value)
+        counts.append(bytecodes(lambda: encode(value)))
+    assert counts[0] < 1.1 * counts[1]
+
+
+def test_a_class_that_comes_back_is_not_made_a_second_time() -> None:
+    made = cell("""
+        class Base:
+            known = {}
+            def __init_subclass__(cls): Base.known[cls.__name__] = cls
+        class Sub(Base): ...
+        """)
+    decode(encode(made["Sub"]()))
+    assert made["Base"].known == {"Sub": made["Sub"]}

@@ -9,6 +9,8 @@ from __future__ import annotations
 import types
 from typing import Any
 
+from cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_ID
+
 from . import inplace
 from .config import PYTHON
 from .errors import SerializationError
@@ -37,9 +39,13 @@ def code(name: str, python: str, *parts: Any) -> types.CodeType:
 
 
 def empty_class(name: str, python: str, make: Any, *parts: Any) -> Any:
-    """What ``make`` makes of the parts: a class, before anything that is in it is read."""
+    """What ``make`` makes of the parts: a class, before anything that is in it is read.
+
+    One that is here already is not made again, only to be dropped: ``__init_subclass__`` would hear of that.
+    """
     check(name, python)
-    return make(*parts)
+    known = _DYNAMIC_CLASS_TRACKER_BY_ID.get(parts[-2])  # where cloudpickle has the identity, of enums too
+    return make(*parts) if known is None else known
 
 
 def has_code(cls: type) -> bool:

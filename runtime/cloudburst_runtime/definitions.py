@@ -20,8 +20,8 @@ from .makeup import Makeup, Unsteady
 
 KEPT_MAX = 256
 """So many definitions are known at a time."""
-BYTES_MAX = 65_536
-"""A longer one is not kept."""
+BYTES_MAX = 32_768
+"""How long those in one value may be together: each has its own copy of bases and constants."""
 TRIES_MAX, AGAIN_AFTER = 4, 64
 """A class that was looked through so often in vain is left alone, but for once in so many times."""
 
@@ -30,6 +30,9 @@ class _Definition(NamedTuple):
     cls: type
     data: bytes
     makeup: Makeup
+    is_sure: bool
+    """Whether it came so, or was pickled so twice: another thread may have changed the class meanwhile, and
+    changed it back."""
 
 
 _sent: dict[int, _Definition] = {}
@@ -44,14 +47,21 @@ def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
     """
     known = _sent.get(id(cls))
     if known is not None and _holds(known):
-        return known.data
-    makeup = _makeup(cls)
+        if known.is_sure:
+            return known.data
+        makeup: Makeup | None = known.makeup
+    else:
+        makeup = _makeup(cls)
     if makeup is None:
         return None
-    data = dumps((cls, sorted(makeup.names)))
+    try:
+        data = dumps((cls, sorted(makeup.names)))
+    except Unsteady:
+        return None
     if len(data) > BYTES_MAX:
         return None
-    _sent[id(cls)] = _keep(cls, data, makeup)
+    is_sure = known is not None and known.makeup is makeup and known.data == data and makeup.holds()
+    _sent[id(cls)] = _keep(_Definition(cls, data, makeup, is_sure))
     return data
 
 
@@ -64,7 +74,7 @@ def defined(data: bytes) -> type:
     cls, names = read
     makeup = _makeup(cls)
     if makeup is not None:
-        known = _keep(cls, data, makeup)
+        known = _keep(_Definition(cls, data, makeup, is_sure=True))
         if inplace.has_come(cls) and makeup.names.issubset(names):  # it goes on as it came
             _sent[id(cls)] = known
     return cls
@@ -93,8 +103,16 @@ def _makeup(cls: type) -> Makeup | None:
         return None
 
 
-def _keep(cls: type, data: bytes, makeup: Makeup) -> _Definition:
+def _keep(new: _Definition) -> _Definition:
+    """What it replaces is let go: the globals of a class's methods may be large."""
+    cls = new.cls
+    for old in list(_read.values()):
+        is_namesake = old.cls.__name__ == cls.__name__ and old.cls.__module__ == cls.__module__
+        if is_namesake and not (old.cls is cls and old.makeup.holds()):
+            _read.pop(old.data, None)
+            if _sent.get(id(old.cls), old).data == old.data:
+                _sent.pop(id(old.cls), None)
     if len(_read) >= KEPT_MAX:
         forget()
-    known = _read[data] = _Definition(cls, data, makeup)
-    return known
+    _read[new.data] = new
+    return new

@@ -3,6 +3,7 @@
 Law: in doubt there is no `Makeup`. One is had only of a class that reaches nothing but constants, what is
 imported, and functions and classes of which the same is true. A list, an array or any other object may be
 changed in place, and may be a part of the value that the class travels with: the two are to stay one.
+Texts and tuples may become two, as they do with any class that is imported; unless its code asks with ``is``.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ import sys
 import types
 import typing
 from collections.abc import Iterable
-from itertools import chain, repeat
-from operator import is_
+from itertools import chain, pairwise, repeat
+from operator import attrgetter, is_
 from typing import Any
 
 from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, _should_pickle_by_reference
@@ -23,7 +24,7 @@ from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, 
 from . import annotated
 
 PARTS_MAX = 5_000
-"""To look through more takes about as long as to pickle them."""
+"""To look at more takes about as long as to pickle them."""
 
 _CONSTANTS = frozenset(
     (
@@ -36,22 +37,33 @@ _CONSTANTS = frozenset(
 _WRAPPERS = frozenset((property, staticmethod, classmethod))
 _BOOKS = frozenset((dict, list, set, types.MappingProxyType))
 """In what Python keeps its books on a class: fields, annotations, members."""
-_NOT_SENT = frozenset((*annotated.LEFT_OUT, "__annotate_func__"))
+_BOOK_NAMES = frozenset(
+    (
+        *("__annotations__", "__annotations_cache__", "__slots__", "__slotnames__"),
+        *("__dataclass_fields__", "_field_defaults"),
+        *("_member_names_", "_member_map_", "_value2member_map_"),
+        *("_hashable_values_", "_unhashable_values_", "_unhashable_values_map_"),
+    )
+)
+"""Under which names."""
+_NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__"))
+_REACH_ANYTHING = frozenset(("globals", "eval", "exec"))
 _SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
 _SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
 _MISSING = object()
+_name = attrgetter("__name__")
 
 
 class Unsteady(Exception):
-    """A class reaches something of which nobody can quickly say that it is as it was."""
+    """A class cannot be pickled by itself and remembered: it has to go with all else that a value has."""
 
 
-def is_imported(part: Any) -> bool:
+def travels_by_name(part: Any) -> bool:
     """Whether a class, function or module travels by its name.
 
     Examples
     --------
-    >>> is_imported(dict), is_imported(lambda: 0)
+    >>> travels_by_name(dict), travels_by_name(lambda: 0)
     (True, False)
     """
     return bool(_should_pickle_by_reference(part) or part in _BUILTIN_TYPE_NAMES)
@@ -88,12 +100,16 @@ class Makeup:
         self._tables: list[Iterable[Any]] = []
         self._spaces: list[dict[str, Any]] = []
         self._globals: list[str] = []
+        self._classes: list[type] = []
+        self._owners: dict[types.FunctionType, type] = {}
         self._within: list[type] = []
         self._seen: dict[tuple[int, int], Any] = {}
         self._modules: int | None = None
         """How many there were, if it names one: what is imported of a package goes along."""
         self._class(cls)
         self._parts = self._look()
+        if len(self._parts) > PARTS_MAX:
+            raise Unsteady
 
     def holds(self) -> bool:
         """Whether each of the places still has the very same object in it."""
@@ -108,6 +124,7 @@ class Makeup:
         parts = gc.get_referents(*self._holders)
         parts += chain.from_iterable(self._tables)  # keys that are texts are no referents
         parts += map(dict.get, self._spaces, self._globals, repeat(_MISSING))
+        parts += map(_name, self._classes)
         return parts
 
     def _all(self, parts: Iterable[Any]) -> None:
@@ -124,12 +141,12 @@ class Makeup:
         if kind is tuple or kind is frozenset:
             self._all(part)
         elif issubclass(kind, type):
-            if part is not self._within[-1] and not is_imported(part):
+            if part is not self._within[-1] and not travels_by_name(part):
                 self._class(part)
         elif kind is types.FunctionType:
-            if not is_imported(part):
+            if not travels_by_name(part):
                 self._function(part)
-        elif kind is types.ModuleType and is_imported(part):
+        elif kind is types.ModuleType and travels_by_name(part):
             self._modules = len(sys.modules)
         elif kind is types.BuiltinFunctionType:
             self._all([] if type(part.__self__) is types.ModuleType else [part.__self__])
@@ -159,6 +176,9 @@ class Makeup:
     def _class(self, cls: type) -> None:
         if type(cls) not in (type, enum.EnumType) or cls in self._within:
             raise Unsteady
+        if cls in self._classes:
+            return
+        self._classes.append(cls)
         self._within.append(cls)
         self._all([cls.__bases__, *annotated.annotations_of(cls).values()])
         self._holders.append(cls)
@@ -172,19 +192,20 @@ class Makeup:
         self._holders.append(table)
         self._tables.append(table)
         for name, part in list(table.items()):
-            if name in _NOT_SENT:
-                continue
-            if name[:1] == name[-1:] == "_" or name == "_field_defaults":
+            if name in _BOOK_NAMES:
                 self._books([part])
-            else:
-                self.names.add(f"{owner}.{name}")
+            elif name not in _NOT_SENT:
                 self._all([part])
+                if not _is_special(name):
+                    self.names.add(f"{owner}.{name}")
 
     def _function(self, function: types.FunctionType) -> None:
         code, space = function.__code__, function.__globals__
         names = list(_extract_code_globals(code))
-        if _assigns(code, _SETS_GLOBAL | _SETS_CELL if code.co_freevars else _SETS_GLOBAL):
-            raise Unsteady  # other functions of the same value are to see that
+        is_shared = self._owners.setdefault(function, self._within[-1]) is not self._within[-1]
+        has_state = not all(map(_is_special, vars(function))) or not _REACH_ANYTHING.isdisjoint(names)
+        if is_shared or has_state or _tells_copies(code, bool(code.co_freevars)):
+            raise Unsteady
         self._holders.append(function)
         self._spaces += repeat(space, len(names))
         self._globals += names
@@ -197,7 +218,19 @@ class Makeup:
             take(gc.get_referents(cell))
 
 
-def _assigns(code: types.CodeType, operations: frozenset[int]) -> bool:
-    """Whether some code, or code within it, has one of these operations."""
-    inner = (part for part in code.co_consts if type(part) is types.CodeType)
-    return not operations.isdisjoint(code.co_code[::2]) or any(_assigns(part, operations) for part in inner)
+def _is_special(name: str) -> bool:
+    return name[:1] == name[-1:] == "_"
+
+
+def _tells_copies(code: types.CodeType, has_closure: bool) -> bool:
+    """Whether some code could notice that other parts of a value have copies of what it uses: it assigns to
+    a variable outside of itself, or asks whether two things are one."""
+    operations = set(code.co_code[::2])
+    if operations & _SETS_GLOBAL or (has_closure and operations & _SETS_CELL):
+        return True
+    is_generated = code.co_filename == "<string>" and _is_special(code.co_name)  # for a dataclass
+    if dis.opmap["IS_OP"] in operations and not is_generated:
+        for before, step in pairwise(dis.get_instructions(code)):
+            if step.opname == "IS_OP" and before.opname != "LOAD_CONST":
+                return True
+    return any(_tells_copies(part, has_closure) for part in code.co_consts if type(part) is types.CodeType)

@@ -23,20 +23,24 @@ import pickle
 import sys
 import threading
 import types
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Set
 from functools import partial
 from typing import Any
 
 import cloudpickle
 import msgspec
-from cloudpickle.cloudpickle import _class_setstate, _find_imported_submodules, _function_setstate
+from cloudpickle.cloudpickle import (
+    _PICKLE_BY_VALUE_MODULES,
+    _class_setstate,
+    _find_imported_submodules,
+    _function_setstate,
+)
 
 from . import annotated, arrays, bytecode, decorated, definitions, guards, inplace, streams, structs, tensors
 from .config import PYTHON
 from .errors import SerializationError
 from .imported import imported
-from .makeup import Unsteady, is_imported
+from .makeup import Unsteady, travels_by_name
 from .named import refers_to
 from .segments import HUGE_BYTES
 from .shared import Shared
@@ -120,13 +124,14 @@ class ByValueModules:
         """Those that are in no package which travels by value, too."""
         self.marks: tuple[bytes, ...] = (MAIN,)
         self._lock = threading.Lock()
-        self._uses: Counter[str] = Counter()
+        self._users = 0
+        self._taken: Set[str] = frozenset()
+        self._registered: Set[str] = frozenset()
+        """All that cloudpickle took by value the last time, with what users have told it themselves."""
 
     def set(self, modules: Iterable[types.ModuleType]) -> None:
         """Replace the modules that travel by value."""
-        before, self.names = self.names, {module.__name__: module for module in modules}
-        if before != self.names:
-            definitions.forget()  # they name what was imported then
+        self.names = {module.__name__: module for module in modules}
         # What lies in a package that is there too has its name within its own.
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))
@@ -134,23 +139,23 @@ class ByValueModules:
     @contextlib.contextmanager
     def registered(self) -> Iterator[None]:
         """Within this block, in which several threads may be, cloudpickle takes these modules by value."""
-        taken = []
+        registry = _PICKLE_BY_VALUE_MODULES  # all at once: there may be hundreds, for each value
         with self._lock:
-            theirs = cloudpickle.list_registry_pickle_by_value() - self._uses.keys()
-            for name, module in self.names.items():
-                if name in sys.modules and name not in theirs:  # cloudpickle refuses what was unloaded
-                    cloudpickle.register_pickle_by_value(module)
-                    self._uses[name] += 1
-                    taken.append(module)
+            more = (self.names.keys() & sys.modules.keys()) - registry
+            self._taken |= more
+            registry |= more
+            if registry != self._registered:
+                definitions.forget()  # they name what was imported then
+                self._registered = frozenset(registry)
+            self._users += 1
         try:
             yield
         finally:
             with self._lock:
-                for module in taken:
-                    self._uses[module.__name__] -= 1
-                    if not self._uses[module.__name__]:
-                        del self._uses[module.__name__]
-                        cloudpickle.unregister_pickle_by_value(module)
+                self._users -= 1
+                if not self._users:
+                    registry -= self._taken
+                    self._taken = frozenset()
 
 
 BY_VALUE = ByValueModules()
@@ -246,7 +251,7 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            return Value(_Sparing.dumps(value, _collector(buffers)), buffers)
+            return Value(_ValuePickler.dumps(value, _collector(buffers)), buffers)
         except Unsteady:
             buffers.clear()
         return Value(dumps_by_value(value, _collector(buffers)), buffers)
@@ -336,9 +341,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 reduced[2][0].pop(name, None)
             reduced[2][0]["__annotations__"] = annotated.annotations_of(obj)
             make, parts, state, *_ = reduced
-            if bytecode.has_code(obj):
-                make, parts = bytecode.empty_class, (obj.__name__, PYTHON, make, *parts)
-            return make, parts, state, None, None, inplace.fill_class
+            parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
+            return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         if type(reduced) is tuple and len(reduced) == 6 and reduced[5] is _function_setstate:
             reduced[2][1]["_cloudpickle_submodules"] = submodules(obj)
         return reduced
@@ -349,12 +353,12 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return super()._dynamic_function_reduce(annotated.sayable(function))
 
 
-class _Sparing(Pickler):
+class _ValuePickler(Pickler):
     """The same for values, which are many: classes go as their `definitions`, and of the objects of a class
     the first alone is looked at.
 
     Other code may share functions and variables with those classes. So once there was some, classes go along
-    with it; and where it comes after a definition, `Unsteady` is raised.
+    with it; and where it comes after a definition, or those are too long, `Unsteady` is raised.
     """
 
     def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
@@ -364,7 +368,8 @@ class _Sparing(Pickler):
         super().__init__(file, 5, buffer_callback=collect)
         self._own = own
         self._ordinary: set[type] = set()
-        self._has_code = self._has_definitions = False
+        self._has_code = False
+        self._defined_bytes = 0
 
     @classmethod
     def dumps(cls, value: object, collect: Collect | None = None, own: type | None = None) -> bytes:
@@ -384,15 +389,22 @@ class _Sparing(Pickler):
             return reduced
         if obj is definitions.defined:
             return NotImplemented
-        if not (self._has_code or obj is self._own or is_imported(obj)):
+        if not (self._has_code or obj is self._own or travels_by_name(obj)):
             if isinstance(obj, type) and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
-                self._has_definitions = True
-                return definitions.defined, (data,)
-            if self._own is None:
-                if self._has_definitions:
+                self._defined_bytes += len(data)
+                if self._defined_bytes > definitions.BYTES_MAX:
                     raise Unsteady
-                self._has_code = True
+                return definitions.defined, (data,)
+            self._meet_code(obj)
         return super().reducer_override(obj)
+
+    def _meet_code(self, code: Any) -> None:
+        """A function or class goes by value here and now."""
+        if self._own is not None and not isinstance(code, type):
+            return  # it is a part of this definition
+        if self._own is not None or self._defined_bytes:
+            raise Unsteady
+        self._has_code = True
 
 
 def submodules(function: types.FunctionType) -> list[types.ModuleType]:
