@@ -156,12 +156,17 @@ def by_descriptor(place):
     os.close(fd)
 
 
+def as_a_method(place):
+    type("Shell", (), {"cd": os.chdir})().cd(place)
+
+
 def in_c(place):
     ctypes.CDLL(None).chdir(place.encode())
 
 
-@pytest.mark.parametrize("move", [os.chdir, by_descriptor, in_c])
-def test_so_it_does_however_the_step_before_has_left(move):
+@pytest.mark.parametrize("move", [os.chdir, by_descriptor, as_a_method, in_c])
+def test_so_it_does_behind_a_step_that_always_leaves_in_another_way(move):
+    """C code is not heard: it is found out by the first calls, which are not one task yet."""
     where("/").get(timeout=LIMIT)
     dag = cb.dag("away", cb.function(lambda place: move(place), name="move") >> where)
     for _ in range(30):

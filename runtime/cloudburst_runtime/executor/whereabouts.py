@@ -1,7 +1,8 @@
 """Where user code runs: the working directory, environment and import path of whoever registered it.
 
 Law: a call begins where its function was registered, wherever the one before it went. To go there takes
-system calls, so it is done only if the process is elsewhere.
+system calls, so it is done only if the process is elsewhere. (The first time that C code leaves amid a row or
+a fused DAG, that is seen only at their end.)
 """
 
 from __future__ import annotations
@@ -84,25 +85,12 @@ class Whereabouts:
         thirds longer than in the notebook.
         """
         for move in (os.chdir, os.fchdir):
-            telling = self._telling(move)
+            telling = _Telling(move, self)
             for module in (os, posix):  # pickles know it by the second
                 setattr(module, move.__name__, telling)
             if move in os.supports_fd:
                 os.supports_fd.add(telling)
         self.hears = True
-
-    def _telling(self, move: Callable[..., None]) -> Callable[..., None]:
-        @functools.wraps(move)
-        def telling(*args: Any, **kwargs: Any) -> None:
-            try:
-                move(*args, **kwargs)
-            except OSError as error:
-                error.__traceback__ = None  # it ends at the user's line
-                raise
-            finally:
-                self.strayed = True
-
-        return telling
 
     def look_back(self) -> None:
         """See whether user code went to another directory: the next call is not to begin there.
@@ -114,6 +102,27 @@ class Whereabouts:
         if self.context is not None and _directory() != self._directory:
             self.context = None
             self.hears &= heard
+
+
+class _Telling:
+    """Stands for a function of `os` that moves. Like that, it becomes no method, and is pickled by name."""
+
+    def __init__(self, move: Callable[..., None], whereabouts: Whereabouts) -> None:
+        functools.update_wrapper(self, move)
+        self._move = move
+        self._whereabouts = whereabouts
+
+    def __call__(self, *args: Any, **kwargs: Any) -> None:
+        try:
+            self._move(*args, **kwargs)
+        except OSError as error:
+            error.__traceback__ = None  # it ends at the user's line
+            raise
+        finally:
+            self._whereabouts.strayed = True
+
+    def __reduce__(self) -> str:
+        return self._move.__name__
 
 
 def _directory() -> str:
