@@ -68,7 +68,7 @@ class Contender:
         """A call that returns its argument."""
         return None
 
-    def noop_with_record(self) -> Probe | None:
+    def noop_with_dataclass(self) -> Probe | None:
         """The same with an object whose class has to travel, too."""
         return None
 

@@ -108,7 +108,7 @@ WHY = {
     "has nine of the first and ten of the others",
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
     "cores that three processes share; each call has a future, a header and retries of its own",
-    "shared counter": "it is a call that writes: the stages of the table above, and within **run** a write "
+    "shared counter": "it is a call that writes: the stages of a no-op, and within **run** a write "
     "that is encoded and left for the store. That takes many of them at a time, on the same two cores",
     "get from the client": "the store keeps a client informed of what it reads again and again; what is "
     "left is Python at work, and a system call that says whether there is news",
@@ -123,8 +123,8 @@ WHY = {
     "with `await`": "it is the call that `.get()` waits for, and a turn of the event loop",
     "durable puts": "those that wait are synced together; the rest is what a put takes of the store's "
     "processor, and a sync of the disk",
-    "no-op call, to": "the sum of the stages of the table above that are not **request** and **reply**",
-    "on two executors": "the stages of the table above, from **receive** to **pack**, twice, a **hop**, "
+    "no-op call, to": "the sum of the stages of a no-op that are not **request** and **reply**",
+    "on two executors": "the stages of a no-op, from **receive** to **pack**, twice, a **hop**, "
     "and the client's; three processes share two cores, so that one waits for its turn at a processor",
     "at dsrr": "what was read, in which version and where it is kept, is noted at each read and travels "
     "along, which takes the time of some more reads; the functions of the case do nothing but read",

@@ -115,9 +115,9 @@ cb.down()
         same = self.same
         return timed(lambda: same(1).get(), expect=1)
 
-    def noop_with_record(self) -> Probe:
-        same, record = self.same, work.record()
-        return timed(lambda: same(record).get().name, expect=record.name)
+    def noop_with_dataclass(self) -> Probe:
+        same, item = self.same, work.item()
+        return timed(lambda: same(item).get().name, expect=item.name)
 
     def stage(self, name: str, making: str, *args: Any) -> Probe:
         """What one stage takes of the calls that a method makes; the runtime must be traced.
@@ -133,7 +133,7 @@ cb.down()
             index = next(rounds)
             if index == len(blocks):
                 blocks.append(_stages_of(call, count, seconds))
-            return [took.get(name, 0.0) for took in blocks[index]]
+            return [took.get(name, 0.0) for took in blocks[index]]  # a single function has no hop
 
         return block
 
@@ -402,5 +402,8 @@ def _stages_of(call: Call, count: int, seconds: float) -> list[dict[str, float]]
         futures.append(call())
         futures[-1].get()
 
-    timed(once)(count, seconds)
-    return [future.timings["stages"] for future in futures]
+    found: list[dict[str, float]] = []
+    while not found:  # a call that is done before it is waited for has no last stage
+        timed(once)(count, seconds)
+        found = [took for future in futures if "resume" in (took := future.timings["stages"])]
+    return found

@@ -39,15 +39,15 @@ def total(*arrays: Any) -> float:
     return float(sum(array.sum() for array in arrays))
 
 
-def record() -> Any:
+def item() -> Any:
     """An object of a dataclass that no worker can import, as those of a notebook are."""
 
     @dataclasses.dataclass
-    class Record:
+    class Item:
         number: int
         name: str
 
-    return Record(1, "one")
+    return Item(1, "one")
 
 
 def value_of(size: int) -> Any:

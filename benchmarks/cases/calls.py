@@ -17,6 +17,6 @@ def calls(effort: Effort) -> list[Case]:
     return [
         Case(GROUP, "no-op call", "noop", rows=(awaited, compiled), **limit),
         Case(GROUP, CROWDED, "noop", rows=(awaited, compiled), crowded=True, **limit),
-        Case(GROUP, "a notebook's dataclass there and back", "noop_with_record", **limit),
+        Case(GROUP, "a notebook's dataclass there and back", "noop_with_dataclass", **limit),
         Case(GROUP, "shared counter, one increment", "counter", **limit),
     ]

@@ -77,9 +77,9 @@ cluster.close()
         submit = self.client.submit
         return timed(lambda: submit(work.same, 1, pure=False).result(), expect=1)
 
-    def noop_with_record(self) -> Probe:
-        submit, record = self.client.submit, work.record()
-        return timed(lambda: submit(work.same, record, pure=False).result().name, expect=record.name)
+    def noop_with_dataclass(self) -> Probe:
+        submit, item = self.client.submit, work.item()
+        return timed(lambda: submit(work.same, item, pure=False).result().name, expect=item.name)
 
     def square_increment(self) -> Probe:
         submit = self.client.submit

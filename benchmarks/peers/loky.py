@@ -36,6 +36,6 @@ pool.shutdown()
         self.pool = loky.get_reusable_executor(max_workers=WORKERS, timeout=None)
         self.warm()
 
-    def noop_with_record(self) -> Probe:
-        submit, record = self.pool.submit, work.record()
-        return timed(lambda: submit(work.same, record).result().name, expect=record.name)
+    def noop_with_dataclass(self) -> Probe:
+        submit, item = self.pool.submit, work.item()
+        return timed(lambda: submit(work.same, item).result().name, expect=item.name)

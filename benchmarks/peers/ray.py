@@ -118,9 +118,9 @@ ray.shutdown()
         get, actor = self.ray.get, self.actors[0]
         return timed(lambda: get(actor.same.remote(1)), expect=1)
 
-    def noop_with_record(self) -> Probe:
-        get, actor, record = self.ray.get, self.actors[0], work.record()
-        return timed(lambda: get(actor.same.remote(record)).name, expect=record.name)
+    def noop_with_dataclass(self) -> Probe:
+        get, actor, item = self.ray.get, self.actors[0], work.item()
+        return timed(lambda: get(actor.same.remote(item)).name, expect=item.name)
 
     def square_increment(self) -> Probe:
         get, (first, second) = self.ray.get, self.actors

@@ -39,7 +39,7 @@ def test_the_stages_of_a_call_are_all_of_it_and_in_their_order(traced: Client) -
         timings = future.timings
         took = timings["stages"]
         assert list(took) == list(STAGES)
-        assert min(took.values()) >= 0.0
+        assert min(took[name] for name in STAGES if name not in ("request", "reply")) > 0.0
         inside = sum(took.values()) - took["encode"] - took["resume"]
         assert inside <= timings["total"] <= sum(took.values())
         assert took["run"] <= timings["run"] + 1e-9

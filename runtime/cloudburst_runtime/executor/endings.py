@@ -105,7 +105,7 @@ class Endings:
             is_kept = self._is_kept(outcome.value, outcome.given)
             if task.trail and self._has_long_trail(task) and task.targets:
                 is_kept = False
-            self._past.finished[task.id] = task.given if is_kept else DROPPED
+            self._past.give({task.id: task.given if is_kept else DROPPED})
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
         """The common case, without detours: plain tasks give their client a result."""

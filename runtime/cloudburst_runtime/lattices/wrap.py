@@ -251,8 +251,6 @@ def detached(lattice: AnyLattice) -> AnyLattice:
 
 def is_view(lattice: AnyLattice) -> bool:
     """Whether values of an element have buffers, which may be somebody's arrays."""
-    if type(lattice) is LWW:
-        return bool(lattice.value.buffers)
     if type(lattice) in WITHOUT_VALUES:
         return False
     if isinstance(lattice, MapLattice):

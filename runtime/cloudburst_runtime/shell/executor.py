@@ -48,7 +48,8 @@ from cloudburst_runtime.executor.tasks import (
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
 from cloudburst_runtime.ids import NODE, Millis, TaskId
-from cloudburst_runtime.lattices.wrap import detached, is_view
+from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import heap, holding, interrupts
@@ -64,8 +65,6 @@ from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
 from cloudburst_runtime.values import Value
 
-A = TypeVar("A")
-B = TypeVar("B")
 T = TypeVar("T")
 
 LIVE_CHARACTERS_MAX = 10_000
@@ -233,7 +232,7 @@ class ExecutorProcess:
     # ------------------------------------------------------------ what is counted
 
     def _count(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
-        """Count the runs of the first of these tasks; their results are on the way already."""
+        """Count the runs of those that have an outcome; their results are on the way already."""
         now = now_ms()
         runs = []
         for index, outcome in enumerate(outcomes):
@@ -291,17 +290,19 @@ class ExecutorProcess:
         task = self._asking()
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
-        return self._outside(self._write if kind == "write" else self._ask, task, kind, arguments)
+        if kind == "write":
+            return self._outside(self._write, task, *arguments)
+        return self._outside(self._ask, task, kind, arguments)
 
-    def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
+    def _outside(self, act: Callable[..., T], task: Task, *arguments: Any) -> T:
         """Meanwhile the main thread is in the runtime, not in user code: it is not interrupted, and an alarm
         of user code waits until it is over, or polls."""
         sandbox = self.sandbox
         if not self.interrupts.guard():  # a thread of user code
-            return act(task, first, second)
+            return act(task, *arguments)
         was, sandbox.in_user_code = sandbox.in_user_code, False
         try:
-            result = act(task, first, second)
+            result = act(task, *arguments)
         finally:
             sandbox.in_user_code = was
             self.interrupts.end()
@@ -309,21 +310,13 @@ class ExecutorProcess:
             self._raise_if_cancelled()  # nobody was interrupted out there
         return result
 
-    def _write(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
-        key, lattice, rest = arguments[0], arguments[1], arguments[2:]
-        if is_view(lattice):
-            lattice = self.arena.moved(lattice, partial(self._rouse_store, key))
-        if (
-            task.session is None
-            and True not in rest
-            and self._leaving.write(key, lattice, partial(Levels.known, task, key))
-        ):
+    def _write(self, task: Task, key: str, lattice: AnyLattice, *waits: bool) -> Any:
+        moved = self.arena.moved(lattice, lambda: self.loop.rouse(self.core.cache.store_of(key)))
+        known = partial(Levels.known, task, key)
+        if task.session is None and not any(waits) and self._leaving.write(key, moved, known):
             self.core.operations.left(task)
             return None
-        return self._ask(task, kind, (key, lattice, *rest))
-
-    def _rouse_store(self, key: str) -> None:
-        self.loop.rouse(self.core.cache.store_of(key))
+        return self._ask(task, "write", (key, moved, *waits))
 
     def _ask(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
         if (

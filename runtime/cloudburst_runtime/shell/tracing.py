@@ -86,7 +86,7 @@ def stages(mine: Stamps, steps: list[Step]) -> dict[str, float]:
     names = list(STAGES if len(steps) == 1 else DAG_STAGES)
     took, reached = dict.fromkeys(names if len(mine) > 6 else names[:-1], 0.0), mine[0]
     for name, end in _ends(mine, _critical_path(steps)):
-        if end > reached:  # else it went on beside an earlier stage
+        if end > reached:  # else it is `UNKNOWN`, or went on beside an earlier stage
             took[name] += (end - reached) / 1000.0
             reached = end
     return took
