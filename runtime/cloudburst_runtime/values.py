@@ -123,8 +123,8 @@ class ByValueModules:
         self.tops: list[str] = []
         """Those that are in no package which travels by value, too."""
         self.marks: tuple[bytes, ...] = (MAIN,)
-        self._lock = threading.Lock()
-        self._users = 0
+        self._lock = threading.RLock()  # in Python 3.14 an interrupt may leave it taken
+        self._users: set[object] = set()
         self._taken: Set[str] = frozenset()
         self._registered: Set[str] = frozenset()
         """All that cloudpickle took by value the last time, with what users have told it themselves."""
@@ -139,23 +139,28 @@ class ByValueModules:
     @contextlib.contextmanager
     def registered(self) -> Iterator[None]:
         """Within this block, in which several threads may be, cloudpickle takes these modules by value."""
-        registry = _PICKLE_BY_VALUE_MODULES  # all at once: there may be hundreds, for each value
-        with self._lock:
-            more = (self.names.keys() & sys.modules.keys()) - registry
-            self._taken |= more
-            registry |= more
-            if registry != self._registered:
-                definitions.forget()  # they name what was imported then
-                self._registered = frozenset(registry)
-            self._users += 1
+        user = object()
         try:
+            with self._lock:
+                self._users.add(user)
+                self._register()
             yield
         finally:
+            self._users.discard(user)
             with self._lock:
-                self._users -= 1
                 if not self._users:
-                    registry -= self._taken
+                    _PICKLE_BY_VALUE_MODULES.difference_update(self._taken)
                     self._taken = frozenset()
+
+    def _register(self) -> None:
+        """All at once: there may be hundreds, for each value."""
+        registry = _PICKLE_BY_VALUE_MODULES
+        more = (self.names.keys() & sys.modules.keys()) - registry
+        self._taken |= more
+        registry |= more
+        if registry != self._registered:
+            definitions.forget()  # they name what was imported then
+            self._registered = frozenset(registry)
 
 
 BY_VALUE = ByValueModules()
