@@ -73,6 +73,7 @@ def bytecodes(action: Callable[[], object]) -> int:
 
     before, collects = sys.gettrace(), gc.isenabled()
     gc.disable()  # it may call functions, such as Hypothesis' own
+    sys._getframe().f_trace_opcodes = True  # Python 3.12 tells of none unless some frame has asked before
     sys.settrace(local)
     try:
         action()
