@@ -17,6 +17,7 @@ from cloudburst_runtime.client.calls import (
 )
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
+from cloudburst_runtime.client.leases import FEW, REFERRING_MAX
 from cloudburst_runtime.client.recovery import SPARED_MAX
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
@@ -149,6 +150,34 @@ def outcomes(effects):
 
 
 # ---------------------------------------------------------------- leases
+
+
+def test_a_call_goes_where_its_references_are_cached_unless_it_would_wait_there(bench):
+    bench.running(1, places=("e1", "e2"))
+    bench.result(1)
+    asked = bench.submit(2, refs=("data",))
+    assert one(asked, Place)[1].refs == ["data"]
+    assert one(bench.place(asked, ("e2", "e1")), Call)[0] == "e2"
+    assert one(bench.submit(3, refs=("data",)), Call)[0] == "e1"
+
+
+def test_of_many_calls_with_other_references_each_few_ask_the_scheduler(bench):
+    asked = [bench.submit(number, refs=(f"key{number}",)) for number in range(1, 1001)]
+    asked = [effects for effects in asked if messages(effects, Place)]
+    assert len(asked) == FEW + 1
+    for effects in asked:
+        bench.place(effects)
+    assert all(call.header is not None for call in bench.core.calls.values())
+    assert messages(bench.submit(1001, refs=("another",)), Place) == []
+
+
+def test_only_so_many_leases_for_references_are_kept(bench):
+    for number in range(1, 2 * REFERRING_MAX):
+        bench.running(number, refs=(f"key{number}",))
+        assert outcomes(bench.result(number, 7)) == [(number, 7)]
+    assert len(bench.core.leases.held) == REFERRING_MAX + 2  # one on the function, one on its plan
+    assert messages(bench.submit(number + 1, refs=(f"key{number}",)), Place) == []
+    assert one(bench.submit(number + 2, refs=("key1",)), Place)
 
 
 def test_the_scheduler_is_asked_once_and_calls_go_straight_to_executors(bench):
@@ -782,6 +811,6 @@ def test_a_call_that_waited_for_a_key_may_have_begun_at_any_time(bench):
     bench.running(1)
     for number in range(2, 51):
         bench.submit(number)
-    bench.running(60, refs=("key",))
+    bench.submit(60, refs=("key",))
     bench.tell("node", ExecutorLost("e1", "killed"))
     assert bench.core.calls[60].retried == 1

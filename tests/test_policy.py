@@ -50,43 +50,38 @@ def schedule(
 
 class TestPick:
     def test_the_least_loaded_wins_and_ties_go_to_the_first(self) -> None:
-        assert pick(ALL, {}, "locality", {}, never, 5) == "e1"
-        assert pick(ALL, {"e1": 2, "e2": 1, "e3": 1, "e4": 3}, "locality", {}, never, 5) == "e2"
-
-    def test_references_win_over_load_except_for_the_random_share(self) -> None:
-        held = {"e3": 2, "e2": 1, "elsewhere": 9}
-        assert pick(ALL, {"e3": 7}, "locality", held, lambda: 0.5, 0, random_share=0.2) == "e3"
-        draws = iter([0.1, 0.0])
-        assert pick(ALL, {}, "locality", held, lambda: next(draws), 0, random_share=0.2) == "e1"
+        assert pick(ALL, {}, "locality", never, 5) == "e1"
+        assert pick(ALL, {"e1": 2, "e2": 1, "e3": 1, "e4": 3}, "locality", never, 5) == "e2"
 
     def test_round_robin_takes_turns(self) -> None:
-        assert [pick(ALL, {}, "round-robin", {}, never, turn) for turn in range(5)] == [*ALL, "e1"]
+        assert [pick(ALL, {}, "round-robin", never, turn) for turn in range(5)] == [*ALL, "e1"]
 
     def test_random_reaches_every_candidate_about_as_often(self) -> None:
         uniform = Random(7).random
-        counts = Counter(pick(ALL, {}, "random", {}, uniform, 0) for _ in range(2000))
+        counts = Counter(pick(ALL, {}, "random", uniform, 0) for _ in range(2000))
         assert set(counts) == set(ALL)
         assert min(counts.values()) > 400
 
     def test_the_largest_draw_stays_in_bounds(self) -> None:
-        assert pick(ALL, {}, "random", {}, lambda: 1.0, 0) == "e4"
+        assert pick(ALL, {}, "random", lambda: 1.0, 0) == "e4"
 
     def test_what_cannot_be_picked_raises(self) -> None:
         with pytest.raises(ValueError, match="no executor to pick from"):
-            pick([], {}, "locality", {}, never, 0)
+            pick([], {}, "locality", never, 0)
         with pytest.raises(ValueError, match="no policy 'best'"):
-            pick(ALL, {}, "best", {}, never, 0)
+            pick(ALL, {}, "best", never, 0)
 
     def test_without_holders_nothing_is_preferred_and_nothing_drawn(self) -> None:
         assert prefer(ALL, {"e9": 3}, never, 0.2) == ALL
 
     def test_all_that_hold_most_are_preferred(self) -> None:
-        assert prefer(ALL, {"e2": 2, "e4": 2, "e1": 1}, lambda: 0.9, 0.2) == ["e2", "e4"]
+        assert prefer(ALL, {"e2": 2, "e4": 2, "e1": 1}, lambda: 0.9, 0.2) == ["e2", "e4", "e1", "e3"]
 
     def test_the_random_share_is_kept(self) -> None:
         uniform = Random(3).random
-        chosen = [tuple(prefer(ALL, {"e2": 1}, uniform, 0.2)) for _ in range(2000)]
-        assert 230 < sum(names != ("e2",) for names in chosen) < 370  # a fourth of the 20 % draws e2
+        chosen = [prefer(ALL, {"e2": 1}, uniform, 0.2) for _ in range(2000)]
+        assert all(sorted(names) == ALL for names in chosen)
+        assert 230 < sum(names[0] != "e2" for names in chosen) < 370  # a fourth of the 20 % draws e2
 
 
 class TestAssign:

@@ -329,11 +329,11 @@ class TestLocality:
         world.register("c1", fn("a"), fn("b"))
         world.define("c1", dag("p", "ab", "ab"))
         everywhere = ["e1", "e2", "e3"]
-        assert world.lease("c1", "p", "dag", refs=["x", "y"]).placement == [["e2"], everywhere]
-        assert world.lease("c1", "p", "dag", refs=["y"]).placement == [["e2", "e3"], everywhere]
+        assert world.lease("c1", "p", "dag", refs=["x", "y"]).placement == [["e2", "e3", "e1"], everywhere]
+        assert world.lease("c1", "p", "dag", refs=["x"]).placement == [["e2", "e1", "e3"], everywhere]
         assert world.lease("c1", "p", "dag", refs=["z"]).placement == [everywhere, everywhere]
-        world.draws = [0.1, 0.0]
-        assert world.lease("c1", "a", refs=["x"]).placement == [["e1"]]
+        world.draws = [0.1, 0.9]
+        assert world.lease("c1", "a", refs=["x"]).placement == [["e3", "e1", "e2"]]
 
     @pytest.mark.parametrize("policy", ["random", "round-robin"])
     def test_other_policies_do_not_look_at_references(self, policy: str) -> None:
@@ -512,7 +512,7 @@ class TestNode:
         assert node.handle(asked, 0.0) == [Send("c1", Done(1))]
         node.handle(Received("c1", Register(2, fn("f"))), 0.0)
         (placed,) = sent(node.handle(Received("c1", Place(3, "f", refs=["k"])), 0.0), Placed)
-        assert placed.lease.placement == [["e2"]]
+        assert placed.lease.placement == [["e2", "e1"]]
         (status,) = sent(node.handle(Received("c1", Status(4)), 0.0), StatusReply)
         assert (status.keys, status.store_bytes) == (2, 20)
         late = Received("e1", Resync(3))

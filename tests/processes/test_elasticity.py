@@ -363,6 +363,18 @@ def test_locality_sends_calls_to_where_their_data_is_cached():
         assert first in {executor.pid for executor in client.status().executors}
 
 
+def test_calls_whose_reference_one_executor_has_cached_are_spread_all_the_same():
+    with runtime(executors_min=2, executors_max=2, locality_random_share=0.0) as client:
+        eventually(lambda: len(client.status().executors) == 2)
+        cb.put("local/data", 1)
+        assert cb.function(lambda data: data, name="look")(cb.ref("local/data")).get(LIMIT) == 1
+        where = cb.function(lambda data, later: os.getpid(), name="where")
+        futures = [where(cb.ref("local/data"), cb.ref("local/later")) for _ in range(4)]
+        eventually(lambda: sum(client._shell.core.load.values()) == 4)
+        cb.put("local/later", 2)
+        assert len(set(cb.gather(futures, timeout=LIMIT))) == 2
+
+
 def test_a_gpu_function_runs_where_there_is_one():
     with cb.up(executors=1, gpus=1):
         assert cb.function(gpu=True, name="on_gpu")(lambda: 5)().get(LIMIT) == 5

@@ -184,7 +184,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     @property
     def lease_key(self) -> LeaseKey:
         if self.plan is not None:
-            return plan_key(self.plan, self.refs)
+            return plan_key(self.plan)
         return (self.kind, self.target, self.continuation, self.refs)
 
     def needs(self, executor: PeerName) -> bool:
@@ -192,9 +192,9 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         return self.header is not None and (executor in self.header.schedule or executor in self.relays)
 
 
-def plan_key(plan: Plan, refs: tuple[str, ...]) -> LeaseKey:
+def plan_key(plan: Plan) -> LeaseKey:
     """What asks for a lease on this very plan, whatever has become of the function or DAG."""
-    return ("plan", str(plan.number), None, refs)
+    return ("plan", str(plan.number), None, ())
 
 
 def is_plain(call: OwnedCall) -> bool:

@@ -3,10 +3,14 @@
 Law: a lease is used from the answer that brought it until it is revoked or one of its executors is lost;
 an answer that a revocation has overtaken is void. Calls without a lease wait here in their order, and the
 scheduler is asked once for all of them. What a call does with its lease is not known here.
+
+A lease for calls with references says which executors have these cached, and is otherwise like any other on
+its function. So any will do where that is not worth a question, and only the latest ones are kept.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Any
 
@@ -17,6 +21,12 @@ from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import DefineDag, DeleteDag, Lease, Place, Register, Revoke, Revoked, Step
 
 Effects = list[Any]
+
+REFERRING_MAX = 1_000
+"""So many leases for calls with references are kept: each call may have other ones."""
+FEW = 16
+"""Of more calls most wait, and go to whoever has the least to do: where their references are cached is not
+asked."""
 
 
 class Leases:
@@ -51,8 +61,14 @@ class Leases:
         self.revoked_until: dict[int, int] = {}
         self._warmth: dict[int, Warmth] = {}
         """By plan, of those whose function takes long to load."""
+        self._referring: deque[LeaseKey] = deque()
 
     # ------------------------------------------------------------ asking
+
+    def key_of(self, call: OwnedCall, calls: int) -> LeaseKey:
+        """Which lease a call needs, as one of so many that are under way."""
+        key = call.lease_key
+        return _without_references(key) if calls > FEW and key not in self.held else key
 
     def wait(self, key: LeaseKey, call: OwnedCall) -> bool:
         """Let a call wait for a lease; True if it is the first, so that the scheduler is to be asked."""
@@ -87,8 +103,13 @@ class Leases:
         """Hold a lease, also for calls that have begun with its plan; None if a revocation overtook it."""
         if self._void(lease):
             return None
-        held = self.held[key] = self.held[plan_key(lease.plan, key[3])] = Held.of(lease)
+        held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(lease)
         held.warmth = self._warmth.get(lease.plan.number)
+        if key[3]:
+            self.held.setdefault(_without_references(key), held)
+            self._referring.append(key)
+            if len(self._referring) > REFERRING_MAX:
+                self.held.pop(self._referring.popleft(), None)
         return held
 
     def note_run(self, held: Held, step: Step) -> None:
@@ -141,3 +162,7 @@ class Leases:
         for key, waiting in self.placing.items():
             assert waiting, key
             assert key in self.place_reqs.values(), key
+
+
+def _without_references(key: LeaseKey) -> LeaseKey:
+    return (key[0], key[1], key[2], ())

@@ -129,14 +129,14 @@ class Relief:
     def _ask(self, keys: Iterable[LeaseKey], now: Millis) -> Effects:
         """Find out who may run some calls, which stay where they are: it may be that all are silent."""
         new = [key for key in keys if key not in self._leases.placing]
-        nobody = [OwnedCall(0, kind, target, {}, refs=refs) for kind, target, _, refs in new]
+        nobody = [OwnedCall(0, kind, target, {}) for kind, target, _, _ in new]
         return [effect for call in nobody for effect in self._place(call, now)]
 
 
 def _key(call: OwnedCall) -> LeaseKey:
     """What another attempt needs a lease on."""
     assert call.held is not None
-    return plan_key(call.plan or call.held.lease.plan, call.refs)
+    return plan_key(call.plan or call.held.lease.plan)
 
 
 def _load(had: list[OwnedCall], waiting: list[OwnedCall]) -> Load:

@@ -84,7 +84,7 @@ class Placing:
         return placement
 
     def toward(self, planned: Planned, placement: Placement, refs: Sequence[str]) -> Placement:
-        """The placement with its sources moved to where a call's references are, under locality."""
+        """The placement, under locality with those executors of its sources first that hold references."""
         if self._config.policy != "locality" or not refs:
             return placement
         held: dict[PeerName, int] = {}

@@ -3,7 +3,7 @@
 Law: no state; randomness is handed in as a source of numbers in [0, 1), and all ties go to the first.
 
 Three decisions at three speeds. `place` says on which executors a function is pinned (when the fleet or
-the functions change), `prefer` which of those a call with references should see (once per lease), and
+the functions change), `prefer` in which order a call with references should try those (once per lease), and
 `assign` picks one for every node of one call (in the client, on every call, so its usual case is a few
 dictionary look-ups). Under *locality* a chain stays where it is, because a hop costs more than it brings,
 and parallel branches go apart, because then they run at once; so does what the first of competing ones feeds.
@@ -48,31 +48,24 @@ class Seat(NamedTuple):
 def prefer(
     candidates: Sequence[PeerName], held: Mapping[PeerName, int], uniform: Uniform, random_share: float
 ) -> list[PeerName]:
-    """The candidates that hold most of a call's references, or now and then a random one.
+    """The candidates, first those that hold most of a call's references, or now and then a random one.
 
-    The random one makes hot data spread: it will hold the references afterwards.
+    None is left out: to fetch a value takes less than to wait behind other calls, so the order decides only
+    between executors that have equally much to do. The random one makes hot data spread: it will hold the
+    references afterwards.
 
     Examples
     --------
     >>> prefer(["e1", "e2", "e3"], {"e2": 2, "e3": 1}, uniform=lambda: 0.9, random_share=0.2)
-    ['e2']
+    ['e2', 'e3', 'e1']
     """
-    most = max((held.get(name, 0) for name in candidates), default=0)
-    if not most:
-        return list(candidates)
-    if uniform() < random_share:
-        return [_any(candidates, uniform)]
-    return [name for name in candidates if held.get(name, 0) == most]
+    if any(map(held.get, candidates)) and uniform() < random_share:
+        held = {_any(candidates, uniform): 1}
+    return sorted(candidates, key=lambda name: -held.get(name, 0))
 
 
 def pick(
-    candidates: Sequence[PeerName],
-    load: Mapping[PeerName, int],
-    policy: str,
-    held: Mapping[PeerName, int],
-    uniform: Uniform,
-    turn: int,
-    random_share: float = 0.2,
+    candidates: Sequence[PeerName], load: Mapping[PeerName, int], policy: str, uniform: Uniform, turn: int
 ) -> PeerName:
     """One executor for one task.
 
@@ -82,8 +75,6 @@ def pick(
         How many unfinished tasks each executor has, as far as the caller knows.
     policy
         ``"locality"``, ``"random"`` or ``"round-robin"``.
-    held
-        How many of the task's references each executor has cached.
     turn
         A count that grows from call to call.
 
@@ -94,13 +85,13 @@ def pick(
 
     Examples
     --------
-    >>> pick(["e1", "e2"], {"e1": 3}, "locality", {}, uniform=lambda: 0.5, turn=0)
+    >>> pick(["e1", "e2"], {"e1": 3}, "locality", uniform=lambda: 0.5, turn=0)
     'e2'
     """
     if not candidates:
         raise ValueError("there is no executor to pick from")
     if policy == "locality":
-        return least(prefer(candidates, held, uniform, random_share) if held else candidates, load)
+        return least(candidates, load)
     if policy == "random":
         return _any(candidates, uniform)
     if policy == "round-robin":
@@ -141,7 +132,7 @@ def assign(
             return [least(placement[0], load)]
         return _assign_locally(lease, topology, load)
     return [
-        pick(candidates, load, lease.policy, {}, uniform, turn + node)
+        pick(candidates, load, lease.policy, uniform, turn + node)
         for node, candidates in enumerate(placement)
     ]
 
