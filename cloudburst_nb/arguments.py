@@ -33,33 +33,14 @@ way, and the garbage collector would look at a list of each."""
 
 
 def pack_arguments(
-    client: Caller,
-    name: str,
-    args: tuple[Any, ...],
-    kwargs: dict[str, Any],
-    call: OwnedCall,
-    refs: dict[str, None],
+    client: Caller, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], call: OwnedCall
 ) -> Args:
-    """Encode arguments; a reference or a future leaves a hole, to be filled with its value."""
-    settled = client._shell.settled
-    plain = plain_arguments(name, args, kwargs, settled)
-    if plain is not None:
-        return plain
-    packed = Args(NOTHING, [], [])
-    given: dict[int | str, Any] = dict(enumerate(args))
-    given.update(kwargs)
-    for slot, arg in given.items():
-        kind = type(arg)
-        if kind is CloudburstReference:
-            given[slot] = None
-            packed.refs.append(Ref(slot, arg.key))
-        elif kind is CloudburstFuture:
-            given[slot] = None
+    """Encode arguments among which are futures: each leaves a hole, to be filled with its value."""
+    packed = _with_holes(name, args, kwargs, client._shell.settled)
+    slots: list[tuple[int | str, Any]] = [*enumerate(args), *kwargs.items()]
+    for slot, arg in slots:
+        if type(arg) is CloudburstFuture:
             _pack_future(client, arg, slot, packed, call)
-    refs.update(dict.fromkeys([ref.key for ref in packed.refs]))
-    own = list(given.values())
-    named = dict(zip(kwargs, own[len(args) :], strict=True))
-    packed.value = encode_arguments(name, tuple(own[: len(args)]), named, settled)
     return packed
 
 
@@ -86,12 +67,12 @@ def _pack_future(
 def plain_arguments(
     name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled = Value.copied
 ) -> Args | None:
-    """Encode arguments; None if there is a reference or a future among them.
+    """Encode arguments; None if there is a future among them. A reference leaves a hole.
 
     Examples
     --------
-    >>> plain_arguments("f", (CloudburstReference("key"),), {}) is None
-    True
+    >>> plain_arguments("f", (1, CloudburstReference("key")), {}).refs
+    [Ref(slot=1, key='key')]
     """
     for arg in args:  # they are few: a loop begins sooner than `map`
         if type(arg) not in NUMBERS:
@@ -99,9 +80,34 @@ def plain_arguments(
     else:
         if not kwargs:  # as in most calls that are to be quick
             return Args(encode_numbers(args), _NO_REFS, _NO_INLINE)
-    if BY_KEY.isdisjoint(map(type, args)) and BY_KEY.isdisjoint(map(type, kwargs.values())):
-        return Args(encode_arguments(name, args, kwargs, settled), _NO_REFS, _NO_INLINE)
-    return None
+    kinds = set(map(type, (*args, *kwargs.values()) if kwargs else args))
+    if CloudburstFuture in kinds:
+        return None
+    if CloudburstReference in kinds:
+        return _with_holes(name, args, kwargs, settled)
+    return Args(encode_arguments(name, args, kwargs, settled), _NO_REFS, _NO_INLINE)
+
+
+def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled) -> Args:
+    """Encode arguments with None in place of references and futures, and say where the references were."""
+    refs = [Ref(slot, arg.key) for slot, arg in enumerate(args) if type(arg) is CloudburstReference]
+    own = tuple([None if type(arg) in BY_KEY else arg for arg in args])
+    if not kwargs and NUMBERS.issuperset(map(type, own)):
+        return Args(encode_numbers(own), refs, [])
+    refs += [Ref(slot, arg.key) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
+    named = {slot: None if type(arg) in BY_KEY else arg for slot, arg in kwargs.items()}
+    return Args(encode_arguments(name, own, named, settled), refs, [])
+
+
+def keys_of(refs: list[Ref]) -> tuple[str, ...]:
+    """The keys that references name, each once.
+
+    Examples
+    --------
+    >>> keys_of([Ref(0, "a"), Ref(1, "b"), Ref("named", "a")])
+    ('a', 'b')
+    """
+    return tuple({ref.key: None for ref in refs})
 
 
 def encode_arguments(

@@ -13,7 +13,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb import runtimes
-from cloudburst_nb.arguments import check_arguments, pack_arguments, plain_arguments
+from cloudburst_nb.arguments import check_arguments, keys_of, pack_arguments, plain_arguments
 from cloudburst_nb.connection import Connection
 from cloudburst_nb.enums import Consistency
 from cloudburst_nb.future import CloudburstFuture
@@ -26,6 +26,7 @@ from cloudburst_runtime.anna.results import result_key
 from cloudburst_runtime.client.calls import OwnedCall, is_plain
 from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.messages import Ref
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.values import Value
@@ -114,6 +115,8 @@ class Caller(Connection):
         number, now = shell.new_number(), now_ms()
         future = CloudburstFuture(self, number, name, nodes, now)
         call = OwnedCall(number, kind, name, {None: packed}, True, kind == "function", submitted=now)
+        if packed.refs:
+            call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
         return future
 
@@ -127,7 +130,7 @@ class Caller(Connection):
         return futures
 
     def _call_together(self, name: str, rows: Iterable[tuple[Any, ...]]) -> list[CloudburstFuture]:
-        """Some calls that are sent in one piece; those that refer to keys are sent by themselves."""
+        """Some calls that are sent in one piece; those that are given futures are sent by themselves."""
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
@@ -140,7 +143,10 @@ class Caller(Connection):
                 continue
             number = new_number()
             future = CloudburstFuture(self, number, name, _NO_NODES, now)
-            calls.append(OwnedCall(number, "function", name, {None: packed}, True))
+            call = OwnedCall(number, "function", name, {None: packed}, True)
+            if packed.refs:
+                call.refs = future._refs = keys_of(packed.refs)
+            calls.append(call)
             plain.append(future)
             futures.append(future)
             if packed.value.shared is not None:
@@ -211,17 +217,21 @@ class Caller(Connection):
             pinned=pinned or {},
             depends={},
         )
-        refs: dict[str, None] = {}
+        refs: list[Ref] = []
+        settled = self._shell.settled
         for node, (args, kwargs) in by_node.items():
-            call.args[node] = pack_arguments(self, node or name, args, kwargs, call, refs)
+            packed = plain_arguments(node or name, args, kwargs, settled)
+            if packed is None:
+                packed = pack_arguments(self, node or name, args, kwargs, call)
+            call.args[node] = packed
+            refs += packed.refs
         call.level, call.session = level, session
-        call.refs = tuple(refs)
         call.plain = is_plain(call)
         future = make(self, call.number, name, self._nodes.get(name, []), now_ms())
         if output_key is not None:
             future._key, future._published = output_key, True
         if refs:
-            future._refs = call.refs
+            call.refs = future._refs = keys_of(refs)
         self._shell.submit(call, future)
         return future
 

@@ -25,6 +25,7 @@ from cloudburst_runtime.lattices import Counter, Max
 from cloudburst_runtime.messages import (
     Args,
     Call,
+    Calls,
     Cancel,
     DagNode,
     Doing,
@@ -388,6 +389,18 @@ def test_calls_that_want_the_same_value_ask_for_it_once(bench):
     assert (executed(effects), messages(effects, Get)) == ([["c1.1.0.0"]], [])
     assert executed(bench.ran()) == [["c1.2.0.0"]]
     assert executed(bench.ran()) == [["c1.3.0.0"]]
+
+
+def test_of_calls_that_come_together_those_run_whose_references_are_held(bench):
+    _, get = one(referring(bench), Get)
+    bench.tell("node", GetReply(get.req, [Entry(0, Max(3))], 1, epoch=1))
+    first = bench.core.running[0].header.numbered(2)
+    bench.ran()
+    args = [Args(encode(((None,), {})), [Ref(0, key)]) for key in ("other", "k")]
+    effects = bench.tell("c1", Calls(first, [2, 3], [0, 0], args))
+    assert (one(effects, Get)[1].keys, executed(effects)) == (["other"], [["c1.3.0.0"]])
+    [task] = bench.core.running
+    assert (task.resolved, task.hits, task.misses) == ({0: Max(3)}, 1, 0)
 
 
 def test_who_waits_for_a_value_that_another_one_reads_asks_himself_if_that_one_is_cancelled(bench):

@@ -268,3 +268,23 @@ def test_a_signal_handler_that_raises_loses_no_call_that_waits_for_company(tmp_p
     end.touch()
     assert cb.gather(made, timeout=LIMIT) == list(range(len(made)))
     assert slow.get(timeout=LIMIT) == "asleep"
+
+
+def test_many_calls_with_references_get_the_values_of_their_own_keys():
+    pair = cb.function(lambda first, *, second=None: (first, second), name="pair")
+    refs = [cb.ref(f"part/{number}") for number in range(MANY)]
+    early = pair.map(refs)
+    for number, ref in enumerate(refs):
+        cb.put(ref.key, number)
+    assert cb.gather(early, timeout=LIMIT) == [(number, None) for number in range(MANY)]
+    cb.put(refs[7].key, "new")
+    values = [*range(7), "new", *range(8, MANY)]
+    assert cb.gather(pair.map(refs), timeout=LIMIT) == [(value, None) for value in values]
+    named = [pair("text", second=ref) for ref in refs]
+    assert cb.gather(named, timeout=LIMIT) == [("text", value) for value in values]
+
+
+def test_a_call_of_a_map_says_which_key_it_waits_for():
+    futures = cb.function(lambda value: value, name="same").map(cb.ref(f"not/{n}") for n in range(MANY))
+    with pytest.raises(cb.errors.CallTimeout, match="once 'not/5' is in the store"):
+        futures[5].get(timeout=0.01)

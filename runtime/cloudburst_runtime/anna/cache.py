@@ -167,13 +167,14 @@ class CacheCore:
 
     def peek_all(self, keys: list[str], floor: Vector) -> list[Entry] | None:
         """The entries of several keys, if `peek` has each of them."""
-        held = self._held
-        entries = [entry for key in keys if (entry := held.get(key)) is not None]
-        if len(entries) < len(keys) or (floor and not self._sources.cover_all(keys, floor)):
-            return None
+        held, entries = self._held, []
         for key in keys:
+            entry = held.get(key)
+            if entry is None:
+                return None
             held.move_to_end(key)
-        return entries
+            entries.append(entry)
+        return None if floor and not self._sources.cover_all(keys, floor) else entries
 
     def read(self, op: int, keys: list[str], floor: Vector, now: Millis, wait: bool = False) -> list[Effect]:
         """Read keys, with all changes up to ``floor``; with ``wait``, once all of them exist."""

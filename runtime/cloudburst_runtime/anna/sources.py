@@ -153,7 +153,9 @@ class Sources:
 
     def cover_all(self, keys: list[str], floor: Vector) -> bool:
         """The same of several keys; with one store it is the same for each of them."""
-        return all(self.covers(key, floor) for key in (keys if self._several else keys[:1]))
+        if not self._several:
+            return not keys or self.covers(keys[0], floor)
+        return all(self.covers(key, floor) for key in keys)
 
     # ------------------------------------------------------------ what is held
 

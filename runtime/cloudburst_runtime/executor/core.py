@@ -170,7 +170,7 @@ class ExecutorCore:
             self.tasks,
             self.past,
             self.catalog,
-            self.operations.levels,
+            self.operations,
             self.load,
             self.waiting,
             self.runner,

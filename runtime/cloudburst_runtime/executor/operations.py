@@ -23,7 +23,7 @@ from cloudburst_runtime.executor.tasks import Op, Reply, Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.levels import REPEATABLE
-from cloudburst_runtime.messages import Entry, Failure, Mail
+from cloudburst_runtime.messages import Entry, Failure, Mail, Ref
 from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
@@ -102,6 +102,15 @@ class Operations:
             return None
         task.hits += len(entries)
         return [entry.lattice for entry in entries]
+
+    def resolve(self, task: Task, refs: list[Ref]) -> bool:
+        """Give a task at ``lww`` the values of its references, if all of them are held, and exist."""
+        found = self.held(task, [ref.key for ref in refs])
+        resolved = {ref.slot: each for ref, each in zip(refs, found or (), strict=False) if each is not None}
+        if len(resolved) < len(refs):  # one may have been looked for before it was there
+            return False
+        task.resolved = resolved
+        return True
 
     def read(
         self,

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.catalog import Catalog, Ready
 from cloudburst_runtime.executor.load import LoadWatch
+from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import Outputs, probes_behind, sending
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import Task, goes_out, is_plain
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
@@ -56,8 +56,8 @@ class Reception:
         The executor's tasks: new ones are added here.
     past
         What became of those that are not here any more.
-    catalog, levels, load
-        Plans and functions; the consistency that a task's reads need; whether this executor helps others.
+    catalog, operations, load
+        Plans and functions; the store, at each task's level; whether this executor helps others.
     waiting, runner
         Take a new task: one that has yet to wait for something, and one that has all that it needs.
     deliver
@@ -71,7 +71,7 @@ class Reception:
         tasks: dict[TaskId, Task],
         past: Past,
         catalog: Catalog,
-        levels: Levels,
+        operations: Operations,
         load: LoadWatch,
         waiting: Waiting,
         runner: Runner,
@@ -82,7 +82,7 @@ class Reception:
         self._tasks = tasks
         self._past = past
         self._catalog = catalog
-        self._levels = levels
+        self._operations = operations
         self._load = load
         self._waiting = waiting
         self._runner = runner
@@ -116,15 +116,15 @@ class Reception:
         return effects + self._runner.add_all(begun, now)
 
     def _begin_plain(self, header: Header, number: int, args: Args, ready: Ready, now: Millis) -> Task | None:
-        """The task of a plain call, if it needs nothing but its arguments and is new here; else None."""
+        """The task of a plain call, if it is new here and all that it needs is at hand; else None."""
         client, clock, floor = header.client, header.clock, header.floor
         task_id = tuple.__new__(TaskId, (client, number, 0, 0))
-        if args.refs or task_id in self._tasks or self._past.reply(task_id) is not None:
+        if task_id in self._tasks or self._past.reply(task_id) is not None:
             return None
         if clock > self._clock.last:
             self._clock.observe(clock)
         known, node, function = ready.known, ready.node, ready.function
-        task = self._tasks[task_id] = Task(
+        task = Task(
             task_id,
             header,
             "queued",
@@ -141,6 +141,9 @@ class Reception:
             floor,
             floor,
         )
+        if args.refs and not self._operations.resolve(task, args.refs):
+            return None
+        self._tasks[task_id] = task
         return task
 
     def _begin_step(self, task_id: TaskId, header: Header, ready: Ready, now: Millis) -> Task:
@@ -263,7 +266,7 @@ class Reception:
             task.last_failure = trigger.failure
         elif unused:
             task.unused.append(trigger)
-        self._levels.begin(task, trigger.header.session)
+        self._operations.levels.begin(task, trigger.header.session)
         if trigger.header is task.header:  # then the task began with what it says
             return
         task.floor = joined(task.floor, trigger.header.floor)

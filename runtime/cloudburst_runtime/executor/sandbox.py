@@ -32,7 +32,6 @@ from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.imported import imported
-from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.values import Value, decode, decode_own, encode, explain
@@ -431,17 +430,17 @@ def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
 
     A predecessor that returned a tuple supplies several arguments.
     """
+    args: Any
     if task.args is None:
         args, kwargs = [], {}
     else:
         given, kwargs = decode_own(task.args.value)
         args = [*given]
         if task.resolved:
-            for slot, kept in task.resolved.items():  # a pair, nearly always
-                value = decode(kept.value.frozen()) if type(kept) is LWW else reveal(kept, decode)
-                _fill(args, kwargs, slot, value)
+            for slot, kept in task.resolved.items():
+                (args if type(slot) is int else kwargs)[slot] = reveal(kept)
         for inline in task.args.inline:
-            _fill(args, kwargs, inline.slot, decode_own(inline.value))
+            (args if type(inline.slot) is int else kwargs)[inline.slot] = decode_own(inline.value)
     for trigger in task.inputs:
         assert trigger.value is not None
         value = decode_own(trigger.value)
@@ -450,13 +449,6 @@ def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
         else:
             args.append(value)
     return args, kwargs
-
-
-def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:
-    if isinstance(slot, int):
-        args[slot] = value
-    else:
-        kwargs[slot] = value
 
 
 def _settled(value: Value, task: Task | Walk, waits: bool) -> Value:

@@ -12,8 +12,6 @@ does not grow with the keys of the store, but with those causal ones that the ca
 
 from __future__ import annotations
 
-from operator import attrgetter
-
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
@@ -99,11 +97,10 @@ class Levels:
         if task.session is not None:
             return self._peek_each(task, keys)
         entries = self._cache.peek_all(keys, task.floor)
-        if entries is not None:
-            task.met.update(zip(keys, map(_version, entries), strict=True))
-            if not _KEEPS_SIBLINGS.isdisjoint(map(type, map(_lattice, entries))):
-                for key, entry in zip(keys, entries, strict=True):
-                    self.see(task, key, entry)
+        for key, entry in zip(keys, entries or (), strict=False):
+            task.met[key] = entry.version
+            if task.session is not None or type(entry.lattice) in _KEEPS_SIBLINGS:
+                self.see(task, key, entry)
         return entries
 
     def _peek_each(self, task: Task, keys: list[str]) -> list[Entry] | None:
@@ -178,5 +175,4 @@ class Levels:
                 task.own.pop(key, None)
 
 
-_version, _lattice = attrgetter("version"), attrgetter("lattice")
 _KEEPS_SIBLINGS = frozenset((Causal, Custom))

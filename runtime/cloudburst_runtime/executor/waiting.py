@@ -136,9 +136,8 @@ class Waiting:
         if task.session is not None:
             effects = self._operations.read(task, keys, resolved, now, wait=True)
             return effects + self._ask_later(now) if task.reading else effects
-        held = self._operations.held(task, keys)
-        if held is not None and None not in held:  # it may have been looked for before it was there
-            return resolved(held, now)
+        if self._operations.resolve(task, refs):
+            return self.advance(task, now)
         behind = self._behind.get(tuple(keys))
         if behind is not None:
             behind.append(task.id)

@@ -54,7 +54,7 @@ def fill_many(session: Session) -> None:
     """Give a session volleys of calls, and the operations of others around them."""
     fill(session)
     for _ in range(VOLLEYS):
-        kind = session.random.choice((_volley, _volley, _loop, _wide))
+        kind = session.random.choice((_volley, _volley, _loop, _wide, _referring))
         session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
 
 
@@ -102,6 +102,19 @@ def _volley(session: Session) -> None:
     ops = session.call_all(name, [[session.unique()] for _ in range(random.randint(2, 12))])
     if random.random() < 0.3:
         session.cancel_after(random.uniform(0.0, 10.0), random.choice(ops))
+
+
+def _referring(session: Session) -> None:
+    """Two volleys with a reference: to a key that is put meanwhile, and again once executors hold it."""
+    key, random = f"late/{session.unique()}", session.random
+
+    def volley() -> None:
+        rows = [[Given("ref", key), session.unique()] for _ in range(random.randint(2, 24))]
+        session.call_all("plain", rows)
+
+    volley()
+    session.put(key)
+    session.to_do[:0] = [session.wait, volley]
 
 
 def _loop(session: Session) -> None:

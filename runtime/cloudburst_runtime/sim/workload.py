@@ -314,8 +314,11 @@ class Session:
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
             op = self._invoke(Act("call", name, {None: row}, call=known_as, level=self.level), number)
-            given: dict[str | None, Args] = {None: Args(encode((row, {})), [], [])}
-            calls.append(OwnedCall(number, "function", name, given, plain=True))
+            call = OwnedCall(number, "function", name, {}, plain=True)
+            refs: dict[str, None] = {}
+            call.args[None] = self._packed(row, call, refs)
+            call.refs = tuple(refs)
+            calls.append(call)
             self.results[op] = (number, None)
             ops.append(op)
         self.client.submit_all(calls, [partial(self._resolved, op) for op in ops])
