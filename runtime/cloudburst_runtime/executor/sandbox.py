@@ -47,6 +47,8 @@ KEPT_BYTES = 65_536
 """Smaller results may be kept for a repetition (``output_kept_bytes_max``)."""
 LOAD_MS_MIN = 250.0
 """What took less to load is not spoken of: nobody looks for so little, and most functions are such."""
+LONG_MS = 0.5
+"""Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
 
@@ -74,6 +76,8 @@ class Sandbox:
         Says which functions, by name and version, no call needs any more; each of them once.
     share
         Has a large result in shared memory, if the one it is for can have it from there.
+    soon
+        Is told of a task that has run for long, before its result is encoded.
 
     Attributes
     ----------
@@ -95,6 +99,7 @@ class Sandbox:
         witnessing: UserLibrary | None = None,
         dropped: Callable[[], Iterable[tuple[str, int]]] = tuple,
         share: Callable[[Value, Task], Value | None] = lambda value, task: None,
+        soon: Callable[[Task], None] = lambda task: None,
     ) -> None:
         self.library = library
         self.witnessing = library if witnessing is None else witnessing
@@ -102,6 +107,7 @@ class Sandbox:
         self.seeds = seeds
         self._dropped = dropped
         self._share = share
+        self._soon = soon
         self.in_user_code = self.loading = False
         self.tasks: list[Task] = []
         self.forked = False
@@ -139,6 +145,8 @@ class Sandbox:
 
     def _run(self, task: Task | Walk, waits: bool, by_descriptor: bool = True) -> Outcome:
         failure, result, started, ended, decode_ms = self._attempt(task, _arguments)
+        if not waits and ended - started > LONG_MS:
+            self._soon(_by_itself(task))
         value, invalid = None, False
         if failure is None:
             try:

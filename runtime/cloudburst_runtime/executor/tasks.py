@@ -156,6 +156,12 @@ class Task(msgspec.Struct, eq=False, gc=False):
         assert self.known is not None
         return self.known.topology.succs[self.id.node]
 
+    @property
+    def recipients(self) -> list[PeerName]:
+        """Who gets its outcome: the executors of its `targets`, or its client."""
+        targets = self.targets
+        return [self.header.place(target) for target in targets] if targets else [self.id.client]
+
 
 def is_plain(header: Header) -> bool:
     """Whether nothing comes of a call, if its plan is `Known.single`, but a result for the client.

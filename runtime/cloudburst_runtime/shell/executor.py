@@ -111,8 +111,9 @@ class ExecutorProcess:
         self.streams = Streams(config.printed_bytes_max)
         seeds = None if config.seed is None else Seeds(config.seed)
         served = (self.core, self._perform, self._pump)
+        library, witnessing = UserLibrary(*served), WitnessLibrary(*served)
         self.sandbox = Sandbox(
-            UserLibrary(*served), self.streams, seeds, WitnessLibrary(*served), self._dropped, self._share
+            library, self.streams, seeds, witnessing, self._dropped, self._share, self._soon
         )
         inplace.library = self.sandbox.library_in_place
         self.todo: deque[list[Task]] = deque()
@@ -209,13 +210,21 @@ class ExecutorProcess:
 
     def _share(self, value: Value, task: Task) -> Value | None:
         """What a task gives in shared memory, if it is large and those who get it can look there."""
-        peers = [task.header.place(target) for target in task.targets] or [task.id.client]
+        peers = task.recipients
         if all(map(self.hub.may_hand, peers)):
             shared = self.arena.shared(value, lambda: self.loop.rouse(peers[0]))
             if shared is not None:
                 return shared
         check(value.nbytes)
         return None
+
+    def _soon(self, task: Task) -> None:
+        """Who waits for a task wakes up while its result is encoded: each takes long when caches are cold.
+
+        Where more tasks wait, the processor is better spent on those.
+        """
+        if task.prompt and not self.core.runner.queue and self.hub.may_hand(peer := task.recipients[0]):
+            self.loop.rouse(peer)
 
     def _dropped(self) -> list[FunctionKey]:
         with self.loop.lock:

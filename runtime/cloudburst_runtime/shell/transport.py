@@ -217,8 +217,10 @@ class Hub:
         """Wake a peer that will have a message in a moment: by then it looks for one."""
         connection = self.peers.get(peer)
         if connection is not None and not connection.out:
-            with contextlib.suppress(OSError):  # it is gone, or has enough to read
+            try:
                 connection.sock.send(lines.RING)
+            except OSError:  # it is gone, or has enough to read
+                return
 
     def may_hand(self, peer: PeerName) -> bool:
         """Whether `hand` may be used with this peer."""
