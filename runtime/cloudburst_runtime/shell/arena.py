@@ -28,12 +28,9 @@ from cloudburst_runtime.shared import Shared, spans
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena_file import Line
 from cloudburst_runtime.shell.backing import Backing, mapped
+from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.values import Value
-
-COPY_BYTES = 1 << 21
-"""Copied at a stretch, which takes about as long as to wake a process; in between other threads get their
-turn, and interrupts are seen."""
 
 TRAVELLING_BYTES_MIN = 1 << 17
 """What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
@@ -48,7 +45,7 @@ USED_COPIES = 2
 """So often a value must fit into what is left: who uses it has one of his own, and so has the store while it
 writes it to disk."""
 
-SAME_BYTES_MIN = COPY_BYTES
+SAME_BYTES_MIN = 1 << 21
 """What is smaller is written again rather than compared."""
 LATELY_MAX = 8
 COMPARED_BYTES = 1 << 16
@@ -124,7 +121,7 @@ class Arena:
         starts, size = spans(lengths)
         if size < bytes_min or not self._usable:
             return None
-        shared = self._write(value.buffers, starts, lengths, size, soon)
+        shared = self._write(Copy(value.buffers, starts), lengths, size, soon)
         return None if shared is None else Value(value.data, [], shared)
 
     def close(self) -> None:
@@ -159,21 +156,14 @@ class Arena:
 
     # ------------------------------------------------------------ writing
 
-    def _write(
-        self,
-        buffers: list[memoryview],
-        starts: list[int],
-        lengths: list[int],
-        size: int,
-        soon: Callable[[], None],
-    ) -> Shared | None:
+    def _write(self, copy: Copy, lengths: list[int], size: int, soon: Callable[[], None]) -> Shared | None:
         segment: Segment | None = None
         try:
             with self._section():
                 segment = self._take(size)
             if segment is None:
                 return None
-            self._fill(segment, buffers, starts, size, soon)
+            self._fill(segment, copy, size, soon)
             with self._section():
                 written, segment = segment, None  # an interrupt at the end of the section is too late
                 return self._give_out(written, lengths)
@@ -181,6 +171,7 @@ class Arena:
             return None
         finally:
             if segment is not None:
+                copy.end()  # should this be interrupted, too, the segment is never used again
                 with self._section():
                     self._give_back(segment)
 
@@ -198,27 +189,12 @@ class Arena:
         self._backing = Backing(self._fd)
         self._pool = Pool(self, arena_file.TABLE_BYTES)
 
-    def _fill(
-        self,
-        segment: Segment,
-        buffers: list[memoryview],
-        starts: list[int],
-        size: int,
-        soon: Callable[[], None],
-    ) -> None:
+    def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
         memory = self._memory(segment.offset + segment.size)
         if segment.resident < size:
             assert self._backing is not None
             segment.resident = self._backing.populate(memory, segment.offset, size)
-        told = size <= COPY_BYTES
-        for buffer, start in zip(buffers, starts, strict=True):
-            for at in range(0, buffer.nbytes, COPY_BYTES):
-                if not told and start + at + COPY_BYTES >= size:
-                    told = True
-                    soon()
-                part = buffer[at : at + COPY_BYTES]
-                begin = segment.offset + start + at
-                memory[begin : begin + part.nbytes] = part
+        copy.into(memory, segment.offset, soon)
 
     def _memory(self, end: int) -> mmap.mmap:
         length = os.fstat(self._fd).st_size if self._map is None else len(self._map)

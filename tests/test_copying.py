@@ -1,0 +1,92 @@
+"""Copies by two threads: every byte arrives, and none after the end."""
+
+from __future__ import annotations
+
+import mmap
+import queue
+import threading
+from types import SimpleNamespace
+
+import numpy
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from cloudburst_runtime.shared import spans
+from cloudburst_runtime.shell import copying
+from cloudburst_runtime.shell.copying import HELPED_BYTES_MIN, LAST, STRETCH_BYTES, Copy
+
+LIMIT = 60.0
+OFFSET = 4096
+NOISE = numpy.random.default_rng(1).integers(1, 256, 2 * HELPED_BYTES_MIN, numpy.uint8).tobytes()
+
+
+def copy_of(size: int = HELPED_BYTES_MIN) -> tuple[Copy, mmap.mmap]:
+    return Copy([memoryview(NOISE)[:size]], [0]), mmap.mmap(-1, size)
+
+
+@settings(max_examples=25)
+@given(st.lists(st.integers(0, len(NOISE) - 3), min_size=1, max_size=3))
+def test_each_buffer_lies_where_it_is_to_and_nothing_between(lengths: list[int]) -> None:
+    buffers = [memoryview(NOISE)[place : place + length] for place, length in enumerate(lengths)]
+    starts, size = spans(lengths)
+    memory, expected, told = mmap.mmap(-1, OFFSET + size + 1), bytearray(OFFSET + size + 1), []
+    for buffer, start in zip(buffers, starts, strict=True):
+        expected[OFFSET + start : OFFSET + start + buffer.nbytes] = buffer
+    Copy(buffers, starts).into(memory, OFFSET, lambda: told.append(True))
+    assert memory[:] == expected
+    assert len(told) <= (sum(lengths) > LAST * STRETCH_BYTES)
+
+
+@pytest.mark.parametrize("helper", [None, queue.SimpleQueue()], ids=["none", "without a processor"])
+def test_the_caller_does_all_if_nobody_helps(helper, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(copying, "_helper", lambda: helper)
+    (copy, memory), told = copy_of(), []
+    copy.into(memory, 0, lambda: told.append(True))
+    assert (memory[:] == NOISE[:HELPED_BYTES_MIN], told) == (True, [True])
+
+
+def test_who_comes_to_help_after_the_end_writes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt() -> None:
+        raise KeyboardInterrupt
+
+    late = queue.SimpleQueue()
+    monkeypatch.setattr(copying, "_helper", lambda: late)
+    copy, memory = copy_of()
+    with pytest.raises(KeyboardInterrupt):
+        copy.into(memory, 0, interrupt)
+    copy.end()
+    memory[:] = bytes(len(memory))
+    late.get_nowait()()
+    assert memory[:] == bytes(len(memory))
+
+
+def test_the_end_waits_for_the_stretch_that_the_other_thread_has_begun() -> None:
+    begun, go_on, happened = threading.Event(), threading.Event(), []
+
+    class Slow:
+        def __setitem__(self, *given: object) -> None:
+            begun.set()
+            go_on.wait(LIMIT)
+            happened.append("written")
+
+    copy, _ = copy_of()
+    helper = threading.Thread(target=copy._help, args=(Slow(), 0))
+    ending = threading.Thread(target=lambda: (copy.end(), happened.append("ended")))
+    helper.start()
+    assert begun.wait(LIMIT)
+    ending.start()
+    while copy._left:
+        ending.join(0.001)
+    go_on.set()
+    for thread in (helper, ending):
+        thread.join(LIMIT)
+    assert happened == ["written", "ended"]
+
+
+def test_what_goes_wrong_in_the_other_thread_is_raised_to_the_caller(monkeypatch: pytest.MonkeyPatch) -> None:
+    failing = SimpleNamespace(put=lambda work: work.func(None, 0))
+    monkeypatch.setattr(copying, "_helper", lambda: failing)
+    copy, memory = copy_of()
+    with pytest.raises(TypeError):
+        copy.into(memory, 0, lambda: None)
