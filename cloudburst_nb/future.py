@@ -25,7 +25,8 @@ from cloudburst_nb.picture import Picture
 from cloudburst_nb.typed import T_co
 from cloudburst_runtime import inplace
 from cloudburst_runtime.anna.results import result_key
-from cloudburst_runtime.messages import Failure, Result, Running
+from cloudburst_runtime.laps import unfolded
+from cloudburst_runtime.messages import Failure, Result, Running, Step
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.values import decode_own, fails
 
@@ -465,7 +466,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         if self._result is not None:
             if self._result.failure is not None:  # that of a call that was given up has no steps
                 states = {name: state if state == "done" else "cancelled" for name, state in states.items()}
-            for step in self._result.steps:
+            for step in self._steps():
                 states[names[step.node]] = "done"
             if self._result.failure is not None and self._result.steps:
                 states[names[self._result.steps[-1].node]] = "failed"
@@ -479,28 +480,31 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         names = self._nodes or [self._target]
         news = dict(self._news or {})
         heard_of = [*news, *self._known_done(news)]  # those of a continuation have no names here
-        if self._result is not None:
-            heard_of += [step.node for step in self._result.steps]
+        heard_of += [step.node for step in self._steps()]
         return names + [f"node {index}" for index in range(len(names), max(heard_of, default=0) + 1)]
 
     @property
     def timings(self) -> dict[str, Any]:
         """Where the time went, in seconds: ``queued``, ``transfer``, ``run``, ``total``, and ``nodes``."""
         past = self._past()
-        if past is None:
+        if past is None or self._result is None:
             return {}
         timings = past.timings
         trace = self._client._shell.trace
         if trace is not None:
-            timings["stages"] = trace.stages(self._number, past.steps)
+            timings["stages"] = trace.stages(self._number, self._result.steps)
         return timings
 
     def _past(self) -> PastCall | None:
         """The call, once it has run."""
-        result = self._result
-        if result is None or not result.steps:
-            return None
-        return PastCall(self._target, self._node_names(), self._submitted, self._ended, result.steps)
+        steps = self._steps()
+        return (
+            PastCall(self._target, self._node_names(), self._submitted, self._ended, steps) if steps else None
+        )
+
+    def _steps(self) -> list[Step]:
+        """What each function did, once there is an outcome."""
+        return [] if self._result is None else unfolded(self._result.steps)
 
     # ------------------------------------------------------------ in displays and pickles
 

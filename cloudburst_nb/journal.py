@@ -16,6 +16,7 @@ from typing import NamedTuple, TypeAlias
 import msgspec
 
 from cloudburst_nb.past import PastCall
+from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Result, Step
 from cloudburst_runtime.taking import taken
 
@@ -139,7 +140,7 @@ class Journal:
         record = self._records.get(target)
         recent = [] if record is None else record.recent.copy()
         return [
-            PastCall(name, nodes or (name,), submitted, ended, steps)
+            PastCall(name, nodes or (name,), submitted, ended, unfolded(steps))
             for name, nodes, submitted, ended, steps in recent
             if steps
         ]

@@ -13,8 +13,10 @@ from cloudburst_runtime.client.fusing import in_one
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.tasks import Execute, Known, Outcome, Ran, Task
+from cloudburst_runtime.laps import times_of, unfolded
 from cloudburst_runtime.messages import (
     Args,
+    Arrival,
     Call,
     Calls,
     DagNode,
@@ -23,6 +25,7 @@ from cloudburst_runtime.messages import (
     FunctionSpec,
     Handover,
     Header,
+    Intake,
     Moved,
     Pin,
     Plan,
@@ -37,6 +40,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.scheduler.dag import Topology
 from cloudburst_runtime.trails import steps_of
 from cloudburst_runtime.values import decode, encode
+from cloudburst_runtime.wire import pack, unpack
 from tests import test_client_core as clients
 from tests import test_executor_core as executors
 from tests.scheduling import World, dag, fn
@@ -50,11 +54,8 @@ def plan_of(size: int, edges: list[tuple[int, int]]) -> Plan:
 
 
 def task_of(plan: Plan, args: dict[int, Args]) -> Task:
-    members = tuple(FunctionSpec(node.function, 1, b"") for node in plan.nodes)
-    whole = Known.of(plan)
-    function = Fused(
-        plan.target, -plan.number, b"", whole=whole, members=members, executor="e1", apart_ms=2.0
-    )
+    members = [FunctionSpec(node.function, 1 + number, b"") for number, node in enumerate(plan.nodes)]
+    function = Fused.of(Known.of(plan), members, "e1", apart_ms=2.0)
     header = Header("c1", 1, 0, -plan.number, ["e1"])
     return Task(header.task(0), header, args=in_one(args), function=function, ready_at=5.0)
 
@@ -75,7 +76,7 @@ def walk(task: Task, took_ms: float = 0.1, fails: int = -1) -> tuple[Outcome, li
         member.gave = Outcome(value, failure, now, now + took_ms)
         now += took_ms
     outcome = walked.outcome()
-    return outcome, [step.node for step in outcome.steps or []]
+    return outcome, [step.node for step in unfolded(outcome.steps or [])]
 
 
 @st.composite
@@ -119,7 +120,34 @@ def test_what_is_given_back_is_all_that_the_rest_needs(plan: Plan, took_ms: floa
 
 def test_a_step_is_ready_when_its_last_input_is_there() -> None:
     outcome, _ = walk(task_of(plan_of(3, [(0, 2), (1, 2)]), {}), took_ms=0.5)
-    assert [step.ready for step in outcome.steps or []] == [5.0, 5.0, 6.0]
+    assert [step.ready for step in unfolded(outcome.steps or [])] == [5.0, 5.0, 6.0]
+
+
+@given(graphs())
+def test_one_step_stands_for_all_and_unfolds_to_what_each_function_did(plan: Plan) -> None:
+    topology, walked, gave = Topology.of(plan), Walk(task_of(plan, {})), {}
+    for turn, (node, member) in enumerate(zip(topology.order, walked, strict=True)):
+        value = encode("x" * node)
+        member.gave = gave[node] = Outcome(value, None, 6.0 + turn, 6.125 + turn, decode_ms=turn / 8)
+    expected = []
+    for node, own in gave.items():
+        arrivals = [Arrival(each, gave[each].value.nbytes, gave[each].ended) for each in topology.preds[node]]
+        ready = max((each.at for each in arrivals), default=5.0)
+        intake = Intake(own.decode_ms, arrivals) if arrivals else None
+        expected.append(Step(node, "e1", ready, own.started, own.ended, intake=intake, version=1 + node))
+    steps = unpack(pack(Result(1, 0, None, walked.outcome().steps))).steps
+    assert len(steps) == 1
+    assert unfolded(steps) == expected
+    assert times_of(steps) == times_of(expected) == [0.125] * len(expected)
+
+
+@pytest.mark.parametrize("shown", [{"stdout": "out"}, {"stderr": "err"}, {"figures": [b"png"]}])
+def test_what_a_function_prints_or_shows_is_in_its_own_step(shown: dict[str, Any]) -> None:
+    walked = Walk(task_of(plan_of(3, [(0, 1), (1, 2)]), {}))
+    for node, member in enumerate(walked):
+        member.gave = Outcome(encode(node), None, 6.0, 6.1, **(shown if node == 1 else {}))
+    [(name, what)] = shown.items()
+    assert [getattr(step, name) or None for step in walked.outcome().steps] == [None, what, None]
 
 
 def test_after_a_failure_nothing_runs() -> None:
@@ -334,12 +362,13 @@ def test_a_whole_dag_is_one_task_with_a_step_for_each_function(executor: executo
     assert isinstance(execute.tasks[0].function, Fused)
     peer, result = executors.one(run_whole(executor), Result)
     assert (peer, decode(result.value)) == ("c1", [2, [0, 1], [1, 2]])
-    assert [(step.node, step.executor, step.version) for step in result.steps] == [
+    steps = unfolded(result.steps)
+    assert [(step.node, step.executor, step.version) for step in steps] == [
         (0, "e1", 1),
         (1, "e1", 1),
         (2, "e1", 1),
     ]
-    assert [arrival.source for arrival in result.steps[2].intake.arrivals] == [0, 1]
+    assert [arrival.source for arrival in steps[2].intake.arrivals] == [0, 1]
     assert executors.one(call_whole(executor, 1), Result)[1] == result, "a repetition has it sent again"
 
 

@@ -125,10 +125,8 @@ def _nodes(future: CloudburstFuture) -> str:
 
 def _steps(future: CloudburstFuture) -> dict[str, tuple[float, float, float, str]]:
     """By function, when it was ready, started and ended, in milliseconds since the call was made."""
-    if future._result is None:
-        return {}
     names, zero = future._node_names(), future._submitted
     return {
         names[step.node]: (step.ready - zero, step.started - zero, step.ended - zero, step.executor)
-        for step in future._result.steps
+        for step in future._steps()
     }

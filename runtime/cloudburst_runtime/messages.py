@@ -182,13 +182,30 @@ class Intake(Wire):
     load_ms: float = 0.0
 
 
+class Laps(Wire):
+    """What the functions of a DAG did that ran as one task (`laps`).
+
+    Attributes
+    ----------
+    course
+        The nodes in the order in which they ran, the versions of their functions, and what feeds them.
+    numbers
+        Of each in turn: when it began and ended, how long its arguments took to decode, and the size of what
+        it gave, in bytes.
+    """
+
+    course: bytes
+    numbers: list[float]
+
+
 class Step(Wire):
     """What one task did: it rides along the triggers (`trails`) and arrives with the result.
 
     Times are on the host's monotonic clock, in milliseconds: the task's inputs were complete; user code
     began; it ended. ``version`` is the function's. There is an intake if there is something to say of it, a
     witness if the call is recorded, and there are ``stamps`` if the runtime is traced (`shell.tracing`).
-    ``figures`` are pictures (PNG) that user code has shown.
+    ``figures`` are pictures (PNG) that user code has shown. With ``laps`` it stands for all steps of a DAG,
+    none of which has failed, printed or shown anything: `laps.unfolded` gives them.
     """
 
     node: int
@@ -203,6 +220,7 @@ class Step(Wire):
     stamps: list[float] | None = None
     version: int = 0
     figures: list[bytes] | None = None
+    laps: Laps | None = None
 
 
 Trail: TypeAlias = dict[int, tuple[int, bytes]]

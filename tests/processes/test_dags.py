@@ -642,3 +642,22 @@ def test_a_large_value_is_not_made_again_while_the_next_function_takes_long():
 
     assert cb.dag("large-late", large >> late)(1_000_000).get(LIMIT) == 1_000_000
     assert cb.get("dags/made") == 1
+
+
+def test_a_dag_that_runs_as_one_task_tells_of_each_function_all_the_same():
+    names = ["lap1", "lap2", "lap3"]
+    links = [cb.function(lambda x: x + 1, name=name) for name in names]
+    pipe, futures = cb.dag("short", links[0] >> links[1] >> links[2]), []
+
+    def ran_as_one():
+        futures.append(pipe(0))
+        assert futures[-1].get(LIMIT) == 3
+        return futures[-1]._result.steps[0].laps is not None
+
+    eventually(ran_as_one)
+    future = futures[-1]
+    assert future.node_states == dict.fromkeys(names, "done")
+    assert list(future.timings["nodes"]) == names
+    assert all(name in future._repr_html_() for name in names)
+    assert [step.node for step in future._client._journal.recent("short")[-1].steps] == [0, 1, 2]
+    eventually(lambda: future._client._runs("lap2").count == len(futures))

@@ -127,9 +127,9 @@ class Runs:
         """Count what was heard; whether there was anything."""
         heard = bool(self._heard)
         while self._heard:
-            result = self._heard.popleft()._result
-            if result is not None and result.failure is None:
-                self.book.add(measured(result.steps, names))
+            future = self._heard.popleft()
+            if future._state() == "done":
+                self.book.add(measured(future._steps(), names))
         return heard
 
     def follow(self) -> bool:

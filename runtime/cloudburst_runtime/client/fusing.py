@@ -11,6 +11,7 @@ from operator import attrgetter
 
 from cloudburst_runtime.client.calls import Held, OwnedCall
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.messages import Args, Inline, Lease, Result
 from cloudburst_runtime.scheduler.dag import fused
 from cloudburst_runtime.values import encode
@@ -64,11 +65,8 @@ class Fusing:
         """A call has ended. One that was a mistake to fuse makes that less likely from now on."""
         if result.given is not None:
             self._short, self._after = 0, min(2 * max(1, self._after), CALLS_MAX)
-        elif result.failure is None and len(result.steps) == len(self.names):
-            took_ms = 0.0
-            for step in result.steps:
-                took_ms += step.ended - step.started
-            self._short = self._short + 1 if took_ms <= self._short_ms else 0
+        elif result.failure is None and len(times := times_of(result.steps)) == len(self.names):
+            self._short = self._short + 1 if sum(times) <= self._short_ms else 0
 
     def takes(self, call: OwnedCall) -> bool:
         """Whether to send this call as one task."""

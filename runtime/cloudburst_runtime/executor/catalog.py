@@ -112,16 +112,7 @@ class Catalog:
         if whole is None or len(found) < len(members):
             return None
         plan = fused(whole.plan)
-        function = Fused(
-            plan.target,
-            number,
-            b"",
-            whole=whole,
-            members=tuple(found),
-            executor=self._name,
-            apart_ms=self._apart_ms,
-        )
-        self.functions[(plan.target, number)] = function
+        self.functions[(plan.target, number)] = Fused.of(whole, found, self._name, self._apart_ms)
         known = self.plans[number] = Known.of(plan)
         return known
 

@@ -9,24 +9,17 @@ the client, which has the others run apart: side by side, and where there is roo
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
-from cloudburst_runtime.messages import (
-    Args,
-    Arrival,
-    DagNode,
-    FunctionSpec,
-    Input,
-    Intake,
-    Step,
-    Trail,
-    Trigger,
-)
+from cloudburst_runtime.laps import course_of, times_of, unfolded
+from cloudburst_runtime.messages import Args, DagNode, FunctionSpec, Laps, Step, Trail, Trigger
 from cloudburst_runtime.values import Value
 
 _NO_TRAIL: Trail = {}
-"""Of the many that have none: one, which nobody changes."""
+_NONE: list[Any] = []
+"""Of the many that have none: one of each, which nobody changes."""
 
 
 class Fused(FunctionSpec):
@@ -42,6 +35,8 @@ class Fused(FunctionSpec):
         Where this is.
     apart_ms
         After so long those that are left run apart.
+    course
+        As `Laps` have it.
     writes
         Whether one of them was seen to print by descriptor, as C code does: then each is looked after.
     """
@@ -50,7 +45,24 @@ class Fused(FunctionSpec):
     members: tuple[FunctionSpec, ...] = ()
     executor: PeerName = ""
     apart_ms: float = 0.0
+    course: bytes = b""
     writes: bool = False
+
+    @classmethod
+    def of(cls, whole: Known, members: list[FunctionSpec], executor: PeerName, apart_ms: float) -> Fused:
+        """That of a plan, with the functions of its nodes."""
+        plan, topology = whole.plan, whole.topology
+        course = course_of((node, members[node].version, topology.preds[node]) for node in topology.order)
+        return cls(
+            plan.target,
+            -plan.number,
+            b"",
+            whole=whole,
+            members=tuple(members),
+            executor=executor,
+            apart_ms=apart_ms,
+            course=course,
+        )
 
 
 class Walk:
@@ -65,8 +77,10 @@ class Walk:
     ----------
     whole
         That task.
-    function, node, args, inputs
+    function, node, args
         Of the function whose turn it is, as a `Task` has them.
+    inputs
+        What came of those that feed it.
     gave
         What came of it: to be set before the next one.
 
@@ -86,7 +100,7 @@ class Walk:
     function: FunctionSpec
     node: DagNode
     args: Args | None
-    inputs: list[Input]
+    inputs: list[Outcome]
     gave: Outcome
 
     def __init__(self, task: Task) -> None:
@@ -96,58 +110,35 @@ class Walk:
         self.known = task.function.whole
         self._fused = task.function
         self._number = 0
-        self._steps: list[Step] = []
-        self._given: dict[int, Input] = {}
+        self._numbers: list[float] = []
+        self._quiet = True
+        self._gave: dict[int, Outcome] = {}
         self._frontier: dict[int, Value] | None = None
 
     def __iter__(self) -> Iterator[Walk]:
         """Itself at each function, after those that feed it."""
-        task, fused, given, steps = self.whole, self._fused, self._given, self._steps
+        task, fused, given, numbers = self.whole, self._fused, self._gave, self._numbers
         order, preds, nodes = self.known.topology.order, self.known.topology.preds, self.known.plan.nodes
-        members, executor, left, spent_ms = fused.members, fused.executor, len(order), 0.0
+        members, apart_ms, spent_ms = fused.members, fused.apart_ms, 0.0
         assert task.args is not None
-        fixed = {inline.slot: inline.value for inline in task.args.inline}
-        arrived: dict[int, Arrival] = {}
+        fixed = {inline.slot: Args(inline.value, _NONE, _NONE) for inline in task.args.inline}
         for number in order:
-            value, sources = fixed.get(number), preds[number]
-            self._number = task.doing = number
-            function = self.function = members[number]
-            self.node = nodes[number]
-            self.args = None if value is None else Args(value)
-            self.inputs, arrivals, ready_at = [], [], task.ready_at
-            for source in sources:
-                self.inputs.append(given[source])
-                arrivals.append(arrival := arrived[source])
-                if arrival.at > ready_at:
-                    ready_at = arrival.at
-            yield self
-            gave = self.gave
-            value, started, ended = gave.value, gave.started, gave.ended
-            steps.append(
-                Step(
-                    number,
-                    executor,
-                    ready_at,
-                    started,
-                    ended,
-                    gave.stdout,
-                    gave.stderr,
-                    None,
-                    Intake(gave.decode_ms, arrivals) if sources else None,
-                    None,
-                    function.version,
-                    gave.figures,
-                )
-            )
-            left -= 1
-            if value is None or not left:
-                return
-            given[number] = Input(number, value, _NO_TRAIL)
-            arrived[number] = Arrival(number, value.nbytes, ended)
-            spent_ms += ended - started
-            if spent_ms > fused.apart_ms:
+            if spent_ms > apart_ms:
                 self._frontier = self._needed()
                 return
+            self._number = task.doing = number
+            self.function, self.node, self.args = members[number], nodes[number], fixed.get(number)
+            sources = preds[number]
+            self.inputs = [given[source] for source in sources] if sources else _NONE
+            yield self
+            gave = given[number] = self.gave
+            value, started, ended = gave.value, gave.started, gave.ended
+            numbers += (started, ended, gave.decode_ms, 0 if value is None else value.nbytes)
+            if gave.stdout or gave.stderr or gave.figures:
+                self._quiet = False
+            if value is None:
+                return
+            spent_ms += ended - started
 
     @property
     def targets(self) -> tuple[int, ...]:
@@ -167,22 +158,29 @@ class Walk:
             self.node,
             function=self.function,
             inputs=[
-                Trigger(header, each.source, self._number, each.value, _NO_TRAIL) for each in self.inputs
+                Trigger(header, source, self._number, self._gave[source].value, _NO_TRAIL)
+                for source in self.known.topology.preds[self._number]
             ],
         )
 
     def outcome(self, stdout: str = "", stderr: str = "") -> Outcome:
         """What came of the whole; what was printed besides counts for the last function."""
-        steps, last = self._steps, self.gave
-        if stdout or stderr:
+        fused, last, started = self._fused, self.gave, self._numbers[0]
+        laps = Laps(fused.course, self._numbers)
+        steps = [Step(self._number, fused.executor, self.whole.ready_at, started, last.ended, laps=laps)]
+        value = None if self._frontier is not None else last.value
+        if value is None or stdout or stderr or not self._quiet:
+            steps = unfolded(steps)
+            for step in steps:
+                gave = self._gave[step.node]
+                step.stdout, step.stderr, step.figures = gave.stdout, gave.stderr, gave.figures
             steps[-1].stdout += stdout
             steps[-1].stderr += stderr
-        value = None if self._frontier is not None else last.value
-        return Outcome(value, last.failure, steps[0].started, last.ended, steps=steps, given=self._frontier)
+        return Outcome(value, last.failure, started, last.ended, steps=steps, given=self._frontier)
 
     def _needed(self) -> dict[int, Value]:
         """What the nodes that are left need of those that have run."""
-        succs, given = self.known.topology.succs, self._given
+        succs, given = self.known.topology.succs, self._gave
         return {
             number: each.value
             for number, each in given.items()
@@ -192,8 +190,10 @@ class Walk:
 
 def runs(task: Task, outcome: Outcome) -> list[tuple[str, bool, Millis]]:
     """The functions that ran for a task, as they are counted: which, whether it failed, how long it took."""
-    fused, steps = task.function, outcome.steps
+    fused = task.function
     assert isinstance(fused, Fused)
-    assert steps is not None
-    failed = None if outcome.failure is None else steps[-1]
-    return [(fused.members[step.node].name, step is failed, step.ended - step.started) for step in steps]
+    assert fused.whole is not None
+    assert outcome.steps is not None
+    failed = -1 if outcome.failure is None else outcome.steps[-1].node
+    ran = zip(fused.whole.topology.order, times_of(outcome.steps), strict=False)
+    return [(fused.members[node].name, node == failed, took_ms) for node, took_ms in ran]

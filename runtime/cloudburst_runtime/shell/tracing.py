@@ -28,6 +28,7 @@ from cloudburst_runtime.client.calls import OwnedCall, Submit, SubmitAll
 from cloudburst_runtime.effects import Core, Hand, Received, Send
 from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran, Task
 from cloudburst_runtime.ids import Millis, TaskId
+from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Call, Calls, Result, Results, Step, Trigger, Triggers
 
 if TYPE_CHECKING:
@@ -83,6 +84,9 @@ def stages(mine: Stamps, steps: list[Step]) -> dict[str, float]:
     """
     if len(mine) < 6:
         return {}
+    if steps[0].laps is not None:
+        stamps, steps = steps[0].stamps or [], unfolded(steps)
+        _stamp_whole(steps, stamps[:4], stamps[4:])
     names = list(STAGES if len(steps) == 1 else DAG_STAGES)
     took, reached = dict.fromkeys(names if len(mine) > 6 else names[:-1], 0.0), mine[0]
     for name, end in _ends(mine, _critical_path(steps)):
@@ -90,6 +94,12 @@ def stages(mine: Stamps, steps: list[Step]) -> dict[str, float]:
             took[name] += (end - reached) / 1000.0
             reached = end
     return took
+
+
+def _stamp_whole(steps: list[Step], begun: Stamps, ended: Stamps) -> None:
+    """Give the steps of a DAG that ran as one task the stamps of that task."""
+    steps[0].stamps = begun
+    steps[-1].stamps = [*(steps[-1].stamps or [UNKNOWN] * 4), *ended]
 
 
 def _ends(mine: Stamps, path: list[Step]) -> Iterator[tuple[str, Millis]]:
@@ -233,9 +243,8 @@ class ExecutorTrace(_Traced):
         for task, outcome in zip(tasks, outcomes, strict=True):
             begun = [*self.kept.pop(task.id, [UNKNOWN] * 3), running]  # this executor may have fed it
             task.stamps = [*begun, ran]
-            if outcome.steps is not None:  # a whole DAG
-                outcome.steps[0].stamps = begun
-                outcome.steps[-1].stamps = [*(outcome.steps[-1].stamps or [UNKNOWN] * 4), ran]
+            if outcome.steps is not None:
+                _stamp_whole(outcome.steps, begun, [ran])
         return outcomes
 
     def handle(self, event: Any, now: Millis) -> list[Any]:
