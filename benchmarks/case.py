@@ -95,6 +95,12 @@ class Effort:
     lives: int
     idle_seconds: float
 
+    @property
+    def more_rounds(self) -> int:
+        """For cases in which what changes from round to round is as much as what is to be found out: which
+        processes share a processor, and how much of its cache other machines leave."""
+        return self.rounds if self.quick else 3 * self.rounds
+
 
 QUICK = Effort(quick=True, rounds=2, count=200, seconds=0.04, row_seconds=0.5, lives=1, idle_seconds=1.0)
 FULL = Effort(quick=False, rounds=5, count=1000, seconds=0.08, row_seconds=3.0, lives=3, idle_seconds=3.0)

@@ -93,16 +93,16 @@ Medians again. A DAG has two stages more:
 MACHINES_TEXT = """
 ## The same goals on other machines
 
-The latest whole run on each; what misses its goal is bold. Many goals are ratios, which depend on how long a
-machine takes to wake a process: where that is long, a call is little more than it; where it is short, what
-Python does for a call is all the more of it. Earlier runs are of earlier versions.
+The latest whole run on each, with each Python; what misses its goal is bold. Many goals are ratios, which
+depend on how long a machine takes to wake a process: where that is long, a call is little more than it; where
+it is short, what Python does for a call is all the more of it. Earlier runs are of earlier versions.
 
 {table}
 """
 
 WHY = {
     "10-way": "the eleven functions run as one task, and each has its arguments decoded, its result encoded "
-    "and its step noted (**between**); the client encodes the arguments of ten (**encode**). The limit is "
+    "and its times noted (**between**); the client encodes the arguments of ten (**encode**). The limit is "
     "ten messages of 64 bytes, in two pieces, that nobody looks at",
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others",
@@ -113,11 +113,13 @@ WHY = {
     "get from the client": "the store keeps a client informed of what it reads again and again; what is "
     "left is Python at work, and a system call that says whether there is news",
     "put from the client, 8 B": "nobody is waited for: it is Python that encodes the value and leaves it",
-    "put from the client, 8 MB": "the store is woken and not waited for; so the client writes to three parts "
-    "of its memory in turn, and 32 MB with the array itself do not stay in the processors' caches",
+    "put from the client, 8 MB": "two threads copy, which gains little while the limit's 24 MB stay in the "
+    "processors' caches; to take and lock the memory, and to wake the store, comes on top",
     "10 × 8 MB, hot": "the arrays lie in huge pages where the system gives them, as those of the limit do; "
     "then the sums take the same time. What is beyond is a call with ten references, as **10 × 10 KB, hot** "
-    "is, in processes whose code and data 80 MB have driven out of the processors' caches",
+    "is, in processes whose code and data 80 MB have driven out of the processors' caches. No "
+    "stage stands out: each takes several times what it does of a no-op, and the client, which does not spin "
+    "for milliseconds, has to be woken (in **pack**)",
     "p99": "the slowest of a hundred calls is slow for what else the machine does meanwhile, and a call has "
     "more time than a ping-pong to meet it",
     "with `await`": "it is the call that `.get()` waits for, and a turn of the event loop",

@@ -119,6 +119,17 @@ cb.down()
         same, item = self.same, work.item()
         return timed(lambda: same(item).get().name, expect=item.name)
 
+    def noop_with_new_key(self) -> Probe:
+        """The executor has to fetch what the call is given."""
+        key = ""
+
+        def put() -> None:
+            nonlocal key
+            key = f"given{next(self._names)}"
+            self.cb.put(key, 1)
+
+        return timed(lambda: self.same(self.cb.ref(key)).get(), expect=1, before=put)
+
     def stage(self, name: str, making: str, *args: Any) -> Probe:
         """What one stage takes of the calls that a method makes; the runtime must be traced.
 
@@ -195,6 +206,13 @@ cb.down()
     def mapped(self, count: int) -> Probe:
         same, gather = self.same, self.cb.gather
         return timed(lambda: gather(same.map(range(count))), expect=list(range(count)), each=count)
+
+    def mapped_keys(self, count: int) -> Probe:
+        """The same over references to so many keys."""
+        refs = [self.cb.ref(f"element{index}") for index in range(count)]
+        for index, ref in enumerate(refs):
+            self.cb.put(ref.key, index)
+        return timed(lambda: self.cb.gather(self.same.map(refs)), expect=list(range(count)), each=count)
 
     def from_clients(self, clients: int, count: int) -> Probe | None:
         """So many calls from several client processes at once; the time of one."""

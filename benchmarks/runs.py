@@ -1,4 +1,4 @@
-"""What whole runs of the suite have said of the goals: of each machine the latest.
+"""What whole runs of the suite have said of the goals: of each machine and Python the latest.
 
 Law: a list in a file beside the pages, which `benchmarks.report` keeps; figures are kept as they were shown.
 
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -19,8 +20,10 @@ from benchmarks.goals import verdicts
 from benchmarks.table import seconds_text
 
 FILE = "benchmarks.json"
-RUNS_MAX = 4
+RUNS_MAX = 5
 FACTS = "date", "processor", "cores", "system", "python"
+
+_place = itemgetter("processor", "system", "python")
 
 
 def run_of(result: dict[str, Any]) -> dict[str, Any]:
@@ -40,15 +43,16 @@ def keep(result: dict[str, Any], docs: Path) -> list[dict[str, Any]]:
     if result["quick"]:
         return known
     new = run_of(result)
-    place = new["processor"], new["system"]
-    runs = [new, *(each for each in known if (each["processor"], each["system"]) != place)][:RUNS_MAX]
+    runs = [new, *(each for each in known if _place(each) != _place(new))][:RUNS_MAX]
     file.write_text(json.dumps(runs, indent=1, ensure_ascii=False) + "\n")
     return runs
 
 
 def table(runs: list[dict[str, Any]]) -> Iterator[str]:
     """The goals by run, as Markdown."""
-    heads = [f"{each['date']}: {each['processor']}, {each['system']}" for each in runs]
+    heads = [
+        f"{each['date']}: {each['processor']}, Python {each['python']}, {each['system']}" for each in runs
+    ]
     yield f"| | {' | '.join(heads)} |"
     yield "|---|" + "---:|" * len(runs)
     yield f"| two processes that only answer each other | {' | '.join(each['ping-pong'] for each in runs)} |"

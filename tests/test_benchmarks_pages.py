@@ -147,3 +147,6 @@ def test_the_goals_stand_beside_those_of_the_latest_run_on_each_other_machine(tm
     assert re.search(r"\| \| 2026-01-03: .*, A \| 2026-01-02: .*, B \|", page)
     assert f"| no-op call, to a ping-pong | **2.5 {TIMES}** | 1.5 {TIMES} |" in page
     assert "| goals met | 1 of 2 | 2 of 2 |" in page
+    other = on("2026-01-05", "A", 60)
+    report.write({**other, "machine": {**other["machine"], "python": "3.99.0"}}, tmp_path)
+    assert "| goals met | 2 of 2 | 1 of 2 | 2 of 2 |" in (tmp_path / "latency.md").read_text()

@@ -21,6 +21,7 @@ def arrays(effort: Effort) -> list[Case]:
             limit=("in_process", (size, state)),
             series=f"arrays, {state}",
             size=size,
+            rounds=effort.more_rounds if state == "hot" else 0,
         )
         for state in ("hot", "cold")
         for size in (SIZES_QUICK if effort.quick else SIZES)

@@ -18,5 +18,6 @@ def calls(effort: Effort) -> list[Case]:
         Case(GROUP, "no-op call", "noop", rows=(awaited, compiled), **limit),
         Case(GROUP, CROWDED, "noop", rows=(awaited, compiled), crowded=True, **limit),
         Case(GROUP, "a notebook's dataclass there and back", "noop_with_dataclass", **limit),
+        Case(GROUP, "a call with a reference to a new key", "noop_with_new_key", peers=False, **limit),
         Case(GROUP, "shared counter, one increment", "counter", **limit),
     ]

@@ -22,9 +22,10 @@ def chains(effort: Effort) -> list[Case]:
             Row("cloudburst", "square_increment", label=ON_TWO, options=APART),
             Row("ray", "compiled_square_increment", label="Ray, compiled graph"),
         ),
+        rounds=effort.more_rounds,
         **messages_limit("ring", 2),
     )
-    return [composed, *[_chain(length) for length in LENGTHS], _fan()]
+    return [composed, *[_chain(length) for length in LENGTHS], _fan(effort)]
 
 
 def _chain(length: int) -> Case:
@@ -43,5 +44,6 @@ def _chain(length: int) -> Case:
     )
 
 
-def _fan() -> Case:
-    return Case(GROUP, f"{WIDTH} at once and their sum", "fan", (WIDTH,), **messages_limit("scatter", WIDTH))
+def _fan(effort: Effort) -> Case:
+    name, limit = f"{WIDTH} at once and their sum", messages_limit("scatter", WIDTH)
+    return Case(GROUP, name, "fan", (WIDTH,), rounds=effort.more_rounds, **limit)

@@ -26,4 +26,13 @@ def many(effort: Effort) -> list[Case]:
             **limit,
         ),
         Case(GROUP, f"map over {count:,} elements", "mapped", (count,), each="element", **limit),
+        Case(
+            GROUP,
+            f"map over {count:,} references",
+            "mapped_keys",
+            (count,),
+            peers=False,
+            each="element",
+            **limit,
+        ),
     ]

@@ -33,6 +33,7 @@ def store(effort: Effort) -> list[Case]:
             (size,),
             series=name,
             size=size,
+            rounds=effort.more_rounds if (probe, size) == ("put", 8_000_000) else 0,
             **_limit(probe, size),
         )
         for name, probe in WAYS
