@@ -89,7 +89,8 @@ def up(
         BLAS and OpenMP threads per executor; and how many processors joblib says there are, which is what
         LightGBM uses and what ``n_jobs=-1`` means.
     policy
-        ``"locality"``, ``"random"`` or ``"round-robin"``.
+        ``"locality"`` (a call goes to the executor with the least to do, and of several to one that has its
+        references cached), ``"random"`` or ``"round-robin"``.
     gpus
         GPUs of this machine; found out if not given.
     memory_limit
