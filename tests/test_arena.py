@@ -7,12 +7,14 @@ import errno
 import fcntl
 import gc
 import os
+import queue
 import signal
 import subprocess
 import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pytest
@@ -21,11 +23,11 @@ from cloudburst_runtime.lattices import LWW, SetLattice
 from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed, Shared
-from cloudburst_runtime.shell import arena_file, backing
+from cloudburst_runtime.shell import arena_file, backing, copying
 from cloudburst_runtime.shell.arena import Arena, Heir, reclaim
 from cloudburst_runtime.shell.backing import Backing
 from cloudburst_runtime.shell.holding import Holding
-from cloudburst_runtime.values import encode
+from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 
 pytestmark = pytest.mark.skipif(
@@ -387,6 +389,24 @@ def test_an_interrupt_while_a_value_is_copied_leaves_no_trace(
             put(arena, 1)
     first, second = put(arena, 2), put(arena, 3)
     assert [segment_of(first), segment_of(second)] == [1, 2]
+
+
+def test_who_helps_with_a_copy_that_was_interrupted_writes_into_no_later_value(
+    arena: Arena, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def interrupt() -> None:
+        raise KeyboardInterrupt
+
+    late: queue.SimpleQueue[Any] = queue.SimpleQueue()
+    monkeypatch.setattr(copying, "_helper", lambda: late)
+    monkeypatch.setattr(copying, "HELD_UP_US", float("inf"))
+    monkeypatch.setattr(copying, "_patience", copying.Patience())
+    with pytest.raises(KeyboardInterrupt):
+        arena.shared(encode(np.full(1_000_000, 1.0)), interrupt)
+    later = arena.shared(encode(np.full(1_000_000, 2.0)))
+    late.get_nowait()()
+    assert later.shared.segment == 1
+    assert (decode(later) == 2.0).all()
 
 
 def test_a_file_that_grows_keeps_its_old_views(

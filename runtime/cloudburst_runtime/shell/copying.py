@@ -4,7 +4,9 @@ Law: once a `Copy` has ended, nothing more is written, whoever was at work on it
 not known here.
 
 Both threads take one stretch after the other, so the caller does all by itself if the other one gets no
-processor, and waits for no more than one stretch of the other's.
+processor, and waits for no more than one stretch of the other's. But to let the other one work, it has to let
+go of the interpreter, and a third thread that computes may keep that for milliseconds each time; so may
+another process the processor of the one that helps. Who is held up so goes on alone.
 """
 
 from __future__ import annotations
@@ -17,18 +19,23 @@ import queue
 import threading
 from collections import deque
 from collections.abc import Callable
-from functools import cache, partial
+from functools import cache
 from typing import Any
 
 from cloudburst_runtime.imported import imported
-from cloudburst_runtime.shell.processors import to_spare
+from cloudburst_runtime.shell.spinning import Patience, clock_us
 
 STRETCH_BYTES = 1 << 20
 """Copied at a time; in between other threads get their turn, and interrupts are seen."""
-LAST = 2
-"""So many stretches take about as long as to wake a process."""
+LAST_BYTES = 2 * STRETCH_BYTES
+"""So many take about as long as to wake a process."""
 HELPED_BYTES_MIN = 6 * STRETCH_BYTES
 """Of less, most is done before another thread is awake."""
+HELD_UP_US = 1_000.0
+"""A stretch takes a tenth of this."""
+
+_patience = Patience()
+"""Whether copies of this process ask for help: not for a while after one was held up."""
 
 
 class Copy:
@@ -49,25 +56,31 @@ class Copy:
 
     def __init__(self, buffers: list[memoryview], starts: list[int]) -> None:
         self._left: deque[tuple[int, memoryview]] = deque()
-        self._size = 0
+        self._size = starts[-1] + buffers[-1].nbytes
         for buffer, start in zip(buffers, starts, strict=True):
-            self._size += buffer.nbytes
             for at in range(0, buffer.nbytes, STRETCH_BYTES):
                 self._left.append((start + at, buffer[at : at + STRETCH_BYTES]))
         self._helped = threading.Lock()
         self._error: BaseException | None = None
+        self._memory: Any = None
+        self._array: Any = None
+        """The memory as NumPy has it, which lets other threads run while it copies; None: nobody helps."""
+        self._offset = 0
 
     def into(self, memory: mmap.mmap, offset: int, soon: Callable[[], None]) -> None:
         """Do it; ``soon`` is called when what takes long is nearly done. Who is interrupted calls `end`."""
-        target: Any = memory
-        numpy = imported("numpy", "frombuffer") if self._size >= HELPED_BYTES_MIN else None
-        if numpy is not None and (helper := _helper()) is not None:
-            target = numpy.frombuffer(
-                memory, numpy.uint8
-            )  # unlike Python, it lets others run while it copies
-            helper.put(partial(self._help, target, offset))
-        self._write(target, offset, soon if self._size > LAST * STRETCH_BYTES else None)
+        self._memory, self._offset = memory, offset
+        if self._size >= HELPED_BYTES_MIN and _patience.may_look(clock_us()):
+            self._ask_for_help()
+        if self._size > LAST_BYTES:
+            self._write(self._size - LAST_BYTES)
+            soon()
+        self._write(self._size)
+        began = clock_us()
         self.end()
+        self._note(began)
+        if self._array is not None:
+            _patience.found()
         if self._error is not None:
             raise self._error
 
@@ -77,24 +90,43 @@ class Copy:
         with self._helped:
             pass
 
-    def _help(self, target: Any, offset: int) -> None:
+    def _ask_for_help(self) -> None:
+        numpy = imported("numpy", "frombuffer")
+        if numpy is not None and (helper := _helper()) is not None:
+            self._array = numpy.frombuffer(self._memory, numpy.uint8)
+            helper.put(self._help)
+
+    def _help(self) -> None:
         with self._helped:
             try:
-                self._write(target, offset)
+                while (array := self._array) is not None and self._write_one(array) < self._size:
+                    pass
             except BaseException as error:  # a stretch is missing
                 self._error = error
 
-    def _write(self, target: Any, offset: int, soon: Callable[[], None] | None = None) -> None:
-        left = self._left
-        while left:
-            try:
-                start, stretch = left.popleft()
-            except IndexError:  # the other thread has taken it
-                return
-            if soon is not None and len(left) < LAST:
-                soon()
-                soon = None
-            target[offset + start : offset + start + stretch.nbytes] = stretch
+    def _write(self, until: int) -> None:
+        """Write stretches, up to one that reaches so far."""
+        reached = 0
+        while reached < until:
+            began = clock_us()
+            reached = self._write_one(self._memory if self._array is None else self._array)
+            self._note(began)
+
+    def _write_one(self, target: Any) -> int:
+        """Write the next stretch; returns where it ends, or where all do if there is none."""
+        try:
+            start, stretch = self._left.popleft()
+        except IndexError:
+            return self._size
+        end = start + stretch.nbytes
+        target[self._offset + start : self._offset + end] = stretch
+        return end
+
+    def _note(self, began: float) -> None:
+        """The caller has taken a step that began then; if it was held up, help is of no use for a while."""
+        if self._array is not None and (took_us := clock_us() - began) > HELD_UP_US:
+            self._array = None
+            _patience.lost(took_us, began + took_us)
 
 
 @cache
@@ -103,7 +135,7 @@ def _helper() -> queue.SimpleQueue[Callable[[], None]] | None:
 
     `threading` would wait for the thread, in which a finalizer may run that waits for its caller.
     """
-    if to_spare():
+    if len(os.sched_getaffinity(0)) > 1:
         work: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         with contextlib.suppress(RuntimeError):  # no more threads
             _thread.start_new_thread(_work_off, (work,))
