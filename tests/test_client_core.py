@@ -17,7 +17,7 @@ from cloudburst_runtime.client.calls import (
 )
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
-from cloudburst_runtime.client.leases import FEW, REFERRING_MAX
+from cloudburst_runtime.client.leases import ASKING_MAX, REFERRING_MAX
 from cloudburst_runtime.client.recovery import SPARED_MAX
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
@@ -164,11 +164,36 @@ def test_a_call_goes_where_its_references_are_cached_unless_it_would_wait_there(
 def test_of_many_calls_with_other_references_each_few_ask_the_scheduler(bench):
     asked = [bench.submit(number, refs=(f"key{number}",)) for number in range(1, 1001)]
     asked = [effects for effects in asked if messages(effects, Place)]
-    assert len(asked) == FEW + 1
+    assert len(asked) == ASKING_MAX + 1
     for effects in asked:
         bench.place(effects)
     assert all(call.header is not None for call in bench.core.calls.values())
     assert messages(bench.submit(1001, refs=("another",)), Place) == []
+
+
+def test_calls_that_are_given_up_do_not_wait_for_a_lease(bench):
+    for number in range(1, 101):
+        bench.submit(number, refs=(f"key{number}",))
+    for number in range(1, 101):
+        bench.take(CancelCall(number))
+    assert {len(waiting) for waiting in bench.core.leases.placing.values()} == {1}
+
+
+def test_where_references_are_is_asked_however_much_other_executors_have_to_do(bench):
+    bench.running(1, "slow", places=("e9",))
+    for number in range(2, 100):
+        bench.submit(number, "slow")
+    bench.running(100, places=("e1", "e2"))
+    assert one(bench.submit(101, refs=("data",)), Place)[1].refs == ["data"]
+
+
+def test_a_call_that_has_waited_for_another_goes_where_its_own_references_are(bench):
+    bench.running(1, "slow", places=("e9",))
+    given = Args(encode(((None, None), {})), [], [])
+    bench.running(2, places=("e2", "e1"), args={None: given}, refs=("a",), depends={1: [(given, 1)]})
+    bench.running(3, places=("e1", "e2"), refs=("b",))
+    bench.result(3)
+    assert one(bench.result(1), Call)[0] == "e2"
 
 
 def test_only_so_many_leases_for_references_are_kept(bench):
@@ -177,6 +202,7 @@ def test_only_so_many_leases_for_references_are_kept(bench):
         assert outcomes(bench.result(number, 7)) == [(number, 7)]
     assert len(bench.core.leases.held) == REFERRING_MAX + 2  # one on the function, one on its plan
     assert messages(bench.submit(number + 1, refs=(f"key{number}",)), Place) == []
+    bench.result(number + 1)
     assert one(bench.submit(number + 2, refs=("key1",)), Place)
 
 

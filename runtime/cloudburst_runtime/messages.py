@@ -467,6 +467,8 @@ class Plan(Wire):
 class Lease(Wire):
     """A placement that a client may use until it is revoked: for each node the executors it may run on.
 
+    Of those that have equally much to do, the first is taken.
+
     ``serial`` grows from lease to lease: a `Revoke` says up to which serial its plans' leases are void, so
     that a lease which arrives after its own revocation is known to be void.
     """

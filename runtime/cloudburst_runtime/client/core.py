@@ -225,7 +225,7 @@ class ClientCore:
 
     def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """Calls that have so much in common are sent together, once there is a lease."""
-        held = self.leases.held.get(self.leases.key_of(calls[0], len(self.calls) + len(calls)))
+        held = self.leases.held.get(self.leases.key_of(calls[0], self.load, len(calls)))
         if self.unavailable is not None or held is None or held.lease.plan.timeout is not None:
             return [effect for call in calls for effect in self._on_submit(call, now)]
         retries, owned = held.lease.plan.retries, self.calls
@@ -239,7 +239,7 @@ class ClientCore:
         return effects
 
     def _place(self, call: OwnedCall, now: Millis) -> Effects:
-        key = self.leases.key_of(call, len(self.calls))
+        key = self.leases.key_of(call, self.load)
         held = self.leases.held.get(key)
         if held is not None:
             return self._dispatch(call, held, now)

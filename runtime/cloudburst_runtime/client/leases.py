@@ -10,8 +10,8 @@ its function. So any will do where that is not worth a question, and only the la
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable
+from collections import OrderedDict
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from cloudburst_runtime.client.calls import Held, LeaseKey, OwnedCall, plan_key
@@ -24,9 +24,8 @@ Effects = list[Any]
 
 REFERRING_MAX = 1_000
 """So many leases for calls with references are kept: each call may have other ones."""
-FEW = 16
-"""Of more calls most wait, and go to whoever has the least to do: where their references are cached is not
-asked."""
+ASKING_MAX = 16
+"""Of more calls at once most will wait wherever they go: it is not asked where their references are."""
 
 
 class Leases:
@@ -61,14 +60,23 @@ class Leases:
         self.revoked_until: dict[int, int] = {}
         self._warmth: dict[int, Warmth] = {}
         """By plan, of those whose function takes long to load."""
-        self._referring: deque[LeaseKey] = deque()
+        self._referring: OrderedDict[LeaseKey, None] = OrderedDict()
 
     # ------------------------------------------------------------ asking
 
-    def key_of(self, call: OwnedCall, calls: int) -> LeaseKey:
-        """Which lease a call needs, as one of so many that are under way."""
-        key = call.lease_key
-        return _without_references(key) if calls > FEW and key not in self.held else key
+    def key_of(self, call: OwnedCall, load: Mapping[PeerName, int], together: int = 1) -> LeaseKey:
+        """Which lease a call needs that is one of so many, while executors have so many tasks."""
+        if not call.refs:
+            return call.lease_key
+        key = (call.kind, call.target, call.continuation, call.refs)
+        held = self.held.get(key)
+        if call.plan is not None:
+            return key if held is not None and held.lease.plan.number == call.plan.number else call.lease_key
+        if held is not None:
+            return key
+        plain = self.held.get(_without_references(key))
+        are_busy = plain is not None and all(map(load.get, plain.executors))
+        return _without_references(key) if are_busy or together + len(self.placing) > ASKING_MAX else key
 
     def wait(self, key: LeaseKey, call: OwnedCall) -> bool:
         """Let a call wait for a lease; True if it is the first, so that the scheduler is to be asked."""
@@ -81,9 +89,10 @@ class Leases:
 
     def leave(self, call: OwnedCall) -> None:
         """Take a call out; not the last, which stands for the answer that is still to come."""
-        waiting = self.placing.get(call.lease_key)
-        if waiting is not None and call in waiting and len(waiting) > 1:
-            waiting.remove(call)
+        for key in (call.lease_key, _without_references(call.lease_key)):
+            waiting = self.placing.get(key)
+            if waiting is not None and call in waiting and len(waiting) > 1:
+                waiting.remove(call)
 
     def are_awaited(self, change: Register | DefineDag | DeleteDag) -> bool:
         """Whether calls wait for a lease on what this changes; the functions of a DAG are not known here."""
@@ -107,9 +116,10 @@ class Leases:
         held.warmth = self._warmth.get(lease.plan.number)
         if key[3]:
             self.held.setdefault(_without_references(key), held)
-            self._referring.append(key)
+            self._referring[key] = None
+            self._referring.move_to_end(key)
             if len(self._referring) > REFERRING_MAX:
-                self.held.pop(self._referring.popleft(), None)
+                self.held.pop(self._referring.popitem(last=False)[0], None)
         return held
 
     def note_run(self, held: Held, step: Step) -> None:
