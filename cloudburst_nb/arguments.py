@@ -25,7 +25,6 @@ BY_KEY = frozenset((CloudburstReference, CloudburstFuture))
 """Arguments that become values only where the function runs."""
 Settled = Callable[[Value], Value]
 """What makes a value that has buffers independent of the memory of the user's arrays."""
-NOTHING = encode(((), {}))
 _NO_REFS: list[Ref] = []
 _NO_INLINE: list[Inline] = []
 """Of the many calls that have none: one list of each, which nobody changes. There may be many calls under
@@ -35,8 +34,12 @@ way, and the garbage collector would look at a list of each."""
 def pack_arguments(
     client: Caller, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], call: OwnedCall
 ) -> Args:
-    """Encode arguments among which are futures: each leaves a hole, to be filled with its value."""
-    packed = _with_holes(name, args, kwargs, client._shell.settled)
+    """Encode arguments; a reference or a future leaves a hole, to be filled with its value."""
+    settled = client._shell.settled
+    plain = plain_arguments(name, args, kwargs, settled)
+    if plain is not None:
+        return plain
+    packed = _with_holes(name, args, kwargs, settled)
     slots: list[tuple[int | str, Any]] = [*enumerate(args), *kwargs.items()]
     for slot, arg in slots:
         if type(arg) is CloudburstFuture:

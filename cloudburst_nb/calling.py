@@ -218,12 +218,8 @@ class Caller(Connection):
             depends={},
         )
         refs: list[Ref] = []
-        settled = self._shell.settled
         for node, (args, kwargs) in by_node.items():
-            packed = plain_arguments(node or name, args, kwargs, settled)
-            if packed is None:
-                packed = pack_arguments(self, node or name, args, kwargs, call)
-            call.args[node] = packed
+            packed = call.args[node] = pack_arguments(self, node or name, args, kwargs, call)
             refs += packed.refs
         call.level, call.session = level, session
         call.plain = is_plain(call)

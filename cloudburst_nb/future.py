@@ -480,7 +480,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         names = self._nodes or [self._target]
         news = dict(self._news or {})
         heard_of = [*news, *self._known_done(news)]  # those of a continuation have no names here
-        heard_of += [step.node for step in self._steps()]
+        if self._result is not None:
+            heard_of += [step.node for step in self._result.steps]
         return names + [f"node {index}" for index in range(len(names), max(heard_of, default=0) + 1)]
 
     @property

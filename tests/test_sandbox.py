@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import pickle
 import sys
 import time
@@ -29,12 +30,16 @@ def takes_long():
     return Noticed()
 
 
-@pytest.mark.parametrize(("in_a_row", "expected"), [(False, ["told", "encoded"]), (True, ["encoded"])])
+@pytest.mark.parametrize(
+    ("long_ms", "in_a_row", "expected"),
+    [(LONG_MS, False, ["told", "encoded"]), (LONG_MS, True, ["encoded"]), (math.inf, False, ["encoded"])],
+)
 def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
-    in_a_row, expected, monkeypatch
+    long_ms, in_a_row, expected, monkeypatch
 ):
     for stream in ("stdout", "stderr"):  # the sandbox takes them over
         monkeypatch.setattr(sys, stream, getattr(sys, stream))
+    monkeypatch.setattr("cloudburst_runtime.executor.sandbox.LONG_MS", long_ms)
     HAPPENED.clear()
     sandbox = Sandbox(SimpleNamespace(), Streams(100), soon=lambda task: HAPPENED.append("told"))
     header, function = Header("c1", 1, 0, 1, ["e1"]), FunctionSpec("f", 1, pickle.dumps(takes_long))

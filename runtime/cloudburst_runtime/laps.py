@@ -53,9 +53,7 @@ def times_of(steps: list[Step]) -> list[float]:
 def _steps_of(whole: Step, laps: Laps) -> list[Step]:
     steps: list[Step] = []
     given: dict[int, Arrival] = {}
-    places = zip(
-        range(0, len(laps.numbers), NUMBERS), _unpack(laps.course), strict=False
-    )  # as far as it came
+    places = zip(range(0, len(laps.numbers), NUMBERS), _unpack(laps.course), strict=False)
     for at, (node, version, sources) in places:
         started, ended, decode_ms, nbytes = laps.numbers[at : at + NUMBERS]
         arrivals = [given[source] for source in sources]

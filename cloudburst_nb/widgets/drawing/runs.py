@@ -128,7 +128,7 @@ class Runs:
         heard = bool(self._heard)
         while self._heard:
             future = self._heard.popleft()
-            if future._state() == "done":
+            if future._result is not None and future._result.failure is None:
                 self.book.add(measured(future._steps(), names))
         return heard
 

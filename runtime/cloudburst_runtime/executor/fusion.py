@@ -112,12 +112,12 @@ class Walk:
         self._number = 0
         self._numbers: list[float] = []
         self._quiet = True
-        self._gave: dict[int, Outcome] = {}
+        self._outcomes: dict[int, Outcome] = {}
         self._frontier: dict[int, Value] | None = None
 
     def __iter__(self) -> Iterator[Walk]:
         """Itself at each function, after those that feed it."""
-        task, fused, given, numbers = self.whole, self._fused, self._gave, self._numbers
+        task, fused, given, numbers = self.whole, self._fused, self._outcomes, self._numbers
         order, preds, nodes = self.known.topology.order, self.known.topology.preds, self.known.plan.nodes
         members, apart_ms, spent_ms = fused.members, fused.apart_ms, 0.0
         assert task.args is not None
@@ -158,7 +158,7 @@ class Walk:
             self.node,
             function=self.function,
             inputs=[
-                Trigger(header, source, self._number, self._gave[source].value, _NO_TRAIL)
+                Trigger(header, source, self._number, self._outcomes[source].value, _NO_TRAIL)
                 for source in self.known.topology.preds[self._number]
             ],
         )
@@ -172,7 +172,7 @@ class Walk:
         if value is None or stdout or stderr or not self._quiet:
             steps = unfolded(steps)
             for step in steps:
-                gave = self._gave[step.node]
+                gave = self._outcomes[step.node]
                 step.stdout, step.stderr, step.figures = gave.stdout, gave.stderr, gave.figures
             steps[-1].stdout += stdout
             steps[-1].stderr += stderr
@@ -180,7 +180,7 @@ class Walk:
 
     def _needed(self) -> dict[int, Value]:
         """What the nodes that are left need of those that have run."""
-        succs, given = self.known.topology.succs, self._gave
+        succs, given = self.known.topology.succs, self._outcomes
         return {
             number: each.value
             for number, each in given.items()

@@ -99,7 +99,7 @@ class Levels:
         entries = self._cache.peek_all(keys, task.floor)
         for key, entry in zip(keys, entries or (), strict=False):
             task.met[key] = entry.version
-            if task.session is not None or type(entry.lattice) in _KEEPS_SIBLINGS:
+            if type(entry.lattice) in _KEEPS_SIBLINGS:
                 self.see(task, key, entry)
         return entries
 
