@@ -1,8 +1,8 @@
 """What became of tasks that are not here any more: finished, moved, cancelled, or of a client that is gone.
 
 Law: a message about such a task is a repetition, and `reply` says what to answer; nothing here makes a
-task, or runs one twice. All of it is bounded: of outcomes that were dropped to make room, only the latest
-call of each client is remembered, so that a task before it *may be* done.
+task, or runs one twice. All of it is bounded: of outcomes and moves that were dropped to make room, only
+the latest call of each client is remembered, so that a task before it *may be* done.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Past:
 
     def __init__(self, entries_min: int) -> None:
         self.finished: BoundedDict[TaskId, Finished | Result] = BoundedDict(entries_min, self._forgotten)
-        self.moved: BoundedDict[TaskId, Away] = BoundedDict(entries_min)
+        self.moved: BoundedDict[TaskId, Away] = BoundedDict(entries_min, self._forgotten)
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min)
@@ -81,7 +81,7 @@ class Past:
         return True
 
     def may_be_done(self, task_id: TaskId) -> bool:
-        """Whether a task of which nothing is known may have been finished here, and dropped since."""
+        """Whether a task of which nothing is known may have been finished here, or moved, long ago."""
         return task_id.number <= self._evicted.get(task_id.client, -1)
 
     # ------------------------------------------------------------ what happens to tasks
