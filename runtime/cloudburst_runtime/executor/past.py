@@ -58,14 +58,18 @@ class Past:
         if (done := self.finished.get(task_id)) is not None:
             return _again(task_id, done, asked)
         if self.moved and (away := self.moved.get(task_id)) is not None:
-            return [(task_id.client, _moved(task_id, away))]
+            return (
+                [(task_id.client, _moved(task_id, away))] if away.place else _again(task_id, DROPPED, asked)
+            )
         if self._cancelled and task_id[:3] in self._cancelled:
             return []
         return [] if self._gone and task_id.client in self._gone else None
 
     def has_dropped(self, task_id: TaskId) -> bool:
-        """Whether a task was finished here, and its outcome was not kept."""
-        done = self.finished.get(task_id)
+        """Whether a task was finished here, and its outcome was not kept; or went to one that is gone."""
+        done, away = self.finished.get(task_id), self.moved.get(task_id)
+        if done is None:
+            return away is not None and not away.place
         return isinstance(done, Finished) and done.outputs is None
 
     def answers(self, task_id: TaskId, asked: int) -> bool:
@@ -116,10 +120,11 @@ class Past:
         self._gone[peer] = True
 
     def lose_executor(self, name: PeerName) -> None:
-        """Tasks that went there are gone; whether they had run, nobody knows."""
-        for task_id in [task_id for task_id, away in self.moved.items() if away.place == name]:
-            del self.moved[task_id]
-            self.finished[task_id] = Finished(None)
+        """Whether tasks that went there have run, nobody knows; it may have handed them on, and they may
+        come back."""
+        self.moved.update(
+            {task_id: Away("", away.hops) for task_id, away in self.moved.items() if away.place == name}
+        )
 
     def _forgotten(self, tasks: list[TaskId]) -> None:
         latest: dict[PeerName, int] = {}

@@ -217,7 +217,7 @@ class Reception:
         away, known = self._past.moved.get(task_id), self._catalog.plan(message.header.plan)
         if away is None or known is None or known.plan.nodes[message.target].invalid is None:
             return []
-        return [sending(away.place, message)]
+        return [sending(away.place, message)] if away.place else []
 
     def on_triggers(self, message: Triggers, now: Millis) -> Effects:
         """Several inputs of one task, which one executor sends at once."""

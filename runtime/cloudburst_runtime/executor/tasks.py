@@ -214,7 +214,7 @@ class Finished(Record, frozen=True):
 
 
 class Away(NamedTuple):
-    """Where a task went, and how many handovers that made."""
+    """Where a task went (empty: to an executor that is gone), and how many handovers that made."""
 
     place: PeerName
     hops: int
