@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from zlib import crc32
 
 import numpy as np
 import pytest
@@ -361,7 +362,11 @@ def test_a_key_is_kept_by_as_many_stores_as_a_user_says_whoever_comes_and_goes(c
 
 def test_two_types_put_under_one_new_key_at_two_stores_at_once_are_both_kept(client: Client) -> None:
     """Both stores sleep while the puts arrive, so that neither can have heard of the other's."""
-    writers = [client, *(Client(ClientShell(directory_of(client)), None) for _ in range(7))]
+    writers = [client]
+    while (
+        len({crc32(writer.name.encode()) % 2 for writer in writers}) < 2
+    ):  # names decide which owner is asked
+        writers.append(Client(ClientShell(directory_of(client)), None))
     for writer in writers:
         for number in range(20):  # of some of them the node says who keeps what
             writer.get(f"none {number}", None)
