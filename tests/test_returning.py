@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import gc
 import os
+import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -18,6 +19,7 @@ from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena import Arena
+from cloudburst_runtime.shell.copying import HELPED_BYTES_MIN
 from cloudburst_runtime.shell.holding import Holding
 from cloudburst_runtime.shell.returning import Returning
 from cloudburst_runtime.wire import pack, unpack
@@ -218,7 +220,7 @@ def test_whatever_happens_all_that_is_free_is_given_back_and_nothing_else(
     assert used(runtime) <= TABLE
 
 
-def changes(arena: Arena, process: Process, rounds: int) -> int:
+def changes(arena: Arena, process: Process, rounds: int, size: int) -> int:
     """Overwrite a value while another thread gives back at once what is free; count what changed."""
     done = threading.Event()
 
@@ -226,22 +228,27 @@ def changes(arena: Arena, process: Process, rounds: int) -> int:
         while not done.is_set():
             process.look()
 
-    thread = threading.Thread(target=look)
+    thread, interval = threading.Thread(target=look), sys.getswitchinterval()
+    sys.setswitchinterval(0.0001)  # each system call waits so long for the other thread to let go
     thread.start()
     changed = 0
     try:
         for number in range(rounds):
-            process.put(arena, number % 250 + 1)
+            process.put(arena, number % 250 + 1, size)
             del process.arrays[:-5]
             changed += not process.unchanged()
     finally:
         done.set()
         thread.join()
+        sys.setswitchinterval(interval)
     return changed
 
 
-def test_arrays_that_are_held_never_change(arena: Arena, processes: list[Process]) -> None:
-    assert changes(arena, processes[0], 500) == 0
+@pytest.mark.parametrize(("rounds", "size"), [(500, SIZE), (40, HELPED_BYTES_MIN)])
+def test_arrays_that_are_held_never_change(
+    arena: Arena, processes: list[Process], rounds: int, size: int
+) -> None:
+    assert changes(arena, processes[0], rounds, size) == 0
 
 
 def test_giving_back_without_looking_who_holds_it_would_be_noticed(
