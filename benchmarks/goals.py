@@ -74,12 +74,6 @@ def tail(name: str) -> Callable[[Result], float | None]:
     return figure
 
 
-def hop(result: Result) -> float | None:
-    """What one more function costs, on the other executor each time."""
-    ends = [row(result, f"chain of {length}", IN_TURN) for length in (10, 20)]
-    return (ends[1]["p50"] - ends[0]["p50"]) / 10 if ends[0] and ends[1] else None
-
-
 def beyond(name: str) -> Callable[[Result], float | None]:
     """The time above the limit's."""
 
@@ -138,7 +132,7 @@ GOALS = (
         to_limit("square(increment(x))", IN_TURN),
         2.0,
     ),
-    Goal("each further hop", hop, 45e-6, "s"),
+    Goal("each further hop", median("each further hop"), 45e-6, "s"),
     Goal(
         "10-way fan-out and fan-in, to ten messages in two pieces", to_limit("10 at once and their sum"), 2.5
     ),

@@ -187,6 +187,20 @@ cb.down()
         dag = self.cb.dag(f"chain{length}", functions=names, edges=edges)
         return lambda: dag(1)
 
+    def further_hop(self, short: int, long: int) -> Probe:
+        """What a longer chain takes more, for each link; call by call in turn, as the machine drifts."""
+        probes = self.chain(short), self.chain(long)
+
+        def block(count: int, seconds: float) -> list[float]:
+            samples: list[float] = []
+            enough = time.perf_counter() + seconds
+            while (len(samples) < count and time.perf_counter() < enough) or not samples:
+                [less], [more] = (probe(1, seconds) for probe in probes)
+                samples.append((more - less) / (long - short))
+            return samples
+
+        return block
+
     def fan(self, width: int) -> Probe:
         call = self.fanning(width)
         return timed(lambda: call().get(), expect=sum(range(1, width + 1)))

@@ -25,7 +25,16 @@ def chains(effort: Effort) -> list[Case]:
         rounds=effort.more_rounds,
         **messages_limit("ring", 2),
     )
-    return [composed, *[_chain(length) for length in LENGTHS], _fan(effort)]
+    hop = Case(
+        GROUP,
+        "each further hop",
+        "further_hop",
+        LENGTHS[-2:],
+        peers=False,
+        options=APART,
+        rounds=effort.more_rounds,
+    )
+    return [composed, *[_chain(length) for length in LENGTHS], hop, _fan(effort)]
 
 
 def _chain(length: int) -> Case:
