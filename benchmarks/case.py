@@ -85,6 +85,8 @@ class Effort:
         A contender that has taken so long over a case is not asked for another round of it.
     lives
         How often start-up is repeated; ``idle_seconds`` is how long each is watched at rest.
+    calm_seconds
+        How long the run waits, in all, for a host that takes processors away (`benchmarks.calm`).
     """
 
     quick: bool
@@ -94,6 +96,7 @@ class Effort:
     row_seconds: float
     lives: int
     idle_seconds: float
+    calm_seconds: float = 0.0
 
     @property
     def more_rounds(self) -> int:
@@ -103,7 +106,16 @@ class Effort:
 
 
 QUICK = Effort(quick=True, rounds=2, count=200, seconds=0.04, row_seconds=0.5, lives=1, idle_seconds=1.0)
-FULL = Effort(quick=False, rounds=5, count=1000, seconds=0.08, row_seconds=3.0, lives=3, idle_seconds=3.0)
+FULL = Effort(
+    quick=False,
+    rounds=5,
+    count=1000,
+    seconds=0.08,
+    row_seconds=3.0,
+    lives=3,
+    idle_seconds=3.0,
+    calm_seconds=300.0,
+)
 
 CASES: list[Callable[[Effort], list[Case]]] = []
 """What makes the cases, in the order in which they are measured and shown."""

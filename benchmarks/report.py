@@ -41,6 +41,8 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
 - Whoever is not asked is suspended meanwhile: a system that wakes up all the time (*wake-ups at rest*) would
   take time from the others, and none has to share a machine with all its competitors. What a call takes when
   the other systems are awake, with nothing to do, is a case of its own.
+- While the host of a virtual machine takes processors away, a whole run waits before its next block, five
+  minutes in all at most. No sample is dropped.
 - *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory.
 - **× limit** is the ratio to what Python processes need that do nothing but answer (or to the same bytes in
   memory): the median of the rounds' ratios, with their range.

@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
 from benchmarks import case as cases
+from benchmarks.calm import Calm
 from benchmarks.case import Case, Effort
 from benchmarks.contender import PEERS, contender_class, missing, version_of
 from benchmarks.lives import Lives
@@ -120,6 +121,7 @@ class Bench:
         self._effort = effort
         self._say = say
         self._sources: dict[str, Source] = {}
+        self._calm = Calm(self._try_machine, effort.calm_seconds)
         self.peers: dict[str, dict[str, str]] = {}
         for name in peers:
             kind = contender_class(name)
@@ -160,12 +162,21 @@ class Bench:
         return describe(case, [(row.entry, row.rounds) for row in taken if not row.over], notes)
 
     def _take(self, row: _Taken, notes: dict[str, str], crowded: bool) -> None:
-        with contextlib.nullcontext() if crowded else self._awake([row.entry]):
+        if crowded:
             block = self._block(row.entry, notes)
+        else:
+            with self._calm.block(), self._awake([row.entry]):
+                block = self._block(row.entry, notes)
         source = self._sources.get(_key(row.entry))
         row.seconds += 0.0 if source is None else source.took
         row.over = block is None
         row.rounds.append(block or [])
+
+    def _try_machine(self) -> None:
+        """A ping-pong that nobody keeps."""
+        trial = Entry(MACHINE, "", "limit", "ping_pong", (cases.TWO_CORES,), {})
+        with self._awake([trial]):
+            self._block(trial, {})
 
     @contextlib.contextmanager
     def _awake(self, listed: list[Entry]) -> Iterator[None]:

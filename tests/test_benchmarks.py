@@ -12,13 +12,14 @@ import signal
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, ClassVar
 
 import psutil
 import pytest
 
 import benchmarks.cases  # noqa: F401  registers the cases
-from benchmarks import machine, measure, report, run, table, work
+from benchmarks import calm, machine, measure, report, run, table, work
 from benchmarks.__main__ import chosen, main, parser
 from benchmarks.bare import Bare
 from benchmarks.case import FULL, QUICK, Case, Effort, Row
@@ -500,3 +501,30 @@ def test_the_command_prints_a_table_and_writes_the_figures(
 
 def test_every_contender_has_a_class() -> None:
     assert all(issubclass(contender_class(name), Contender) for name in CONTENDERS)
+
+
+@pytest.mark.parametrize(("seconds_max", "trials"), [(60.0, 3), (1.0, 2), (0.0, 0)])
+def test_a_run_waits_while_the_host_takes_processors_away_but_not_for_ever(
+    seconds_max: float, trials: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = SimpleNamespace(now=0.0, stolen=0.0, trials=0)
+
+    def sleep(seconds: float) -> None:
+        host.now += seconds
+
+    def work() -> None:
+        """The host takes half of a processor for the first second and a half."""
+        host.stolen += 0.05 * (host.now < 1.5)
+        host.now += 0.1
+
+    def trial() -> None:
+        host.trials += 1
+        work()
+
+    monkeypatch.setattr(calm, "time", SimpleNamespace(monotonic=lambda: host.now, sleep=sleep))
+    monkeypatch.setattr(calm, "stolen_seconds", lambda: host.stolen)
+    waiting = calm.Calm(trial, seconds_max)
+    for _ in range(5):
+        with waiting.block():
+            work()
+    assert host.trials == trials
