@@ -438,7 +438,6 @@ def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
 
     A predecessor that returned a tuple supplies several arguments.
     """
-    args: Any
     if task.args is None:
         args, kwargs = [], {}
     else:
@@ -446,9 +445,9 @@ def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
         args = [*given]
         if task.resolved:
             for slot, kept in task.resolved.items():
-                (args if type(slot) is int else kwargs)[slot] = reveal(kept)
+                _fill(args, kwargs, slot, reveal(kept))
         for inline in task.args.inline:
-            (args if type(inline.slot) is int else kwargs)[inline.slot] = decode_own(inline.value)
+            _fill(args, kwargs, inline.slot, decode_own(inline.value))
     for trigger in task.inputs:
         assert trigger.value is not None
         value = decode_own(trigger.value)
@@ -457,6 +456,13 @@ def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
         else:
             args.append(value)
     return args, kwargs
+
+
+def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:
+    if isinstance(slot, int):
+        args[slot] = value
+    else:
+        kwargs[slot] = value
 
 
 def _settled(value: Value, task: Task | Walk, waits: bool) -> Value:
