@@ -330,6 +330,7 @@ class TestLocality:
         world.define("c1", dag("p", "ab", "ab"))
         everywhere = ["e1", "e2", "e3"]
         assert world.lease("c1", "p", "dag", refs=["x", "y"]).placement == [["e2", "e3", "e1"], everywhere]
+        assert world.lease("c1", "p", "dag", refs=["y"]).placement == [["e2", "e3", "e1"], everywhere]
         assert world.lease("c1", "p", "dag", refs=["x"]).placement == [["e2", "e1", "e3"], everywhere]
         assert world.lease("c1", "p", "dag", refs=["z"]).placement == [everywhere, everywhere]
         world.draws = [0.1, 0.9]
