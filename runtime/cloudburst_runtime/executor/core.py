@@ -228,6 +228,13 @@ class ExecutorCore:
         """Where direct messages to this task are sent."""
         return self.operations.mail_id(task)
 
+    def to_wake(self, task: Task) -> PeerName | None:
+        """Who is worth waking for what this task is about to give, if anybody; it changes nothing.
+
+        Where more tasks wait, the processor is better spent on those.
+        """
+        return task.recipients[0] if task.prompt and not self.runner.queue else None
+
     def dropped(self) -> list[FunctionKey]:
         """The functions that no call needs any more, each once: they may be unloaded."""
         return self.catalog.take_dropped(task.header.plan for task in self.tasks.values())

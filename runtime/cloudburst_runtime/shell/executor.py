@@ -219,11 +219,9 @@ class ExecutorProcess:
         return None
 
     def _soon(self, task: Task) -> None:
-        """Who waits for a task wakes up while its result is encoded: each takes long when caches are cold.
-
-        Where more tasks wait, the processor is better spent on those.
-        """
-        if task.prompt and not self.core.runner.queue and self.hub.may_hand(peer := task.recipients[0]):
+        """Who waits for a task wakes up while its result is encoded: each takes long with cold caches."""
+        peer = self.core.to_wake(task)
+        if peer is not None and self.hub.may_hand(peer):
             self.loop.rouse(peer)
 
     def _dropped(self) -> list[FunctionKey]:
