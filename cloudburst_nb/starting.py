@@ -15,7 +15,7 @@ from cloudburst_nb.addresses import find
 from cloudburst_nb.client import Client
 from cloudburst_nb.interrupting import refusing, shorten
 from cloudburst_runtime import inplace, messages
-from cloudburst_runtime.config import POLICIES, STORES_MAX, Config, waits_for_disk
+from cloudburst_runtime.config import POLICIES, SPIN_US, STORES_MAX, Config, waits_for_disk
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.ticket import split_address
 
@@ -31,6 +31,7 @@ NOTHING_ASKED = (
     None,
     None,
     False,
+    SPIN_US,
     None,
     None,
     8,
@@ -60,6 +61,7 @@ def up(
     store_memory: int | None = None,
     disk_limit: int | None = None,
     trace: bool = False,
+    spin_us: int = SPIN_US,
     stores: int | tuple[int, int] = 1,
     replication: int | None = None,
     detach: bool = False,
@@ -114,6 +116,10 @@ def up(
     trace
         Take the time of each stage that a call goes through: `summary` of its future shows them. It
         costs each call some microseconds.
+    spin_us
+        For how many microseconds a process that waits for a message looks for it before it sleeps, up to
+        1,000. With 0 all sleep at once, as they do on one core and on a battery. Some hundreds make short
+        DAGs and calls that follow each other closely faster, and keep a core busy between them.
     stores
         How many processes keep keys, or ``(min, max)``: then load and size decide. They share the keys
         among them, hand them over when one comes or goes, and make up for one that dies. With a ``state_dir``
@@ -152,6 +158,7 @@ def up(
         ("memory_limit", memory_limit),
         ("threads", threads),
         ("gpus", gpus),
+        ("spin_us", spin_us),
     ):
         asking.check_number(option, given)
     low, high = asking.executor_range(executors)
@@ -166,7 +173,7 @@ def up(
         raise ValueError(f"there is no policy {policy!r:.80}: there are {', '.join(POLICIES)}")
     modules = asking.module_names(preload)
     kept = (state_dir, durability, history, store_memory, disk_limit, stores, replication)
-    asked = (executors, name, modules, threads, policy, gpus, memory_limit, listen, seed, trace)
+    asked = (executors, name, modules, threads, policy, gpus, memory_limit, listen, seed, trace, spin_us)
     config = Config(
         name=name,
         executors_min=low,
@@ -188,6 +195,7 @@ def up(
         stores_max=stores_max,
         replication=copies,
         trace=trace,
+        spin_us=int(spin_us),
     )
     with runtimes.state.lock:
         current = runtimes.state.current

@@ -14,21 +14,23 @@ from hypothesis import strategies as st
 from cloudburst_runtime.shell import processors
 from cloudburst_runtime.shell.processors import on_battery
 from cloudburst_runtime.shell.spinning import (
+    BEAT_US,
     BREAK_US_MAX,
     CLIENT_TURNS_MAX,
     LOSS_US_MAX,
+    MISSES_MAX,
     MOVE_US_MIN,
     POWER_S,
     REST_MS_MAX,
     REST_MS_MIN,
-    SHORT_WAITS_MAX,
-    SHORT_WAITS_MIN,
+    SKIPS,
     STAY_S,
     TURNS_MAX,
     Patience,
     Poll,
     Roaming,
     Spin,
+    Tries,
 )
 
 LIMIT_US = 80.0
@@ -314,61 +316,70 @@ def test_what_is_lost_between_two_rests_is_bounded(looks: list[tuple[bool, float
         assert lost <= (rests + 1) * LOSS_US_MAX + rests * 5000.0
 
 
-def answered_after(machine: Machine, spin: Spin, us: float) -> bool:
-    """One wait for what comes after so long; whether it slept."""
-    before = len(machine.slept)
+def answered_after(machine: Machine, spin: Spin, us: float) -> float:
+    """One wait for what comes after so long, as a loop makes it; for how long it has looked."""
+    looks = machine.looks
     machine.ready_at = machine.now + us
-    assert spin.wait(-1) == READY
-    return len(machine.slept) > before
+    assert (spin.catch() or spin.wait(-1)) == READY
+    return (machine.looks - looks) * LOOK_US
 
 
-def test_who_sleeps_shortly_again_and_again_looks_further_until_that_is_in_vain() -> None:
+@given(st.lists(st.sampled_from([10.0, 70.0, 100.0, 250.0, 5000.0]) | st.floats(0.0, 1000.0), max_size=200))
+def test_no_wait_looks_for_longer_than_the_limit(pauses: list[float]) -> None:
     machine = Machine()
     spin = machine.spin()
-    waits = [answered_after(machine, spin, 2 * LIMIT_US) for _ in range(SHORT_WAITS_MIN + 1000)]
-    assert waits == [True] * SHORT_WAITS_MIN + [False] * 1000
-    machine.now += 1.0
-    began = machine.now
-    assert answered_after(machine, spin, 50_000.0)
-    assert machine.now >= began + 50_000.0
-    assert answered_after(machine, spin, 2 * LIMIT_US)
+    for pause in pauses:
+        assert answered_after(machine, spin, pause) <= LIMIT_US + 2 * LOOK_US
 
 
-def test_looks_without_a_time_out_are_rationed_however_quickly_messages_came_before() -> None:
+@pytest.mark.parametrize("pause", [100.0, 250.0, 1000.0, 5000.0])
+def test_messages_that_come_later_than_a_look_lasts_do_not_keep_a_processor_busy(pause: float) -> None:
     machine = Machine()
     spin = machine.spin()
-    for _ in range(SHORT_WAITS_MIN):
-        answered_after(machine, spin, 2 * LIMIT_US)
-    machine.ready_at = float("inf")
-    began = machine.now
-    for _ in range(1_000):
+    looked_us = sum(answered_after(machine, spin, pause) for _ in range(5000))
+    assert looked_us < 0.025 * machine.now
+    assert looked_us < 5000 * LIMIT_US / 6
+
+
+def test_looks_without_a_time_out_are_rationed_too() -> None:
+    machine = Machine()
+    spin = machine.spin()
+    for _ in range(1000):
         assert spin.wait(0) == []
-    assert machine.now - began < 2 * LOSS_US_MAX + 1_000 * LOOK_US
+    assert machine.now < MISSES_MAX * (LIMIT_US + 2 * LOOK_US) + 1000 * LOOK_US
 
 
-def test_a_wait_shorter_than_a_longer_look_does_without() -> None:
+@given(st.floats(0.0, BEAT_US - 1), st.floats(0.0, BEAT_US - 1), st.integers(0, 10**8))
+def test_two_that_gave_up_at_different_times_try_again_together(one: float, other: float, beat: int) -> None:
+    for gave_up in (one, other):
+        tries = Tries()
+        for _ in range(MISSES_MAX):
+            tries.missed()
+        assert not any(tries.may_look(beat * BEAT_US + gave_up) for _ in range(SKIPS))
+        assert not tries.may_look((beat + 1) * BEAT_US - 0.5)
+        assert tries.may_look((beat + 1) * BEAT_US)
+
+
+def test_who_had_given_up_looks_again_soon_after_messages_come_quickly() -> None:
     machine = Machine()
     spin = machine.spin()
-    for _ in range(SHORT_WAITS_MIN):
-        answered_after(machine, spin, 2 * LIMIT_US)
-    machine.ready_at = float("inf")
-    assert spin.wait(1.5 * LIMIT_US / 1e6) == []
-    assert machine.slept[-1] == 1.5 * LIMIT_US / 1e6
+    for _ in range(5000):
+        answered_after(machine, spin, 250.0)
+    quick_from = machine.now
+    while machine.now < quick_from + SKIPS * 50.0 + BEAT_US:
+        answered_after(machine, spin, 40.0)
+    machine.slept.clear()
+    for _ in range(1000):
+        answered_after(machine, spin, 40.0)
+    assert machine.slept == []
 
 
-def test_a_longer_look_in_vain_makes_the_next_one_rarer() -> None:
+def test_a_look_in_vain_now_and_then_does_not_end_the_looking() -> None:
     machine = Machine()
     spin = machine.spin()
-    rounds = []
-    for _ in range(8):
-        short = 0
-        while answered_after(machine, spin, 2 * LIMIT_US):
-            short += 1
-        rounds.append(short)
-        answered_after(machine, spin, 50_000.0)
-    assert rounds[0] == SHORT_WAITS_MIN
-    assert sorted(rounds) == rounds
-    assert rounds[-1] > SHORT_WAITS_MAX // 2
+    for _ in range(500):
+        for pause in (40.0, 40.0, 250.0):
+            assert answered_after(machine, spin, pause) >= 40.0
 
 
 def test_a_battery_is_noticed(tmp_path: Path) -> None:

@@ -33,6 +33,8 @@ from tests.full_disks import no_room_for_bytes
      ({"memory_limit": "1 GB"}, TypeError, "memory_limit is how many bytes"),
      ({"memory_limit": math.nan}, TypeError, "memory_limit is how many bytes"),
      ({"memory_limit": 100}, ValueError, "memory_limit is how many bytes"),
+     ({"spin_us": 8e-5}, TypeError, "spin_us is for how many microseconds"),
+     ({"spin_us": 5000}, ValueError, "from 0 to 1000"),
      ({"history": math.nan}, TypeError, "history is how many versions"),
      ({"history": None}, TypeError, "history is how many versions"),
      ({"disk_limit": math.inf}, TypeError, "disk_limit is how many bytes"),

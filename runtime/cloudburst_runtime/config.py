@@ -12,6 +12,9 @@ PYTHON = ".".join(map(str, sys.version_info[:2]))
 POLICIES = ("locality", "random", "round-robin")
 DURABILITIES = ("disk", "memory")
 
+SPIN_US = 80
+"""About what it costs a processor to fall asleep and be woken, with the cold caches that follow."""
+
 STORES_MAX = 64
 """Stores that a runtime may have."""
 
@@ -63,9 +66,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """Each call draws the random numbers that follow from this and from its identity; None: from nothing."""
     trace: bool = False
     """Take stamps of each call's stages (`shell.tracing`)."""
-    spin_us: float = 100.0
-    """How long a process that waits for messages usually looks before it sleeps (`shell.spinning`); 0: not
-    at all."""
+    spin_us: int = SPIN_US
+    """How long a wait for messages looks at most before it sleeps (`shell.spinning`); 0: not at all."""
     threads: int = 1
     """BLAS and OpenMP threads in each executor."""
     preload: tuple[str, ...] = ()

@@ -2,22 +2,24 @@
 
 A process that slept comes back to a processor that slept too, and to caches that are cold: a call that takes
 40 µs while both its ends are awake takes 110 µs if they sleep between messages. So whoever waits for
-messages looks for a moment whether one has come, usually for up to `Config.spin_us`, and sleeps then. A
-process at rest does not spin, and one that mostly looks in vain soon looks only now and then.
+messages looks for a moment whether one has come, and sleeps then. No wait looks for longer than
+`Config.spin_us`, which is about what it costs a processor to fall asleep and be woken; so a look that finds
+something costs no more than the sleep that it saves (A. Karlin et al., "Empirical studies of competitive
+spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not spin, and one that mostly
+looks in vain soon looks only now and then.
+
+A look finds something only if the other end is awake as well. Two that have given up would hardly ever try
+again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
 
 It matters as much where the two ends are. The kernel wakes a process on the processor of the one that woke
 it if the others sleep; on virtual machines also a processor that only rests counts as taken away. The two
 then take turns there, with caches that are cold each time. So whoever has looked in vain sleeps where it is,
 for a while (`processors.staying`), and of two that take turns one moves.
 
-A look that ends just before the message comes is worse than none: it was in vain, and now both ends sleep, so
-that the next message comes later still, and so on. But who sleeps again and again for no longer than falling
-asleep and waking up take can know that: it looks further then (`Rhythm`), until that is in vain, too.
-
 Where two processes share memory, a look is at that first of all (`lines`), and at the sockets now and then.
 While one message comes shortly after the other, the look is not even ended between them (`Spin.catch`).
 
-Law: `Patience`, `Rhythm` and `Roaming` decide, from times that they are told, and own no clock; `Spin` looks.
+Law: `Patience`, `Tries` and `Roaming` decide, from times that they are told, and own no clock; `Spin` looks.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ from cloudburst_runtime.shell.lines import Lines
 Poll = Callable[[float], list[Any]]
 
 LOSS_US_MAX = 1_000.0
-"""How much time may be lost to looks in vain before a process looks no more for a while."""
+"""How much time may be lost to others who want the processor before a process looks no more for a while."""
 
 GAIN_US = 100.0
 """What a look that was worth it gives back."""
@@ -43,14 +45,17 @@ REST_MS_MIN, REST_MS_MAX = 32.0, 250.0
 REST_SHARE = 0.9
 """… and shorter by so much with each look that was worth it."""
 
-SHORT_SHARE = 6.0
-"""A wait that was over within so many usual looks, though it slept, was short …"""
+MISSES_MAX = 12
+"""So many more looks in vain than good ones, and a process gives up …"""
 
-FAR_SHARE = 3.0
-"""… and would have been shorter still without the sleep; so after some of them a look is so much longer."""
+SKIPS = 24
+"""… for so many waits, which bounds what each of them loses …"""
 
-SHORT_WAITS_MIN, SHORT_WAITS_MAX = 3, 64
-"""After how many in a row; twice as many each time that the longer look was in vain."""
+BEAT_US = 16_000.0
+"""… and then until the next beat, of which there is one each so long."""
+
+TRIES = 4
+"""So often it looks then, unless it finds something: the first calls after a sleep are slow."""
 
 BREAK_US_MIN = 30.0
 """Two looks that lie this far apart: another process wanted this processor, and had it meanwhile."""
@@ -79,7 +84,7 @@ POWER_S = 30.0
 
 
 class Patience:
-    """Decides whether a wait looks before it sleeps. Times are in microseconds.
+    """Decides whether to count on a processor that others may want. Times are in microseconds.
 
     Examples
     --------
@@ -109,7 +114,7 @@ class Patience:
         self._rest_ms = max(REST_MS_MIN, self._rest_ms * REST_SHARE)
 
     def lost(self, spent_us: float, now: float) -> None:
-        """A look that took so long was in vain."""
+        """So long was lost, as others wanted the processor."""
         self._loss_us += spent_us
         if self._loss_us > LOSS_US_MAX:
             self._loss_us = 0.0
@@ -117,64 +122,47 @@ class Patience:
             self._rest_ms = min(2 * self._rest_ms, REST_MS_MAX)
 
 
-class Rhythm:
-    """Knows whether messages come shortly one after the other.
-
-    Parameters
-    ----------
-    usual_us
-        How long a look is usually.
-
-    Attributes
-    ----------
-    quick
-        Whether they do: then the next look is longer, and it is worth it whatever the last ones were.
-    look_us
-        How long that is.
+class Tries:
+    """Decides whether a wait looks, from what looks have found. Times are in microseconds.
 
     Examples
     --------
-    >>> rhythm = Rhythm(100.0)
-    >>> for _ in range(3):
-    ...     rhythm.slept(170.0)
-    >>> rhythm.quick
-    True
-    >>> rhythm.lost()
-    >>> rhythm.quick
-    False
+    >>> tries = Tries()
+    >>> for _ in range(MISSES_MAX):
+    ...     tries.missed()
+    >>> any(tries.may_look(now=BEAT_US + 100.0) for _ in range(100)), tries.may_look(now=2 * BEAT_US)
+    (False, True)
     """
 
-    __slots__ = ("_needed", "_short", "_usual_us", "look_us", "quick")
+    __slots__ = ("_misses", "_rests_until", "_skips")
 
-    def __init__(self, usual_us: float) -> None:
-        self.look_us = self._usual_us = usual_us
-        self._needed = SHORT_WAITS_MIN
-        self._short = 0
-        self.quick = False
+    def __init__(self) -> None:
+        self._misses = 0
+        self._skips = 0
+        self._rests_until = 0.0
 
-    def slept(self, waited_us: float) -> None:
-        """A message came to a wait that slept, after so long in all."""
-        self._short = self._short + 1 if waited_us <= SHORT_SHARE * self._usual_us else 0
-        if self._short >= self._needed:
-            self.quick = True
-            self.look_us = FAR_SHARE * self._usual_us
+    def may_look(self, now: float) -> bool:
+        """Whether the wait that begins now is to look first; to be asked once for each."""
+        if self._skips:
+            self._skips -= 1
+            self._rests_until = (now // BEAT_US + 1) * BEAT_US
+        return now >= self._rests_until
 
     def found(self) -> None:
         """A look was worth it."""
-        if self._needed > SHORT_WAITS_MIN:
-            self._needed -= 1
+        if self._misses:
+            self._misses -= 1
 
-    def lost(self) -> None:
-        """A look was in vain."""
-        if self.quick:
-            self.quick = False
-            self.look_us = self._usual_us
-            self._short = 0
-            self._needed = min(2 * self._needed, SHORT_WAITS_MAX)
+    def missed(self) -> None:
+        """Nothing came in time."""
+        self._misses += 1
+        if self._misses >= MISSES_MAX:
+            self._misses -= TRIES
+            self._skips = SKIPS
 
 
 def clock_us() -> float:
-    """A clock for short times."""
+    """A clock for short times, the same in all processes of a host."""
     return time.perf_counter() * 1e6
 
 
@@ -234,7 +222,7 @@ class Spin:
     poll
         Says which descriptors are ready, after at most so many seconds; -1: without end.
     limit_us
-        How long a look is, usually.
+        How long a wait looks at most, but for the time that others have of the processor meanwhile.
     allowed
         Whether this machine has processor time to spare; asked at most twice a minute.
     roaming
@@ -262,8 +250,8 @@ class Spin:
     ) -> None:
         self._poll = poll
         self._limit_us = limit_us
-        self._rhythm = Rhythm(limit_us)
         self._patience = Patience()
+        self._tries = Tries()
         self._allowed = allowed
         self._roaming = roaming
         self._stay = stay
@@ -273,11 +261,12 @@ class Spin:
         self._ask_at = 0.0
         self._answer = False
         self._passing = False
+        self._spent_us = 0.0
         self._found: tuple[float, int, float, float, float] | None = None
 
     def catch(self) -> list[Any]:
-        """What comes within a usual look, if the last look was worth it and nobody else wanted this
-        processor; else nothing, and `wait` is to go on.
+        """What comes within a look, if the last one was worth it and nobody else wanted this processor; else
+        nothing, and `wait` is to go on with what is left of the look.
 
         Most messages of short calls come here, so it does without all that `wait` does to learn and to
         sleep: others still find this process looking when it returns.
@@ -290,16 +279,21 @@ class Spin:
         watch, give_way, clock = lines.watch, self._give_way, self._clock
         now = clock()
         end = now + self._limit_us
+        spent_us = 0.0
         while now < end:
             ready = poll(0)
             if ready or watch():
                 lines.add_found(ready)
+                self._tries.found()
                 return ready
             give_way()
             last, now = now, clock()
-            if now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
+            if now - last <= BREAK_US_MIN:
+                spent_us += now - last
+            elif now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
                 self._passing = False
                 break
+        self._spent_us = spent_us
         return []
 
     def wait(self, timeout_s: float) -> list[Any]:
@@ -307,35 +301,32 @@ class Spin:
         if self._found is not None:  # what there is to learn of it did not hold up the message
             self._learn(*self._found)
             self._found = None
-        if 0 < timeout_s * 1e6 < self._rhythm.look_us:
+        spent_us, self._spent_us = self._spent_us, 0.0
+        if 0 < timeout_s * 1e6 < self._limit_us:
             return self._lines.end() or self._poll(timeout_s)
-        began = self._clock()
-        looks = self._may_look(began)
+        now = self._clock()
+        looks = self._may_look(now)
         if looks:
-            ready = self._look(began)
+            ready = self._look(now, spent_us)
             if ready or not timeout_s:
                 return ready
         elif self._lines.open and (ready := self._lines.end()):  # a look that another wait is amid
             return ready
-        ready = self._sleep(timeout_s) if looks and not self._roaming.turns else self._poll(timeout_s)
-        if ready and timeout_s:
-            self._rhythm.slept(self._clock() - began)
-        return ready
+        return self._sleep(timeout_s) if looks and not self._roaming.turns else self._poll(timeout_s)
 
     def _may_look(self, now: float) -> bool:
         if now >= self._ask_at:
             self._ask_at = now + POWER_S * 1e6
             self._answer = self._allowed()
-        return self._answer and (self._rhythm.quick or self._patience.may_look(now))
+        return self._answer and self._patience.may_look(now) and self._tries.may_look(now)
 
-    def _look(self, began: float) -> list[Any]:
+    def _look(self, now: float, spent_us: float) -> list[Any]:
         self._lines.begin()
-        return self._look_around(began) + self._lines.end()
+        return self._look_around(now - spent_us, now) + self._lines.end()
 
-    def _look_around(self, began: float) -> list[Any]:
+    def _look_around(self, began: float, now: float) -> list[Any]:
         poll, clock, give_way, watch = self._poll, self._clock, self._give_way, self._lines.watch
-        end = began + self._rhythm.look_us
-        now = began
+        end = began + self._limit_us
         given_us = break_us = 0.0
         looks = 0
         while True:
@@ -360,14 +351,14 @@ class Spin:
     ) -> None:
         """What a look came to: so many looks, the last break between two, and what others had of the time."""
         in_turn = looks == 2 and break_us > BREAK_US_MIN
-        if found and break_us <= BREAK_US_MAX and not (in_turn and self._roaming.turns >= TURNS_MAX):
-            self._patience.found()
-            self._rhythm.found()
-            self._passing = break_us <= BREAK_US_MIN
-        else:
-            self._passing = False
+        self._passing = found and break_us <= BREAK_US_MIN
+        if break_us > BREAK_US_MAX or (in_turn and self._roaming.turns >= TURNS_MAX):
             self._patience.lost(now - began - (0.0 if in_turn else given_us), now)
-            self._rhythm.lost()
+        elif found:
+            self._patience.found()
+            self._tries.found()
+        else:
+            self._tries.missed()
         self._roaming.note(in_turn, now)
 
     def _sleep(self, timeout_s: float) -> list[Any]:
