@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from benchmarks import runs
-from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, title
+from benchmarks import large_put, runs
+from benchmarks.cases import spins
+from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, put_title, title
 from benchmarks.chosen import ours, row
 from benchmarks.goals import AWAITED, in_plain_python, verdicts
 from benchmarks.table import seconds_text
+from cloudburst_runtime.config import SPIN_US
 
 PAGE = """\
 # Where the time of a call goes
@@ -53,15 +55,13 @@ system call; else through a socket, as the machine's ping-pong does, and a proce
 rest is Python at work in the client and the executor, one after the other, so it cannot be faster than the
 interpreter: a few dozen function calls in each process, every one run once, as fast as the caches allow.
 
-That is why a process that waits looks for up to 100 µs whether a message has come before it lets the kernel
-put it to sleep ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)); up to four times as
-long while messages come so shortly after each other that a sleep would hardly have begun. If both ends sleep
-between messages, the same call takes up to three times as long, and more of the processors as well: waking
-up costs more than looking, and the processor comes back with cold caches. The ping-pong sleeps, as most
-programs do; so a call can take less than it. A single call after a pause, or on a machine whose cores are all
-taken, has processes to wake up, and takes what it takes without looking.
+That is why a process that waits looks for up to {spin} µs whether a message has come before it lets the
+kernel put it to sleep ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)): the client,
+and executors and stores after they have answered. The ping-pong sleeps, as most programs do; so a call can
+take less than it. A single call after a pause, or on a machine whose cores are all taken, has processes to
+wake up, and takes what it takes without looking.
 
-{longer}## What tracing costs when it is off
+{looking}{longer}{put}## What tracing costs when it is off
 
 Nothing. A runtime that is started with `trace=True` puts its stamps in front of the core, the socket's
 `wait` and the sandbox, once, when a process starts
@@ -85,6 +85,27 @@ LONGER_TEXT = """\
 Medians again. A DAG has two stages more:
 
 {more}
+
+{table}
+
+"""
+
+LOOKING_TEXT = """\
+## What looking gains and costs
+
+Medians; in brackets the processor time of one call, in all processes together. With `cb.up(spin_us=0)` every
+wait sleeps at once, as on one core and on a battery. Longer looks than by default keep a core busy between
+calls that follow each other closely, which is why they have to be asked for.
+
+{table}
+
+"""
+
+PUT_TEXT = """\
+## The stages of a put of 8 MB
+
+The limit, one copy of these bytes by one thread, takes {copy}. All that is done besides finds the
+processor's caches full of the array.
 
 {table}
 
@@ -114,7 +135,7 @@ WHY = {
     "left is Python at work, and a system call that says whether there is news",
     "put from the client, 8 B": "nobody is waited for: it is Python that encodes the value and leaves it",
     "put from the client, 8 MB": "two threads copy, which gains little while the limit's 24 MB stay in the "
-    "processors' caches; to take and lock the memory, and to wake the store, comes on top",
+    "processors' caches; the other stages of a put come on top",
     "10 × 8 MB, hot": "the arrays lie in huge pages where the system gives them, as those of the limit do; "
     "then the sums take the same time. What is beyond is a call with ten references, as **10 × 10 KB, hot** "
     "is, in processes whose code and data 80 MB have driven out of the processors' caches. No "
@@ -155,8 +176,11 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
     return PAGE.format(
         **{name: machine[name] for name in ("date", "cores", "python")},
         samples=min(found["samples"] for _, found in measured),
-        stages="\n".join(_table(measured)),
+        stages="\n".join(_table([(case["name"], found) for case, found in measured], STAGES)),
+        spin=SPIN_US,
+        looking=_looking(result),
         longer=_longer(result),
+        put=_put(result),
         goals="\n".join(_goals(result)),
         machines=MACHINES_TEXT.format(table="\n".join(runs.table(known))) if known else "",
         traced=_median(row(result, TOTAL)),
@@ -167,17 +191,44 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
     )
 
 
-def _table(measured: list[tuple[dict[str, Any], dict[str, Any]]]) -> Iterator[str]:
-    from cloudburst_runtime.shell.tracing import STAGES
-
+def _table(measured: list[tuple[str, dict[str, Any]]], what: dict[str, str]) -> Iterator[str]:
     whole = sum(found["p50"] for _, found in measured)
     yield "| stage | what happens | p50 | p95 | share |"
     yield "|---|---|---:|---:|---:|"
-    for case, found in measured:
+    for name, found in measured:
         share = f"{found['p50'] / whole:.0%}"
         p50, p95 = seconds_text(found["p50"]), seconds_text(found["p95"])
-        yield f"| **{case['name']}** | {STAGES[case['name']]} | {p50} | {p95} | {share} |"
+        yield f"| **{name}** | {what[name]} | {p50} | {p95} | {share} |"
     yield f"| | the sum of the medians | {seconds_text(whole)} | | |"
+
+
+def _looking(result: dict[str, Any]) -> str:
+    """The section on looks of other lengths; empty if these were not measured."""
+
+    def cell(name: str, label: str) -> str:
+        took, used = (row(result, named(name), label) for named in (spins.of_time, spins.of_processors))
+        return _median(took) + (f" ({_median(used)})" if used else "")
+
+    names = [*map(spins.calls_with, spins.PAUSES_US), *spins.COMPOSED]
+    lines = [
+        f"| {name} | {' | '.join(cell(name, label) for label in ('', *spins.SPINS))} |"
+        for name in names
+        if row(result, spins.of_time(name))
+    ]
+    if not lines:
+        return ""
+    columns = ["by default", *(f"`spin_us={spin}`" for spin in spins.SPINS.values())]
+    head = [f"| | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
+    return LOOKING_TEXT.format(table="\n".join([*head, *lines]))
+
+
+def _put(result: dict[str, Any]) -> str:
+    """The section on a large put; empty if its stages were not measured."""
+    measured = [(name, found) for name in large_put.STAGES if (found := row(result, put_title(name)))]
+    if not measured:
+        return ""
+    copy = _median(row(result, put_title("copy"), role="limit"))
+    return PUT_TEXT.format(copy=copy, table="\n".join(_table(measured, large_put.STAGES)))
 
 
 def _longer(result: dict[str, Any]) -> str:

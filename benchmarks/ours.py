@@ -1,6 +1,6 @@
 """This project as a contender: two executors, as any user would use it.
 
-Law: public names of `cloudburst_nb` only, but for the writers of `benchmarks.writers`.
+Law: public names of `cloudburst_nb` only, but for what `benchmarks.writers` and `benchmarks.large_put` do.
 """
 
 from __future__ import annotations
@@ -11,9 +11,10 @@ import shutil
 import tempfile
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any, ClassVar
 
-from benchmarks import dags, stores, work
+from benchmarks import dags, large_put, pauses, stores, work
 from benchmarks.clients import close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
@@ -21,6 +22,8 @@ from benchmarks.writers import Writers
 
 Call = Callable[[], Any]
 """Makes a call, and returns its future."""
+Staged = Callable[[int, float], list[dict[str, float]]]
+"""Takes a block of samples, as a probe does, each of which is the time of all stages."""
 
 
 class Cloudburst(Contender):
@@ -28,7 +31,7 @@ class Cloudburst(Contender):
 
     Parameters
     ----------
-    executors, policy, trace
+    executors, policy, trace, spin_us
         As for `cloudburst_nb.up`; the number of executors is fixed, since that of the peers is.
     stores
         How many processes keep keys.
@@ -63,7 +66,9 @@ cb.down()
         trace: bool = False,
         durable: bool = False,
         stores: int = 1,
+        spin_us: int | None = None,
     ) -> None:
+        self._spin: dict[str, Any] = {} if spin_us is None else {"spin_us": spin_us}
         self._state_dir = tempfile.mkdtemp(prefix="bench-state-", dir=".") if durable else None
         self._trace = trace
         self._stores = stores
@@ -73,7 +78,7 @@ cb.down()
         self._names = itertools.count()
         self._stations: list[Any] = []
         self._made: dict[str, Any] = {}
-        self._traced: dict[tuple[Any, ...], tuple[Call, list[list[dict[str, float]]]]] = {}
+        self._traced: dict[tuple[Any, ...], tuple[Staged, list[list[dict[str, float]]]]] = {}
 
     def start(self) -> None:
         import cloudburst_nb as cb
@@ -86,6 +91,7 @@ cb.down()
             trace=self._trace,
             state_dir=self._state_dir,
             stores=self._stores,
+            **self._spin,
         )
         if self._stores > 1:
             stores.wait_for(self.client, self._stores)
@@ -115,6 +121,13 @@ cb.down()
         same = self.same
         return timed(lambda: same(1).get(), expect=1)
 
+    def noop_after(self, pause: float) -> Probe:
+        """The caller works for so many seconds before each call."""
+        return timed(lambda: self.same(1).get(), expect=1, before=partial(pauses.work_for, pause))
+
+    def processor_time_after(self, pause: float) -> Probe:
+        return pauses.processor_time(lambda: self.same(1).get(), pause)
+
     def noop_with_dataclass(self) -> Probe:
         same, item = self.same, work.item()
         return timed(lambda: same(item).get().name, expect=item.name)
@@ -131,19 +144,28 @@ cb.down()
         return timed(lambda: self.same(self.cb.ref(key)).get(), expect=1, before=put)
 
     def stage(self, name: str, making: str, *args: Any) -> Probe:
-        """What one stage takes of the calls that a method makes; the runtime must be traced.
+        """What one stage takes of the calls that a method makes; the runtime must be traced."""
+        return self._stage(name, (making, args), lambda: partial(_stages_of, getattr(self, making)(*args)))
 
-        The stage that is asked for first has the calls made, and the others are read off the same.
-        """
-        if (making, args) not in self._traced:
-            self._traced[making, args] = getattr(self, making)(*args), []
-        call, blocks = self._traced[making, args]
+    def put_stage(self, name: str, size: int) -> Probe:
+        """What one stage takes of the put of an array."""
+        return self._stage(
+            name,
+            ("put", size),
+            lambda: partial(large_put.stages_of, partial(self.cb.put, "staged", work.value_of(size))),
+        )
+
+    def _stage(self, name: str, of: tuple[Any, ...], make: Callable[[], Staged]) -> Probe:
+        """The stage that is asked for first has the samples taken, and the others are read off the same."""
+        if of not in self._traced:
+            self._traced[of] = make(), []
+        staged, blocks = self._traced[of]
         rounds = itertools.count()
 
         def block(count: int, seconds: float) -> list[float]:
             index = next(rounds)
             if index == len(blocks):
-                blocks.append(_stages_of(call, count, seconds))
+                blocks.append(staged(count, seconds))
             return [took.get(name, 0.0) for took in blocks[index]]  # a single function has no hop
 
         return block

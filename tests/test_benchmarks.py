@@ -5,6 +5,7 @@ Nothing here asserts how long something takes.
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import os
 import re
@@ -463,6 +464,17 @@ def test_a_case_runs_against_a_real_runtime_and_failures_become_notes(tmp_path: 
     assert result["cases"][1]["notes"]["cloudburst-nb"].startswith("InvalidDag")
     assert any("no-op call" in line for line in said)
     report.write(result, tmp_path)
+
+
+@pytest.mark.processes
+def test_looks_and_the_stages_of_a_put_are_measured_on_a_real_runtime() -> None:
+    wanted = [*chosen(FULL, "after 100 µs"), *chosen(FULL, "put of 8 MB")]
+    result = run.Bench(TINY, [], lambda line: None).run(
+        dataclasses.replace(case, rounds=1) for case in wanted
+    )
+    assert [case["notes"] for case in result["cases"]] == [{}] * 7
+    assert [len(case["rows"]) for case in result["cases"]] == [3, 3, 1, 1, 2, 1, 1]
+    assert all(row["p50"] > 0 for case in result["cases"] for row in case["rows"])
 
 
 @pytest.mark.processes

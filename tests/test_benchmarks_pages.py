@@ -10,10 +10,11 @@ from typing import Any
 import pytest
 
 import benchmarks.cases  # noqa: F401  registers the cases
-from benchmarks import digest, goals, latency_page, report, run
+from benchmarks import digest, goals, large_put, latency_page, report, run
 from benchmarks.__main__ import chosen
 from benchmarks.case import FULL, QUICK, Case
-from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, title
+from benchmarks.cases import spins
+from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, put_title, title
 from benchmarks.contender import PEERS
 from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
 from tests.test_benchmarks import entry, result_of
@@ -101,6 +102,31 @@ def test_the_page_has_the_longer_calls_whose_stages_were_measured() -> None:
     assert "| the sum of the medians | 150 µs |\n\n## What tracing costs" in page
     assert "the sum of the medians | 70.0 µs" in page  # of the no-op, which these are none of
     assert "longer calls" not in latency_page.page(result_of(*STAGED))
+
+
+def test_the_page_has_the_stages_of_a_large_put_if_they_were_measured() -> None:
+    measured = [case(put_title(name), GROUP, ours=20 * US, limit=15 * US) for name in large_put.STAGES]
+    page = latency_page.page(result_of(*STAGED, *measured))
+    assert f"| **seal** | {large_put.STAGES['seal']} | 20.0 µs | 20.0 µs | 20% |" in page
+    assert "by one thread, takes 15.0 µs" in page
+    assert "stages of a put of" not in latency_page.page(result_of(*STAGED))
+
+
+def test_the_page_says_what_looks_of_each_length_gain_and_cost() -> None:
+    def took(name: str, *us: float) -> dict[str, Any]:
+        labels = zip(("cloudburst-nb", *spins.SPINS), us, strict=True)
+        measured = [(entry("ours", label), [[each * US]]) for label, each in labels]
+        return run.describe(Case(spins.GROUP, name), measured, {})
+
+    name = spins.calls_with(100)
+    measured = [took(spins.of_time(name), 150, 170, 40), took(spins.of_processors(name), 210, 200, 220)]
+    page = latency_page.page(
+        result_of(*STAGED, *measured, took(spins.of_time("each further hop"), 30, 90, 20))
+    )
+    assert "| | by default | `spin_us=0` | `spin_us=300` |" in page
+    assert f"| {name} | 150 µs (210 µs) | 170 µs (200 µs) | 40.0 µs (220 µs) |\n" in page
+    assert "| each further hop | 30.0 µs | 90.0 µs | 20.0 µs |\n" in page
+    assert "gains and costs" not in latency_page.page(result_of(*STAGED))
 
 
 def test_without_stages_there_is_no_such_page(tmp_path: Path) -> None:

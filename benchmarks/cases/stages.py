@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from benchmarks import large_put
 from benchmarks.case import Case, Effort, cases_of, messages_limit
 
 GROUP = "Where the time of a call goes"
@@ -31,6 +32,13 @@ WHOLES = (
     Whole("chain of 10 on two executors", ("chaining", 10), IN_TURN),
 )
 
+PUT_BYTES = 8_000_000
+
+
+def put_title(stage: str) -> str:
+    """What the case of a stage of a large put is called."""
+    return f"put of 8 MB: {stage}"
+
 
 def title(whole: Whole, stage: str) -> str:
     """What the case of one of its stages is called."""
@@ -52,4 +60,21 @@ def stages(effort: Effort) -> list[Case]:
             for whole in (() if effort.quick else WHOLES)
             for name in DAG_STAGES
         ),
+    ]
+
+
+@cases_of
+def stages_of_a_put(effort: Effort) -> list[Case]:
+    """A case for each stage of a large put; the copy has its limit beside it."""
+    return [
+        Case(
+            GROUP,
+            put_title(name),
+            "put_stage",
+            (name, PUT_BYTES),
+            limit=("copy", (PUT_BYTES,)) if name == "copy" else None,
+            peers=False,
+            options=TRACED,
+        )
+        for name in (() if effort.quick else large_put.STAGES)
     ]
