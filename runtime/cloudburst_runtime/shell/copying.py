@@ -11,18 +11,16 @@ another process the processor of the one that helps. Who is held up so goes on a
 
 from __future__ import annotations
 
-import _thread
-import contextlib
 import mmap
 import os
-import queue
 import threading
 from collections import deque
 from collections.abc import Callable
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from cloudburst_runtime.imported import imported
+from cloudburst_runtime.shell import threads
 from cloudburst_runtime.shell.spinning import Patience, clock_us
 
 STRETCH_BYTES = 1 << 20
@@ -130,20 +128,16 @@ class Copy:
 
 
 @cache
-def _helper() -> queue.SimpleQueue[Callable[[], None]] | None:
-    """Where to leave work for the other thread, which is begun now; None if there is to be none.
-
-    `threading` would wait for the thread, in which a finalizer may run that waits for its caller.
-    """
-    if len(os.sched_getaffinity(0)) > 1:
-        work: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
-        with contextlib.suppress(RuntimeError):  # no more threads
-            _thread.start_new_thread(_work_off, (work,))
+def _helper() -> threads.Queue[Callable[[], None]] | None:
+    """Where to leave work for the other thread, which is begun now; None if there is to be none."""
+    if len(os.sched_getaffinity(0)) > 1 and not threads.are_green():
+        work: threads.Queue[Callable[[], None]] = threads.Queue()
+        if threads.start(partial(_work_off, work)):
             return work
     return None
 
 
-def _work_off(work: queue.SimpleQueue[Callable[[], None]]) -> None:
+def _work_off(work: threads.Queue[Callable[[], None]]) -> None:
     while True:
         work.get()()
 

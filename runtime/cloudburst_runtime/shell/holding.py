@@ -18,11 +18,10 @@ import threading
 import weakref
 from collections import deque
 from collections.abc import Callable
-from queue import SimpleQueue
 from typing import Any
 
 from cloudburst_runtime.shared import Installed, Shared, spans
-from cloudburst_runtime.shell import arena_file, backing
+from cloudburst_runtime.shell import arena_file, backing, threads
 from cloudburst_runtime.shell.returning import Returning
 
 RELEASED_MAX = 100_000
@@ -129,7 +128,7 @@ class Holding:
         """Told of the segments, by arena, that this process holds no longer."""
         self.on_open: Callable[[], None] = lambda: None
         """Called when an arena is first looked into."""
-        self.bell: SimpleQueue[Any] = SimpleQueue()
+        self.bell: threads.Queue[Any] = threads.Queue()
         """Gets something when a hold has ended: whoever waits for it wakes up, without any code of ours; and
         when its segment was let go of."""
         self.released: deque[tuple[str, int, int]] = deque(maxlen=RELEASED_MAX)
@@ -227,7 +226,7 @@ class Holding:
         self._arenas, self._ends, self._for_child = {}, set(), []
         self.ended.clear()
         self.released.clear()
-        self.bell = SimpleQueue()  # the parent's thread waits at the other one
+        self.bell = threads.Queue()  # the parent's thread waits at the other one
         self._lock.release()
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import select
 
-from cloudburst_runtime.shell import processors
+from cloudburst_runtime.shell import processors, threads
 from cloudburst_runtime.shell.lines import Lines
 from cloudburst_runtime.shell.spinning import Roaming, Spin
 
@@ -16,7 +16,9 @@ class Poller:
     """epoll where there is one, poll elsewhere; both level-triggered."""
 
     def __init__(self) -> None:
-        self._epoll = select.epoll() if hasattr(select, "epoll") else None
+        # Greenlets wait in gevent's poll. Real threads cannot: it serves only the one that has made it.
+        epoll = None if threads.are_green() else threads.original(select, "epoll")
+        self._epoll: select.epoll | None = None if epoll is None else epoll()
         self._poll = None if self._epoll else select.poll()
         self._spin: Spin | None = None
         self.lines = Lines()

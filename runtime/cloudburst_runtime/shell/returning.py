@@ -17,7 +17,6 @@ What a forked process has inherited keeps its memory after that, until it is use
 
 from __future__ import annotations
 
-import _thread
 import contextlib
 import errno
 import fcntl
@@ -26,10 +25,9 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Iterator
-from queue import SimpleQueue
 from typing import Any, Protocol
 
-from cloudburst_runtime.shell import arena_file, backing
+from cloudburst_runtime.shell import arena_file, backing, threads
 from cloudburst_runtime.shell.arena_file import Line
 
 PAUSE_SECONDS = 1.5
@@ -42,7 +40,7 @@ Free = dict[tuple[str, int], int]
 class Holds(Protocol):
     """What a process holds of shared memory (`holding.Holding`)."""
 
-    bell: SimpleQueue[Any]
+    bell: threads.Queue[Any]
     ended: deque[Any]
     released: deque[tuple[str, int, int]]
 
@@ -71,14 +69,9 @@ class Returning:
         """Loops that may sleep while a user drops arrays."""
 
     def start(self) -> None:
-        """Begin to look, in a thread of its own, unless that was done.
-
-        `threading` would wait for the thread, in which a finalizer may run that waits for its caller.
-        """
-        if not self._started:
-            with contextlib.suppress(RuntimeError):  # no more threads: then the runtime's end gives back all
-                _thread.start_new_thread(self._run, ())
-                self._started = True
+        """Begin to look, in a thread of its own, unless that was done."""
+        if not self._started:  # if there are no more threads, the runtime's end gives back all
+            self._started = threads.start(self._run)
 
     def after_fork_in_child(self) -> None:
         """The thread is the parent's, and so is what it looks after."""
