@@ -17,7 +17,7 @@ from cloudburst_runtime.client.calls import (
 )
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
-from cloudburst_runtime.client.leases import ASKING_MAX, REFERRING_MAX
+from cloudburst_runtime.client.leases import ALIKE_MAX, ASKING_MAX, REFERRING_MAX
 from cloudburst_runtime.client.recovery import SPARED_MAX
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
@@ -171,6 +171,21 @@ def test_of_many_calls_with_other_references_each_few_ask_the_scheduler(bench):
     assert messages(bench.submit(1001, refs=("another",)), Place) == []
 
 
+def asks(bench, number, places):
+    """Whether a call with a reference of its own, made by itself, asks the scheduler."""
+    effects = bench.submit(number, refs=(f"key{number}",))
+    asked = bool(messages(effects, Place))
+    assert messages(bench.place(effects, places) if asked else effects, Call)
+    bench.result(number)
+    return asked
+
+
+def test_few_calls_ask_while_the_answers_change_nothing_and_all_once_one_does(bench):
+    asked = [number for number in range(1, 6 * ALIKE_MAX) if asks(bench, number, ("e1", "e2"))]
+    assert asked == [*range(1, ALIKE_MAX), *range(ALIKE_MAX, 6 * ALIKE_MAX, ALIKE_MAX)]
+    assert all(asks(bench, number, ("e2", "e1")) for number in range(6 * ALIKE_MAX, 12 * ALIKE_MAX))
+
+
 def test_calls_that_are_given_up_do_not_wait_for_a_lease(bench):
     for number in range(1, 101):
         bench.submit(number, refs=(f"key{number}",))
@@ -198,7 +213,7 @@ def test_a_call_that_has_waited_for_another_goes_where_its_own_references_are(be
 
 def test_only_so_many_leases_for_references_are_kept(bench):
     for number in range(1, 2 * REFERRING_MAX):
-        bench.running(number, refs=(f"key{number}",))
+        bench.running(number, places=("e1", "e2")[: 1 + number % 2], refs=(f"key{number}",))
         assert outcomes(bench.result(number, 7)) == [(number, 7)]
     assert len(bench.core.leases.held) == REFERRING_MAX + 2  # one on the function, one on its plan
     assert messages(bench.submit(number + 1, refs=(f"key{number}",)), Place) == []

@@ -70,6 +70,10 @@ class Held(msgspec.Struct):
     """How many were so short that an executor may run more than one before it tells of them; as far."""
     warmth: Warmth | None = None
     """Of a function that takes long to load: who has it."""
+    alike: int = 0
+    """How many leases in a row for calls with references were as this one, which is for those without."""
+    serves_until: int = 0
+    """The number of the call from which on it is asked again where references are."""
 
     @classmethod
     def of(cls, lease: Lease) -> Held:

@@ -26,6 +26,8 @@ REFERRING_MAX = 1_000
 """So many leases for calls with references are kept: each call may have other ones."""
 ASKING_MAX = 16
 """Of more calls at once most will wait wherever they go: it is not asked where their references are."""
+ALIKE_MAX = 8
+"""After so many answers in a row that changed nothing, as of keys that are new, one in so many calls asks."""
 
 
 class Leases:
@@ -75,8 +77,10 @@ class Leases:
         if held is not None:
             return key
         plain = self.held.get(_without_references(key))
-        are_busy = plain is not None and all(map(load.get, plain.executors))
-        return _without_references(key) if are_busy or together + len(self.placing) > ASKING_MAX else key
+        will_do = plain is not None and (
+            call.number < plain.serves_until or all(map(load.get, plain.executors))
+        )
+        return _without_references(key) if will_do or together + len(self.placing) > ASKING_MAX else key
 
     def wait(self, key: LeaseKey, call: OwnedCall) -> bool:
         """Let a call wait for a lease; True if it is the first, so that the scheduler is to be asked."""
@@ -115,12 +119,17 @@ class Leases:
         held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(lease)
         held.warmth = self._warmth.get(lease.plan.number)
         if key[3]:
-            self.held.setdefault(_without_references(key), held)
+            self._compare(key, lease, self.held.setdefault(_without_references(key), held))
             self._referring[key] = None
             self._referring.move_to_end(key)
             if len(self._referring) > REFERRING_MAX:
                 self.held.pop(self._referring.popitem(last=False)[0], None)
         return held
+
+    def _compare(self, key: LeaseKey, lease: Lease, plain: Held) -> None:
+        """Learn whether it pays to ask where references are, which takes as long as a short call."""
+        plain.alike = plain.alike + 1 if lease.placement == plain.lease.placement else 0
+        plain.serves_until = self.placing[key][0].number + ALIKE_MAX if plain.alike >= ALIKE_MAX else 0
 
     def note_run(self, held: Held, step: Step) -> None:
         """A function has run: if it takes long to load, remember where, also for later leases."""
