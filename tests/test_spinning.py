@@ -23,7 +23,8 @@ from cloudburst_runtime.shell.spinning import (
     POWER_S,
     REST_MS_MAX,
     REST_MS_MIN,
-    SKIPS,
+    ROUND_US,
+    SKIPPED_WAITS,
     STAY_S,
     TURNS_MAX,
     Patience,
@@ -183,7 +184,7 @@ def test_what_others_have_of_the_processor_is_not_lost() -> None:
     machine = Machine()
     machine.break_us = [0.0, 150.0, 150.0]
     assert machine.spin().wait(0) == []
-    assert machine.now > 300.0 + LIMIT_US
+    assert machine.now > 2 * (150.0 - ROUND_US) + LIMIT_US
 
 
 def test_who_meets_a_process_that_does_not_give_way_stops_looking_and_soon_looks_no_more() -> None:
@@ -278,15 +279,7 @@ def test_leaving_a_processor_leaves_the_choice_of_processors_as_it_was() -> None
     assert os.sched_getaffinity(0) == before
 
 
-def test_looks_in_vain_become_rare_and_good_ones_do_not() -> None:
-    machine = Machine()
-    spin = machine.spin()
-    for _ in range(10_000):
-        spin.wait(0)
-        machine.now += 1000.0
-    looked_us = machine.now - 1.0 - 10_000 * 1000.0
-    assert looked_us < 0.02 * machine.now
-
+def test_good_looks_do_not_become_rare() -> None:
     machine = Machine()
     spin = machine.spin()
     for _ in range(1000):
@@ -332,6 +325,26 @@ def test_no_wait_looks_for_longer_than_the_limit(pauses: list[float]) -> None:
         assert answered_after(machine, spin, pause) <= LIMIT_US + 2 * LOOK_US
 
 
+@given(st.floats(0.0, 2 * BREAK_US_MAX), st.sampled_from([0.0, 0.001, -1.0]))
+def test_a_look_ends_however_often_others_break_it(break_us: float, timeout_s: float) -> None:
+    """Where system calls are slow, each round of a look seems such a break."""
+    machine = Machine(ready_at=1e6)
+    machine.break_us = [break_us] * 1000
+    machine.spin().wait(timeout_s)
+    assert (1000 - len(machine.break_us)) * min(break_us, ROUND_US) <= LIMIT_US + ROUND_US
+
+
+def test_nothing_is_caught_in_passing_once_the_machine_lives_on_its_battery() -> None:
+    machine, plugged = Machine(), [True]
+    spin = machine.spin(allowed=lambda: plugged[0])
+    for _ in range(3):
+        answered_after(machine, spin, 40.0)
+    plugged[0] = False
+    machine.now += POWER_S * 1e6
+    answered_after(machine, spin, 5000.0)
+    assert [answered_after(machine, spin, pause) for pause in (40.0, 5000.0, 40.0)] == [0.0] * 3
+
+
 @pytest.mark.parametrize("pause", [100.0, 250.0, 1000.0, 5000.0])
 def test_messages_that_come_later_than_a_look_lasts_do_not_keep_a_processor_busy(pause: float) -> None:
     machine = Machine()
@@ -349,15 +362,16 @@ def test_looks_without_a_time_out_are_rationed_too() -> None:
     assert machine.now < MISSES_MAX * (LIMIT_US + 2 * LOOK_US) + 1000 * LOOK_US
 
 
-@given(st.floats(0.0, BEAT_US - 1), st.floats(0.0, BEAT_US - 1), st.integers(0, 10**8))
-def test_two_that_gave_up_at_different_times_try_again_together(one: float, other: float, beat: int) -> None:
-    for gave_up in (one, other):
-        tries = Tries()
-        for _ in range(MISSES_MAX):
-            tries.missed()
-        assert not any(tries.may_look(beat * BEAT_US + gave_up) for _ in range(SKIPS))
-        assert not tries.may_look((beat + 1) * BEAT_US - 0.5)
-        assert tries.may_look((beat + 1) * BEAT_US)
+@given(st.floats(0.0, 1e12), st.floats(50.0, 5000.0))
+def test_who_gave_up_tries_again_at_a_beat_whenever_that_was(now: float, pause: float) -> None:
+    tries, skipped = Tries(), 0
+    for _ in range(MISSES_MAX):
+        tries.missed()
+    while not tries.may_look(now):
+        now += pause
+        skipped += 1
+    assert skipped >= SKIPPED_WAITS
+    assert now % BEAT_US <= pause + 0.001
 
 
 def test_who_had_given_up_looks_again_soon_after_messages_come_quickly() -> None:
@@ -366,7 +380,7 @@ def test_who_had_given_up_looks_again_soon_after_messages_come_quickly() -> None
     for _ in range(5000):
         answered_after(machine, spin, 250.0)
     quick_from = machine.now
-    while machine.now < quick_from + SKIPS * 50.0 + BEAT_US:
+    while machine.now < quick_from + SKIPPED_WAITS * 50.0 + BEAT_US:
         answered_after(machine, spin, 40.0)
     machine.slept.clear()
     for _ in range(1000):

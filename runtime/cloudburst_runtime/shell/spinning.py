@@ -1,7 +1,7 @@
 """Looking again for some microseconds before sleeping: what keeps short calls short.
 
 A process that slept comes back to a processor that slept too, and to caches that are cold: a call that takes
-40 µs while both its ends are awake takes 110 µs if they sleep between messages. So whoever waits for
+30 µs while both its ends are awake takes 130 µs if they sleep between messages. So whoever waits for
 messages looks for a moment whether one has come, and sleeps then. No wait looks for longer than
 `Config.spin_us`, which is about what it costs a processor to fall asleep and be woken; so a look that finds
 something costs no more than the sleep that it saves (A. Karlin et al., "Empirical studies of competitive
@@ -48,17 +48,20 @@ REST_SHARE = 0.9
 MISSES_MAX = 12
 """So many more looks in vain than good ones, and a process gives up …"""
 
-SKIPS = 24
+SKIPPED_WAITS = 24
 """… for so many waits, which bounds what each of them loses …"""
 
 BEAT_US = 16_000.0
 """… and then until the next beat, of which there is one each so long."""
 
-TRIES = 4
+LOOKS_PER_BEAT = 4
 """So often it looks then, unless it finds something: the first calls after a sleep are slow."""
 
 BREAK_US_MIN = 30.0
 """Two looks that lie this far apart: another process wanted this processor, and had it meanwhile."""
+
+ROUND_US = 10.0
+"""So much of a break counts as the look's own time: then it ends also where each round seems one."""
 
 BREAK_US_MAX = 300.0
 """After such a break nobody looks on, and it was a loss: somebody else has much to do, and keeps on."""
@@ -157,8 +160,8 @@ class Tries:
         """Nothing came in time."""
         self._misses += 1
         if self._misses >= MISSES_MAX:
-            self._misses -= TRIES
-            self._skips = SKIPS
+            self._misses -= LOOKS_PER_BEAT
+            self._skips = SKIPPED_WAITS
 
 
 def clock_us() -> float:
@@ -288,9 +291,8 @@ class Spin:
                 return ready
             give_way()
             last, now = now, clock()
-            if now - last <= BREAK_US_MIN:
-                spent_us += now - last
-            elif now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
+            spent_us += now - last if now - last <= BREAK_US_MIN else ROUND_US
+            if now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
                 self._passing = False
                 break
         self._spent_us = spent_us
@@ -310,8 +312,10 @@ class Spin:
             ready = self._look(now, spent_us)
             if ready or not timeout_s:
                 return ready
-        elif self._lines.open and (ready := self._lines.end()):  # a look that another wait is amid
-            return ready
+        else:
+            self._passing = False
+            if self._lines.open and (ready := self._lines.end()):  # a look that another wait is amid
+                return ready
         return self._sleep(timeout_s) if looks and not self._roaming.turns else self._poll(timeout_s)
 
     def _may_look(self, now: float) -> bool:
@@ -342,7 +346,7 @@ class Spin:
             now = clock()
             break_us = now - last
             if BREAK_US_MIN < break_us <= BREAK_US_MAX:  # it has had it: that was not lost
-                given_us += break_us
+                given_us += break_us - ROUND_US
         self._learn(began, looks, break_us, given_us, now, False)
         return ready
 
