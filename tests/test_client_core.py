@@ -186,6 +186,11 @@ def test_few_calls_ask_while_the_answers_change_nothing_and_all_once_one_does(be
     assert all(asks(bench, number, ("e2", "e1")) for number in range(6 * ALIKE_MAX, 12 * ALIKE_MAX))
 
 
+def test_so_few_ask_also_among_calls_of_other_functions(bench):
+    asked = [asks(bench, 100 * number, ("e1", "e2")) for number in range(1, 6 * ALIKE_MAX)]
+    assert sum(asked) < 2 * ALIKE_MAX
+
+
 def test_calls_that_are_given_up_do_not_wait_for_a_lease(bench):
     for number in range(1, 101):
         bench.submit(number, refs=(f"key{number}",))
@@ -213,7 +218,8 @@ def test_a_call_that_has_waited_for_another_goes_where_its_own_references_are(be
 
 def test_only_so_many_leases_for_references_are_kept(bench):
     for number in range(1, 2 * REFERRING_MAX):
-        bench.running(number, places=("e1", "e2")[: 1 + number % 2], refs=(f"key{number}",))
+        places = ("e1", "e2")[: 1 + number % 2]  # answers that differ, so that each call asks
+        bench.running(number, places=places, refs=(f"key{number}",))
         assert outcomes(bench.result(number, 7)) == [(number, 7)]
     assert len(bench.core.leases.held) == REFERRING_MAX + 2  # one on the function, one on its plan
     assert messages(bench.submit(number + 1, refs=(f"key{number}",)), Place) == []

@@ -71,9 +71,9 @@ class Held(msgspec.Struct):
     warmth: Warmth | None = None
     """Of a function that takes long to load: who has it."""
     alike: int = 0
-    """How many leases in a row for calls with references were as this one, which is for those without."""
-    serves_until: int = 0
-    """The number of the call from which on it is asked again where references are."""
+    """How many leases in a row for calls with references were as this one, which calls without go by."""
+    unasked: int = 0
+    """How many more calls with references go by this one before it is asked again where these are."""
 
     @classmethod
     def of(cls, lease: Lease) -> Held:

@@ -26,8 +26,9 @@ REFERRING_MAX = 1_000
 """So many leases for calls with references are kept: each call may have other ones."""
 ASKING_MAX = 16
 """Of more calls at once most will wait wherever they go: it is not asked where their references are."""
-ALIKE_MAX = 8
-"""After so many answers in a row that changed nothing, as of keys that are new, one in so many calls asks."""
+ALIKE_MAX = 7
+"""After so many answers in a row that changed nothing, as of keys that are new, one in so many calls asks:
+an odd number, as keys may lie on two or four executors in turn."""
 
 
 class Leases:
@@ -77,10 +78,11 @@ class Leases:
         if held is not None:
             return key
         plain = self.held.get(_without_references(key))
-        will_do = plain is not None and (
-            call.number < plain.serves_until or all(map(load.get, plain.executors))
-        )
-        return _without_references(key) if will_do or together + len(self.placing) > ASKING_MAX else key
+        if plain is not None and plain.unasked:
+            plain.unasked -= 1
+            return _without_references(key)
+        are_busy = plain is not None and all(map(load.get, plain.executors))
+        return _without_references(key) if are_busy or together + len(self.placing) > ASKING_MAX else key
 
     def wait(self, key: LeaseKey, call: OwnedCall) -> bool:
         """Let a call wait for a lease; True if it is the first, so that the scheduler is to be asked."""
@@ -119,17 +121,12 @@ class Leases:
         held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(lease)
         held.warmth = self._warmth.get(lease.plan.number)
         if key[3]:
-            self._compare(key, lease, self.held.setdefault(_without_references(key), held))
+            _compare(lease, self.held.setdefault(_without_references(key), held))
             self._referring[key] = None
             self._referring.move_to_end(key)
             if len(self._referring) > REFERRING_MAX:
                 self.held.pop(self._referring.popitem(last=False)[0], None)
         return held
-
-    def _compare(self, key: LeaseKey, lease: Lease, plain: Held) -> None:
-        """Learn whether it pays to ask where references are, which takes as long as a short call."""
-        plain.alike = plain.alike + 1 if lease.placement == plain.lease.placement else 0
-        plain.serves_until = self.placing[key][0].number + ALIKE_MAX if plain.alike >= ALIKE_MAX else 0
 
     def note_run(self, held: Held, step: Step) -> None:
         """A function has run: if it takes long to load, remember where, also for later leases."""
@@ -181,6 +178,12 @@ class Leases:
         for key, waiting in self.placing.items():
             assert waiting, key
             assert key in self.place_reqs.values(), key
+
+
+def _compare(lease: Lease, plain: Held) -> None:
+    """Learn whether it pays to ask where references are, which takes as long as a short call."""
+    plain.alike = plain.alike + 1 if lease.placement == plain.lease.placement else 0
+    plain.unasked = ALIKE_MAX - 1 if plain.alike >= ALIKE_MAX else 0
 
 
 def _without_references(key: LeaseKey) -> LeaseKey:
