@@ -10,7 +10,7 @@ from typing import Any
 
 from benchmarks import large_put, runs
 from benchmarks.cases import spins
-from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, put_title, title
+from benchmarks.cases.stages import GROUP, PUT_BYTES, TOTAL, WHOLES, put_title, title
 from benchmarks.chosen import ours, row
 from benchmarks.goals import AWAITED, in_plain_python, verdicts
 from benchmarks.table import seconds_text
@@ -102,7 +102,7 @@ calls that follow each other closely, which is why they have to be asked for.
 """
 
 PUT_TEXT = """\
-## The stages of a put of 8 MB
+## The stages of a put of {megabytes} MB
 
 The limit, one copy of these bytes by one thread, takes {copy}. All that is done besides finds the
 processor's caches full of the array.
@@ -228,7 +228,9 @@ def _put(result: dict[str, Any]) -> str:
     if not measured:
         return ""
     copy = _median(row(result, put_title("copy"), role="limit"))
-    return PUT_TEXT.format(copy=copy, table="\n".join(_table(measured, large_put.STAGES)))
+    return PUT_TEXT.format(
+        megabytes=PUT_BYTES // 10**6, copy=copy, table="\n".join(_table(measured, large_put.STAGES))
+    )
 
 
 def _longer(result: dict[str, Any]) -> str:

@@ -37,7 +37,7 @@ PUT_BYTES = 8_000_000
 
 def put_title(stage: str) -> str:
     """What the case of a stage of a large put is called."""
-    return f"put of 8 MB: {stage}"
+    return f"put of {PUT_BYTES // 10**6} MB: {stage}"
 
 
 def title(whole: Whole, stage: str) -> str:
