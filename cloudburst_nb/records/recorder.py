@@ -31,6 +31,7 @@ from cloudburst_runtime.errors import CloudburstError
 from cloudburst_runtime.messages import Args, DagSpec, Failure, Result
 from cloudburst_runtime.shell.client import ClientShell
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.threads import queue_for_threading
 from cloudburst_runtime.shell.ticket import Ticket
 
 if TYPE_CHECKING:
@@ -81,7 +82,7 @@ class Recorder:
         self._watched: dict[Client, WatchedShell] = {}
         self._open: dict[int, Opened] = {}
         self._indices = itertools.count()
-        self._queue: queue.SimpleQueue[Note | threading.Event] = queue.SimpleQueue()
+        self._queue: queue.SimpleQueue[Note | threading.Event] = queue_for_threading()
         self._closed = False
         self._clients = 0
         _forget_after_fork(self)

@@ -10,12 +10,17 @@ PROGRAM = """
     {before}
     from gevent import monkey
     monkey.patch_all({options})
-    import gevent, numpy
+    import gevent, numpy, time
     import cloudburst_nb as cb
 
     @cb.function
     def same(x):
         return x
+
+    def until_told(cloudburst):
+        while not cloudburst.get("told"):
+            time.sleep(0.01)
+        return True
 
     def serve(number):
         large = numpy.full(1_000_000, number)
@@ -25,17 +30,27 @@ PROGRAM = """
             gevent.sleep(0.05)  # whatever waits beside this gets its turn
         return number
 
-    with cb.up(executors=1):
+    with cb.up(executors=1), cb.record({record!r}):
         print([job.get() for job in [gevent.spawn(serve, number) for number in range(2)]])
+        cb.put("told", False)
+        waits = gevent.spawn(lambda: cb.function(until_told)().get(timeout=60))
+        gevent.sleep(0.05)
+        cb.put("told", True)
+        assert waits.get()
 """
 
 
-@pytest.mark.parametrize(
-    ("before", "options"),
-    [("", ""), ("", "queue=False"), ("", "thread=False"), ("import cloudburst_runtime.shell.client", "")],
-    ids=["all", "not queues", "not threads", "after the import"],
-)
-def test_large_values_are_put_and_passed_by_greenlets(home, before, options):
-    with Script(PROGRAM.format(before=before, options=options)) as script:
+WAYS = {
+    "all": ("", ""),
+    "not queues": ("", "queue=False"),
+    "not threads": ("", "thread=False"),
+    "not select": ("", "select=False"),
+    "after the import": ("import cloudburst_runtime.shell.client", ""),
+}
+
+
+@pytest.mark.parametrize(("before", "options"), WAYS.values(), ids=WAYS)
+def test_greenlets_pass_large_values_and_go_on_while_one_waits(home, tmp_path, before, options):
+    with Script(PROGRAM.format(before=before, options=options, record=str(tmp_path / "record"))) as script:
         assert script.end() == "[0, 1]\n", script.errors
         assert "Traceback" not in script.errors

@@ -22,6 +22,7 @@ from typing import Protocol
 
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.threads import new_poll
 
 CLOCK_MONOTONIC = 1
 ABSOLUTE = 1
@@ -89,7 +90,7 @@ class _SystemTimer:
     def wait(self) -> None:
         # gevent, which servers use, makes greenlets of threads, and has its own way to poll; it has none to
         # read a descriptor, and that would hold up the whole process.
-        poll = select.poll()
+        poll = new_poll()
         poll.register(self._fd, select.POLLIN)
         poll.poll()
         os.read(self._fd, 8)

@@ -16,10 +16,9 @@ class Poller:
     """epoll where there is one, poll elsewhere; both level-triggered."""
 
     def __init__(self) -> None:
-        # Greenlets wait in gevent's poll. Real threads cannot: it serves only the one that has made it.
-        epoll = None if threads.are_green() else threads.original(select, "epoll")
-        self._epoll: select.epoll | None = None if epoll is None else epoll()
-        self._poll = None if self._epoll else select.poll()
+        self._epoll = select.epoll() if hasattr(select, "epoll") and not threads.are_green() else None
+        self._masks: dict[int, int] = {}
+        """What is waited for, by descriptor, where there is no epoll."""
         self._spin: Spin | None = None
         self.lines = Lines()
 
@@ -46,14 +45,23 @@ class Poller:
         return self._epoll is not None
 
     def add(self, fd: int) -> None:
-        (self._epoll or self._poll).register(fd, select.POLLIN)  # type: ignore[union-attr]
+        if self._epoll is None:
+            self._masks[fd] = select.POLLIN
+        else:
+            self._epoll.register(fd, select.POLLIN)
 
     def want_write(self, fd: int, wanted: bool) -> None:
         mask = select.POLLIN | select.POLLOUT if wanted else select.POLLIN
-        (self._epoll or self._poll).modify(fd, mask)  # type: ignore[union-attr]
+        if self._epoll is None:
+            self._masks[fd] = mask
+        else:
+            self._epoll.modify(fd, mask)
 
     def remove(self, fd: int) -> None:
-        (self._epoll or self._poll).unregister(fd)  # type: ignore[union-attr]
+        if self._epoll is None:
+            del self._masks[fd]
+        else:
+            self._epoll.unregister(fd)
 
     def poll(self, timeout_ms: float | None, eager: bool = False) -> list[tuple[int, int]]:
         if self.lines.left:
@@ -65,8 +73,10 @@ class Poller:
             return ready
         if self._epoll is not None:
             return self._epoll.poll(-1 if timeout_ms is None else timeout_ms / 1000)
-        assert self._poll is not None
-        return self._poll.poll(timeout_ms)
+        poll = threads.new_poll()
+        for fd, mask in self._masks.copy().items():  # another thread may add one
+            poll.register(fd, mask)
+        return list(poll.poll(timeout_ms))
 
     def has_news(self) -> bool:
         """Whether a `poll` might find something now; from any thread."""

@@ -1,43 +1,51 @@
-"""Threads of the system's own, also where gevent has made greenlets of all others.
+"""Threads and the ways in which they wait, also where gevent has patched the standard library in part.
 
-Law: such a thread may wait in a `Queue` of this module, whatever was patched and when; a greenlet that did so
-would hold up its whole process.
+Law: a greenlet waits only in what is gevent's, or it would hold up its whole process; a real thread never in
+a queue of gevent's, in which another one could not wake it.
 """
 
 from __future__ import annotations
 
 import _thread
+import importlib
+import queue
+import select
 from _queue import SimpleQueue as Queue
 from collections.abc import Callable
-from types import ModuleType
 from typing import Any
 
 from cloudburst_runtime.imported import imported
 
-__all__ = ["Queue", "are_green", "original", "start"]
+__all__ = ["Queue", "are_green", "new_poll", "queue_for_threading", "start"]
 
 
 def start(work: Callable[[], None]) -> bool:
-    """Begin a thread; False if there can be no more.
+    """Begin a real thread, which may wait in a `Queue`; False if there can be no more.
 
     It is not waited for, as `threading` would: a finalizer may run in it that waits for its caller.
     """
+    monkey = imported("gevent.monkey", "get_original")
+    begin = monkey.get_original("_thread", "start_new_thread") if monkey else _thread.start_new_thread
     try:
-        original(_thread, "start_new_thread")(work, ())
+        begin(work, ())
     except RuntimeError:
         return False
     return True
-
-
-def original(module: ModuleType, name: str) -> Any:
-    """What a module has by this name, or had before gevent replaced or removed it; None if nothing."""
-    monkey = imported("gevent.monkey", "is_object_patched")
-    if monkey is not None and monkey.is_object_patched(module.__name__, name):
-        return monkey.get_original(module.__name__, name)
-    return getattr(module, name, None)
 
 
 def are_green() -> bool:
     """Whether the threads of `threading` are greenlets, and its locks made for those."""
     monkey = imported("gevent.monkey", "is_module_patched")
     return monkey is not None and bool(monkey.is_module_patched("_thread"))
+
+
+def queue_for_threading() -> Any:
+    """A queue in which a thread of `threading` may wait."""
+    if not are_green():
+        return Queue()
+    return queue.Queue() if queue.SimpleQueue is Queue else queue.SimpleQueue()
+
+
+def new_poll() -> Any:
+    """A ``select.poll`` in which this thread may wait, and no other: gevent's serves the one that made it."""
+    return (importlib.import_module("gevent.select") if are_green() else select).poll()
