@@ -171,12 +171,12 @@ def test_of_many_calls_with_other_references_each_few_ask_the_scheduler(bench):
     assert messages(bench.submit(1001, refs=("another",)), Place) == []
 
 
-def asks(bench, number, places):
+def asks(bench, number, places, took_ms=0.1):
     """Whether a call with a reference of its own, made by itself, asks the scheduler."""
     effects = bench.submit(number, refs=(f"key{number}",))
     asked = bool(messages(effects, Place))
     assert messages(bench.place(effects, places) if asked else effects, Call)
-    bench.result(number)
+    bench.tell("e1", Result(number, 0, encode("v"), [Step(0, "e1", 5.0, 5.0 + took_ms, 5.0 + took_ms)]))
     return asked
 
 
@@ -184,6 +184,13 @@ def test_few_calls_ask_while_the_answers_change_nothing_and_all_once_one_does(be
     asked = [number for number in range(1, 6 * ALIKE_MAX) if asks(bench, number, ("e1", "e2"))]
     assert asked == [*range(1, ALIKE_MAX), *range(ALIKE_MAX, 6 * ALIKE_MAX, ALIKE_MAX)]
     assert all(asks(bench, number, ("e2", "e1")) for number in range(6 * ALIKE_MAX, 12 * ALIKE_MAX))
+
+
+def test_after_a_call_that_did_not_ask_and_was_slow_the_next_ones_ask(bench):
+    for number in range(1, ALIKE_MAX + 1):
+        assert asks(bench, number, ("e1", "e2"))
+    assert not asks(bench, 100, ("e2", "e1"), took_ms=4.0)
+    assert all(asks(bench, number, ("e2", "e1")) for number in range(101, 120))
 
 
 def test_so_few_ask_also_among_calls_of_other_functions(bench):

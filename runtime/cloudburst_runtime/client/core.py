@@ -43,7 +43,7 @@ from cloudburst_runtime.client.calls import (
 )
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run
 from cloudburst_runtime.client.fusing import Fusing
-from cloudburst_runtime.client.leases import Leases
+from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.recovery import LOST_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
@@ -335,6 +335,8 @@ class ClientCore:
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
         held.last = message.steps
+        if held.unasked:
+            note_unasked(held)
         if held.brief < BRIEF_MIN or held.warmth is not None:
             count_run(held, self.config.short_run_ms)
             if held.nearest is not None and held.last:

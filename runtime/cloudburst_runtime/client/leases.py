@@ -29,6 +29,8 @@ ASKING_MAX = 16
 ALIKE_MAX = 7
 """After so many answers in a row that changed nothing, as of keys that are new, one in so many calls asks:
 an odd number, as keys may lie on two or four executors in turn."""
+UNASKED_MS_MAX = 0.5
+"""A call that takes longer would hardly have noticed the question, and may have missed its references."""
 
 
 class Leases:
@@ -178,6 +180,12 @@ class Leases:
         for key, waiting in self.placing.items():
             assert waiting, key
             assert key in self.place_reqs.values(), key
+
+
+def note_unasked(plain: Held) -> None:
+    """A call has ended while calls with references go by this lease: if it was slow, the next ones ask."""
+    if not plain.last or plain.last[-1].ended - plain.last[0].ready > UNASKED_MS_MAX:
+        plain.alike = plain.unasked = 0
 
 
 def _compare(lease: Lease, plain: Held) -> None:
