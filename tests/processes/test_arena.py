@@ -202,6 +202,7 @@ def hold_and_check(cloudburst, rounds):
     held, changed, seen = [], 0, set()
     for number in range(rounds):
         array = cloudburst.get(f"stress/{number % 3}")
+        cloudburst.get(f"stress/{number % 3}")  # a second hold, which ends while the first goes on
         held.append((int(array[-1]), array))
         seen.add(held[-1][0])
         held = held[-8:]
