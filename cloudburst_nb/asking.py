@@ -38,7 +38,7 @@ NUMBERS = {
     "memory_limit": Number("how many bytes an executor may take", 128 * 1024 * 1024, BYTES_MAX),
     "threads": Number("how many threads BLAS and OpenMP take per executor", 1, 4096, optional=False),
     "gpus": Number("how many GPUs this machine has", 0, 4096),
-    "spin_us": Number("for how many microseconds a wait looks before it sleeps", 0, 1000, optional=False),
+    "spin_us": Number("for how many microseconds a wait looks before it sleeps", 0, 1000),
 }
 
 

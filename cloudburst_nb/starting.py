@@ -31,7 +31,7 @@ NOTHING_ASKED = (
     None,
     None,
     False,
-    SPIN_US,
+    None,
     None,
     None,
     8,
@@ -61,7 +61,7 @@ def up(
     store_memory: int | None = None,
     disk_limit: int | None = None,
     trace: bool = False,
-    spin_us: int = SPIN_US,
+    spin_us: int | None = None,
     stores: int | tuple[int, int] = 1,
     replication: int | None = None,
     detach: bool = False,
@@ -117,9 +117,10 @@ def up(
         Take the time of each stage that a call goes through: `summary` of its future shows them. It
         costs each call some microseconds.
     spin_us
-        For how many microseconds a process that waits for a message looks for it before it sleeps, up to
-        1,000. With 0 all sleep at once, as they do on one core and on a battery. Some hundreds make short
-        DAGs and calls that follow each other closely faster, and keep a core busy between them.
+        For how many microseconds, up to 1,000, every process looks for its next message before it sleeps.
+        With 300, short calls and DAGs that follow each other closely take half the time or less, and keep
+        the executors' cores busy between them. By default only a caller looks, for its answer, and for 80 µs.
+        With 0 nobody does, as on one core and on a battery.
     stores
         How many processes keep keys, or ``(min, max)``: then load and size decide. They share the keys
         among them, hand them over when one comes or goes, and make up for one that dies. With a ``state_dir``
@@ -195,7 +196,8 @@ def up(
         stores_max=stores_max,
         replication=copies,
         trace=trace,
-        spin_us=int(spin_us),
+        spin_us=SPIN_US if spin_us is None else int(spin_us),
+        spins_for_work=bool(spin_us),
     )
     with runtimes.state.lock:
         current = runtimes.state.current

@@ -68,6 +68,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """Take stamps of each call's stages (`shell.tracing`)."""
     spin_us: int = SPIN_US
     """How long a wait for messages looks at most before it sleeps (`shell.spinning`); 0: not at all."""
+    spins_for_work: bool = False
+    """Whether executors and stores look so for more work, too; else only callers do, for their answers."""
     threads: int = 1
     """BLAS and OpenMP threads in each executor."""
     preload: tuple[str, ...] = ()

@@ -106,6 +106,7 @@ class ExecutorProcess:
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
+        self._spins_for_work = config.spins_for_work
         self.core = ExecutorCore(config, name, hybrid_clock(), self.hub.is_amid)
         inplace.home = directory
         self.streams = Streams(config.printed_bytes_max)
@@ -172,11 +173,11 @@ class ExecutorProcess:
         sys.setswitchinterval(min(SWITCH_SECONDS, sys.getswitchinterval()))
         gc.collect()
         gc.freeze()
-        todo, sandbox, loop = self.todo, self.sandbox, self.loop
+        todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self._spins_for_work
         heap.keep()
         while True:
             while not todo:
-                if not loop.wait(todo.__len__, self.counter.due or self._rests_at):  # type: ignore[arg-type]
+                if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
                     self._rest(now_ms())
             self._run_next(todo.popleft())
             sandbox.whereabouts.look_back()

@@ -329,7 +329,7 @@ class Loop:
 
     # ------------------------------------------------------------ waiting in the foreground
 
-    def wait(self, done: Callable[[], bool], deadline: float | None = None) -> bool:
+    def wait(self, done: Callable[[], bool], deadline: float | None = None, eager: bool = True) -> bool:
         """Wait until ``done()``, reading the sockets meanwhile.
 
         Parameters
@@ -338,6 +338,8 @@ class Loop:
             Tested after each batch of events.
         deadline
             On the monotonic clock, in milliseconds; None waits for ever.
+        eager
+            Whether it may spin before it sleeps (`shell.spinning`).
 
         Returns
         -------
@@ -366,7 +368,7 @@ class Loop:
                 self._entries += 1
                 self._inside = True
                 while not (finished := done()) and not self.closed:
-                    self._step(deadline, guard, True)
+                    self._step(deadline, guard, eager)
                     if self._waiters:
                         self._release_finished()
                     if deadline is not None and self.read_at >= deadline:

@@ -147,7 +147,7 @@ def run_node(
     loop.start()
     gc.collect()
     gc.freeze()
-    loop.wait(lambda: False)
+    loop.wait(lambda: False, eager=config.spins_for_work)
     os._exit(0)
 
 

@@ -1,15 +1,18 @@
 """Looking again for some microseconds before sleeping: what keeps short calls short.
 
 A process that slept comes back to a processor that slept too, and to caches that are cold: a call that takes
-30 µs while both its ends are awake takes 130 µs if they sleep between messages. So whoever waits for
-messages looks for a moment whether one has come, and sleeps then. No wait looks for longer than
-`Config.spin_us`, which is about what it costs a processor to fall asleep and be woken; so a look that finds
-something costs no more than the sleep that it saves (A. Karlin et al., "Empirical studies of competitive
-spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not spin, and one that mostly
-looks in vain soon looks only now and then.
+30 µs while both its ends are awake takes 130 µs if they sleep between messages. So a caller who waits for
+an answer looks for a moment whether it has come, and sleeps then. Executors and stores that wait for work do
+so only if the runtime was asked to (`Config.spins_for_work`): each look that finds something keeps their core
+busy, for as long as calls follow each other closely.
 
-A look finds something only if the other end is awake as well. Two that have given up would hardly ever try
-again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
+No wait looks for longer than `Config.spin_us`, which is about what it costs a processor to fall asleep and be
+woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
+studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
+spin, and one that mostly looks in vain soon looks only now and then.
+
+Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
+try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
 
 It matters as much where the two ends are. The kernel wakes a process on the processor of the one that woke
 it if the others sleep; on virtual machines also a processor that only rests counts as taken away. The two

@@ -95,7 +95,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
         hub.send(NODE, Reported(disk.found.said))
     gc.collect()
     gc.freeze()
-    loop.wait(lambda: False)
+    loop.wait(lambda: False, eager=config.spins_for_work)
     os._exit(0)
 
 
