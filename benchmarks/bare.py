@@ -4,7 +4,7 @@ Law: each message is pickled, sent, received, unpickled; each function is looked
 That is all: nothing is registered, kept, retried, cancelled, timed or printed, and there is no future.
 What a system in Python needs beyond this is its own doing; what this needs beyond the machine's limit is not.
 
-Whoever waits looks for a while before it sleeps, as this project's processes do.
+As in this project, who waits for an answer looks for a while before it sleeps; who waits for work does not.
 """
 
 from __future__ import annotations
@@ -26,9 +26,10 @@ import numpy
 from benchmarks import work
 from benchmarks.forks import Forks
 from benchmarks.measure import Probe, timed
+from cloudburst_runtime.config import SPIN_US
 
 READ_BYTES = 65_536
-LOOK_SECONDS = 100e-6
+LOOK_SECONDS = SPIN_US / 1e6
 TOGETHER = 32
 """So many calls go in one message where there are many."""
 BYTES_MAX_SENT = 65_536
@@ -54,15 +55,15 @@ class Line:
         body = pickle.dumps(message, 5)
         self._sock.sendall(_length.pack(len(body)) + body)
 
-    def receive(self) -> Any:
+    def receive(self, look_seconds: float = 0.0) -> Any:
         """The next object; ends the process if there will be none."""
         while True:
             data = self._rest
             if len(data) >= 4 and len(data) >= (end := 4 + _length.unpack_from(data)[0]):
                 self._rest = data[end:]
                 return pickle.loads(data[4:end])
-            until = time.perf_counter() + LOOK_SECONDS
-            while not self._poll.poll(0) and time.perf_counter() < until:
+            until = time.perf_counter() + look_seconds
+            while time.perf_counter() < until and not self._poll.poll(0):
                 os.sched_yield()  # three processes share two processors
             more = self._sock.recv(READ_BYTES)
             if not more:
@@ -72,7 +73,7 @@ class Line:
     def ask(self, message: object) -> Any:
         """Send one object; the next one that comes."""
         self.send(message)
-        return self.receive()
+        return self.receive(LOOK_SECONDS)
 
     def close(self) -> None:
         """Close it."""
@@ -150,7 +151,7 @@ class Bare(Forks):
 
         def once() -> Any:
             here.send((names, pickle.dumps(1, 5)))
-            return pickle.loads(answers.receive())
+            return pickle.loads(answers.receive(LOOK_SECONDS))
 
         return timed(once, expect=expected)
 
@@ -169,7 +170,7 @@ class Bare(Forks):
         def once() -> Any:
             to_two.send([call_of("increment", index) for index in range(half, width)])
             to_one.send([call_of("increment", index) for index in range(half)])
-            return pickle.loads(to_one.receive())
+            return pickle.loads(to_one.receive(LOOK_SECONDS))
 
         return timed(once, expect=sum(range(1, width + 1)))
 
@@ -183,7 +184,7 @@ class Bare(Forks):
         def once() -> list[Any]:
             for part, here in ways:
                 here.send([call_of("same", index) for index in part])
-            return [pickle.loads(result) for _, here in ways for result in here.receive()]
+            return [pickle.loads(result) for _, here in ways for result in here.receive(LOOK_SECONDS)]
 
         return timed(once, expect=list(range(count)), each=count)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from benchmarks.cases.calls import BESIDE_ZMQ
 from benchmarks.cases.levels import LATENCY, label
 from benchmarks.chosen import OURS, by_name, ours, row
 from benchmarks.table import figure_text
@@ -123,6 +124,7 @@ BURST = ("2,000 calls at once", "500 calls at once")
 GOALS = (
     Goal("no-op call, to a ping-pong", to_limit(NOOP), 2.0),
     Goal("its p99, to the ping-pong's", tail(NOOP), 5.0),
+    Goal("to a ping-pong of pyzmq", to_limit(BESIDE_ZMQ), 1.0),
     Goal("with `await`", to_limit(NOOP, AWAITED), 3.5),
     Goal("ahead of ProcessPoolExecutor", ahead(NOOP, "ProcessPoolExecutor"), 5.0, least=True),
     Goal("ahead of Ray's actors", ahead(NOOP, "Ray"), 15.0, least=True),
@@ -154,7 +156,9 @@ GOALS = (
     Goal("import", median("import"), 0.15, "s"),
     Goal("up, to the first result", median("up, to the first result"), 0.25, "s"),
     Goal("down", median("down"), 0.15, "s"),
-    Goal("memory at rest, two executors", median("memory, besides the client"), 60e6, "B"),
+    Goal(
+        "memory at rest, two executors, besides the client", median("memory, besides the client"), 60e6, "B"
+    ),
     Goal("processor at rest", median("processor at rest"), 0.002, "core"),
     Goal("a call among more functions, to the first", growth("registered functions"), 1.3),
     Goal("a call among more keys, to the first", growth("keys: a call"), 1.3),

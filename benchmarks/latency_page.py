@@ -55,11 +55,11 @@ system call; else through a socket, as the machine's ping-pong does, and a proce
 rest is Python at work in the client and the executor, one after the other, so it cannot be faster than the
 interpreter: a few dozen function calls in each process, every one run once, as fast as the caches allow.
 
-That is why a process that waits looks for up to {spin} µs whether a message has come before it lets the
-kernel put it to sleep ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)): the client,
-and executors and stores after they have answered. The ping-pong sleeps, as most programs do; so a call can
-take less than it. A single call after a pause, or on a machine whose cores are all taken, has processes to
-wake up, and takes what it takes without looking.
+To be woken takes longer than all that. So a caller looks for up to {spin} µs whether its answer has come
+before it lets the kernel put it to sleep
+([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)), and a short call has one process to
+wake where the ping-pong has two. Executors and stores sleep as soon as they have nothing to do. A call that
+takes longer than the look, or on a machine whose cores are all taken, has its caller to wake as well.
 
 {looking}{longer}{put}## What tracing costs when it is off
 
@@ -74,7 +74,8 @@ result carries anyway; the place for them is one byte otherwise.
 *Plain Python* is the same work by processes that do nothing else
 ([`benchmarks/bare.py`](../benchmarks/bare.py)): they unpickle a function's name and its arguments, call it,
 and pickle what it returns. What lies above that is ours, and what lies between it and the limit the
-interpreter's.
+interpreter's. Memory is judged without the client, which is the user's own process, and that for each key
+where there are most; [the benchmarks](benchmarks.md) have the other figures.
 
 {goals}
 {machines}"""
@@ -94,8 +95,9 @@ LOOKING_TEXT = """\
 ## What looking gains and costs
 
 Medians; in brackets the processor time of one call, in all processes together. With `cb.up(spin_us=0)` every
-wait sleeps at once, as on one core and on a battery. Longer looks than by default keep a core busy between
-calls that follow each other closely, which is why they have to be asked for.
+wait sleeps at once, as on one core and on a battery. With `cb.up(spin_us=300)` executors and stores look
+for their next message too. That keeps their cores busy between calls that follow each other closely, which is
+why it has to be asked for.
 
 {table}
 
@@ -121,12 +123,13 @@ it is short, what Python does for a call is all the more of it. Earlier runs are
 {table}
 """
 
+AWAKE = "What it takes with executors that stay awake is in the table on looking"
 WHY = {
     "10-way": "the eleven functions run as one task, and each has its arguments decoded, its result encoded "
     "and its times noted (**between**); the client encodes the arguments of ten (**encode**). The limit is "
-    "ten messages of 64 bytes, in two pieces, that nobody looks at",
+    "ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
-    "has nine of the first and ten of the others",
+    "has nine of the first and ten of the others. A hop is mostly a wake-up. " + AWAKE,
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
     "cores that three processes share; each call has a future, a header and retries of its own",
     "shared counter": "it is a call that writes: the stages of a no-op, and within **run** a write "
@@ -141,14 +144,15 @@ WHY = {
     "is, in processes whose code and data 80 MB have driven out of the processors' caches. No "
     "stage stands out: each takes several times what it does of a no-op, and the client, which does not spin "
     "for milliseconds, has to be woken (in **pack**)",
-    "p99": "the slowest of a hundred calls is slow for what else the machine does meanwhile, and a call has "
-    "more time than a ping-pong to meet it",
+    "its p99": "the slowest of a hundred calls is slow for what else the machine does meanwhile, and a call "
+    "has more time than a ping-pong to meet it",
     "with `await`": "it is the call that `.get()` waits for, and a turn of the event loop",
     "durable puts": "those that wait are synced together; the rest is what a put takes of the store's "
     "processor, and a sync of the disk",
     "no-op call, to": "the sum of the stages of a no-op that are not **request** and **reply**",
     "on two executors": "the stages of a no-op, from **receive** to **pack**, twice, a **hop**, "
-    "and the client's; three processes share two cores, so that one waits for its turn at a processor",
+    "and the client's. Three processes are woken one after the other (**request**, **hop**, **reply**), "
+    "as in the limit, and each finds its caches cold. " + AWAKE,
     "at dsrr": "what was read, in which version and where it is kept, is noted at each read and travels "
     "along, which takes the time of some more reads; the functions of the case do nothing but read",
     "more functions": "client and executor execute as many bytecodes as with one function "
@@ -159,9 +163,19 @@ WHY = {
     "others need for theirs says how fast that is",
     "up, to the first": "what the runtime's processes do in that time is mostly to import, and to fork",
     "ahead of": "it is the no-op call, whose stages are above",
+    "pyzmq": "it is the no-op call, whose stages are above",
+    "cold": "it is the hot call, and before it each of ten values is asked of the store, and mapped",
+    "to lww": "at a causal level each read is compared with what the call has seen, and what it depends on "
+    "travels along; the functions of the case do nothing but read",
+    "that of lww": "the slowest DAGs are those that have to fetch a version which fits what they have read",
+    "down": "each process of the runtime is told to end, and waited for",
+    "memory at rest": "it is four interpreters, with what the supervisor has imported for its executors",
+    "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
+    "more keys": "a call touches no key; the time differs with which processes share a core",
+    "small key": "it is the key, its value, its version and their entries in the store's tables",
     "get inside": "no message is sent: the key is looked up, its version noted, and its value unpickled",
 }
-"""Why a goal whose text has these words is not met."""
+"""Why a goal whose text has these words is not met; the first that fits counts."""
 
 
 def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> str:
@@ -259,10 +273,15 @@ def _goals(result: dict[str, Any]) -> Iterator[str]:
     plain = in_plain_python(result)
     for text, measured, wanted, met in verdicts(result):
         yield f"| {text} | {measured} | {wanted} | {'yes' if met else '**no**'} | {plain.get(text, '')} |"
-        if not met and (why := next((why for words, why in WHY.items() if words in text), "")):
-            missed.append(f"- *{text}*: {why}.")
+        if not met:
+            missed.append(f"- *{text}*: {why(text)}.")
     if missed:
         yield "\n".join(["", "Why not:", "", *missed])
+
+
+def why(goal: str) -> str:
+    """What is said of a goal, given by its text, if it is missed."""
+    return next(reason for words, reason in WHY.items() if words in goal)
 
 
 def _median(found: dict[str, Any] | None) -> str:

@@ -63,6 +63,28 @@ for child in children:
         """There and back."""
         return self.ring(1, cores)
 
+    def zmq_ping_pong(self) -> Probe:
+        """The same by way of ZeroMQ, whose threads are not pinned."""
+        import zmq
+
+        def answer(address: str) -> None:
+            theirs = zmq.Context().socket(zmq.REP)
+            theirs.connect(address)
+            while True:
+                theirs.send(theirs.recv())
+
+        ours = zmq.Context.instance().socket(zmq.REQ)
+        ours.linger = 0
+        ours.bind("ipc://*")
+        self._kept.append(ours)
+        self._fork(partial(answer, ours.getsockopt_string(zmq.LAST_ENDPOINT)))
+
+        def once() -> bytes:
+            ours.send(MESSAGE)
+            return bytes(ours.recv())
+
+        return timed(once, expect=MESSAGE)
+
     def ring(self, hops: int, cores: str) -> Probe:
         """A message through so many processes, one after the other, and back."""
         first, incoming = socket.socketpair()

@@ -68,7 +68,7 @@ cb.down()
         stores: int = 1,
         spin_us: int | None = None,
     ) -> None:
-        self._spin: dict[str, Any] = {} if spin_us is None else {"spin_us": spin_us}
+        self._spin_us = spin_us
         self._state_dir = tempfile.mkdtemp(prefix="bench-state-", dir=".") if durable else None
         self._trace = trace
         self._stores = stores
@@ -91,7 +91,7 @@ cb.down()
             trace=self._trace,
             state_dir=self._state_dir,
             stores=self._stores,
-            **self._spin,
+            spin_us=self._spin_us,
         )
         if self._stores > 1:
             stores.wait_for(self.client, self._stores)

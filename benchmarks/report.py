@@ -54,6 +54,8 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
 - *get from the client* reads one key again and again. The store keeps a client informed of such a key, so it
   is not asked; in *get of 1,000 keys in turn* it is. Redis can do the same from version 7.4 on, which takes a
   quarter off redis-py's time; it is not used here.
+- A small *put from the client* waits for nobody: the write is left in shared memory, where the store finds it
+  before it answers anybody. Redis's waits for its answer.
 - **× best peer** is the ratio to the fastest other system in that case; below 1 is faster than all of them.
 - An empty place: that system has no such thing.
 

@@ -467,13 +467,14 @@ def test_a_case_runs_against_a_real_runtime_and_failures_become_notes(tmp_path: 
 
 
 @pytest.mark.processes
-def test_looks_and_the_stages_of_a_put_are_measured_on_a_real_runtime() -> None:
+def test_cases_with_probes_of_their_own_run_against_a_real_runtime() -> None:
     wanted = [*chosen(FULL, "after 100 µs"), *chosen(FULL, "put of 8 MB")]
+    wanted += chosen(FULL, "pyzmq")
     result = run.Bench(TINY, [], lambda line: None).run(
         dataclasses.replace(case, rounds=1) for case in wanted
     )
-    assert [case["notes"] for case in result["cases"]] == [{}] * 7
-    assert [len(case["rows"]) for case in result["cases"]] == [3, 3, 1, 1, 2, 1, 1]
+    assert [case["notes"] for case in result["cases"]] == [{}] * 8
+    assert [len(case["rows"]) for case in result["cases"]] == [3, 3, 1, 1, 2, 1, 1, 2]
     assert all(row["p50"] > 0 for case in result["cases"] for row in case["rows"])
 
 

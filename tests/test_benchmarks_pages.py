@@ -92,6 +92,10 @@ def test_the_page_of_the_stages_has_each_with_its_share_and_says_why_a_goal_is_m
     assert "- *no-op call, to a ping-pong*" not in page
 
 
+def test_every_goal_has_a_reason_should_it_be_missed_and_every_reason_a_goal() -> None:
+    assert {latency_page.why(goal.text) for goal in goals.GOALS} == set(latency_page.WHY.values())
+
+
 def test_the_page_has_the_longer_calls_whose_stages_were_measured() -> None:
     whole, other, *_ = WHOLES
     measured = [case(title(whole, name), GROUP, ours=(name != "hop") * 10 * US) for name in DAG_STAGES]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Calls"
+BESIDE_ZMQ = "a no-op, with a ping-pong of pyzmq's REQ and REP as the limit"
 CROWDED = "a no-op while the other systems are awake"
 
 
@@ -17,6 +18,7 @@ def calls(effort: Effort) -> list[Case]:
     return [
         Case(GROUP, "no-op call", "noop", rows=(awaited, compiled), **limit),
         Case(GROUP, CROWDED, "noop", rows=(awaited, compiled), crowded=True, **limit),
+        Case(GROUP, BESIDE_ZMQ, "noop", limit=("zmq_ping_pong", ()), peers=False),
         Case(GROUP, "a notebook's dataclass there and back", "noop_with_dataclass", **limit),
         Case(GROUP, "a call with a reference to a new key", "noop_with_new_key", peers=False, **limit),
         Case(GROUP, "shared counter, one increment", "counter", **limit),

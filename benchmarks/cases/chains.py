@@ -6,6 +6,8 @@ from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Compositions"
 LENGTHS = (1, 2, 5, 10, 20)
+HOPS = (2, 20)
+"""What a further hop takes is measured between chains of these lengths."""
 WIDTH = 10
 APART = {"policy": "round-robin"}
 ON_TWO = "cloudburst-nb, on two executors in turn"
@@ -29,7 +31,7 @@ def chains(effort: Effort) -> list[Case]:
         GROUP,
         "each further hop",
         "further_hop",
-        LENGTHS[-2:],
+        HOPS,
         peers=False,
         options=APART,
         rounds=effort.more_rounds,

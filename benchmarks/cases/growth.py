@@ -35,7 +35,7 @@ def _among_keys(size: int, rounds: int) -> list[Case]:
     return [
         _alone(memory, {"only_for": "keys"}),
         _alone(_point("keys: a call", "noop_among_keys", size, rounds=rounds), {"only_for": "keys"}),
-        _alone(_point("keys: a get", "get_among_keys", size), {"only_for": "keys"}),
+        _alone(_point("keys: a get", "get_among_keys", size, rounds=rounds), {"only_for": "keys"}),
     ]
 
 

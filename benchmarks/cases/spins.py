@@ -1,11 +1,11 @@
-"""What it gains and costs that waits look before they sleep: as by default, never, and for longer."""
+"""What it gains and costs that waits look before they sleep: only callers, as by default; nobody; all."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from benchmarks.case import Case, Effort, Row, cases_of
-from benchmarks.cases.chains import APART, WIDTH
+from benchmarks.cases.chains import APART, HOPS, WIDTH
 
 GROUP = "Looking before sleeping"
 SPINS = {"cloudburst-nb, spin_us=0": 0, "cloudburst-nb, spin_us=300": 300}
@@ -13,7 +13,7 @@ PAUSES_US = (0, 50, 100, 250, 1000)
 COMPOSED = {
     f"{WIDTH} at once and their sum": ("fan", (WIDTH,), {}),
     "square(increment(x)) on two executors": ("square_increment", (), APART),
-    "each further hop": ("further_hop", (10, 20), APART),
+    "each further hop": ("further_hop", HOPS, APART),
 }
 """By name: the probe, its arguments, and the options of its runtime."""
 
@@ -35,7 +35,7 @@ def of_processors(name: str) -> str:
 
 @cases_of
 def spins(effort: Effort) -> list[Case]:
-    """No-ops at several paces, and the compositions whose waits are about as long as a look."""
+    """No-ops at several paces, and the compositions that wake processes most."""
 
     def case(name: str, probe: str, args: tuple[Any, ...], options: dict[str, Any]) -> Case:
         rows = tuple(
