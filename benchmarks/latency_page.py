@@ -166,7 +166,7 @@ WHY = {
     "pyzmq": "it is the no-op call, whose stages are above",
     "cold": "it is the hot call, and before it each of ten values is asked of the store, and mapped",
     "to lww": "at a causal level each read is compared with what the call has seen, and what it depends on "
-    "travels along; the functions of the case do nothing but read",
+    "travels along; the functions of the case do nothing but read. The stages at each level are above",
     "that of lww": "the slowest DAGs are those that have to fetch a version which fits what they have read",
     "down": "each process of the runtime is told to end, and waited for",
     "memory at rest": "it is four interpreters, with what the supervisor has imported for its executors",
@@ -251,7 +251,11 @@ def _longer(result: dict[str, Any]) -> str:
     """The section on longer calls; empty if their stages were not measured."""
     from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
 
-    columns = {whole.name: [row(result, title(whole, stage)) for stage in DAG_STAGES] for whole in WHOLES}
+    columns = {
+        label or whole.name: [row(result, title(whole, stage), label) for stage in DAG_STAGES]
+        for whole in WHOLES
+        for label in ("", *(each.name for each in whole.beside))
+    }
     measured = {name: [found["p50"] for found in column] for name, column in columns.items() if all(column)}
     if not measured:
         return ""

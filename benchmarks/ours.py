@@ -331,13 +331,17 @@ cb.down()
 
     def random_dag(self, level: str) -> Probe:
         """A random DAG, from the call to its result."""
+        call = self.drawing(level)
+        return timed(lambda: call().get())
+
+    def drawing(self, level: str) -> Call:
         pipes, draws = self._random_dags(level), dags.draw(1, level)
 
-        def once() -> None:
+        def call() -> Any:
             shape, given = next(draws)
-            pipes[shape](consistency=level, **given).get()
+            return pipes[shape](consistency=level, **given)
 
-        return timed(once)
+        return call
 
     def gossip_bytes(self, puts: int) -> Probe:
         """What the stores send each other for a put of eight bytes."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from benchmarks import large_put
-from benchmarks.case import Case, Effort, cases_of, messages_limit
+from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Where the time of a call goes"
 TOTAL = "the whole call, traced"
@@ -22,6 +22,8 @@ class Whole(NamedTuple):
     name: str
     making: tuple[Any, ...]
     options: dict[str, Any] = TRACED
+    beside: tuple[Whole, ...] = ()
+    """What it is compared with, and so measured in turn with, in the same runtime."""
 
 
 WHOLES = (
@@ -30,6 +32,12 @@ WHOLES = (
     Whole("10 at once and their sum", ("fanning", 10)),
     Whole("chain of 2 on two executors", ("chaining", 2), IN_TURN),
     Whole("chain of 10 on two executors", ("chaining", 10), IN_TURN),
+    Whole(
+        "random DAG at lww",
+        ("drawing", "lww"),
+        {**TRACED, "executors": 3, "policy": "random"},
+        tuple(Whole(f"at {level}", ("drawing", level)) for level in ("dsrr", "dsc")),
+    ),
 )
 
 PUT_BYTES = 8_000_000
@@ -53,14 +61,24 @@ def stages(effort: Effort) -> list[Case]:
     return [
         Case(GROUP, TOTAL, "noop", peers=False, options=TRACED, **messages_limit("ping_pong")),
         *(Case(GROUP, name, "stage", (name, "calling"), peers=False, options=TRACED) for name in STAGES),
-        *(
-            Case(
-                GROUP, title(whole, name), "stage", (name, *whole.making), peers=False, options=whole.options
-            )
-            for whole in (() if effort.quick else WHOLES)
-            for name in DAG_STAGES
-        ),
+        *(_stage(whole, name, effort) for whole in (() if effort.quick else WHOLES) for name in DAG_STAGES),
     ]
+
+
+def _stage(whole: Whole, name: str, effort: Effort) -> Case:
+    rows = (
+        Row("cloudburst", "stage", (name, *each.making), each.name, whole.options) for each in whole.beside
+    )
+    return Case(
+        GROUP,
+        title(whole, name),
+        "stage",
+        (name, *whole.making),
+        rows=tuple(rows),
+        peers=False,
+        options=whole.options,
+        rounds=effort.more_rounds if whole.beside else 0,
+    )
 
 
 @cases_of
