@@ -29,6 +29,7 @@ from benchmarks.lives import Lives
 from benchmarks.picture import bars, colours_of, curves
 from benchmarks.station import answer
 from benchmarks.stations import Station, descendants
+from tests.processes.watching import eventually
 
 ROOT = Path(__file__).parents[1]
 ENVIRONMENT = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
@@ -387,12 +388,13 @@ def test_a_station_that_is_closed_leaves_no_process_and_no_file() -> None:
 
 @pytest.mark.processes
 def test_a_station_that_rests_does_nothing_with_all_its_workers_until_it_is_woken() -> None:
+    others = descendants(os.getpid())
     station = Station("futures")
     station.block("noop", (), 3, 60.0)
-    family = descendants(os.getpid())
+    family = [process for process in descendants(os.getpid()) if process not in others]
     station.rest()
     assert len(family) > 1
-    assert {process.status() for process in family} == {psutil.STATUS_STOPPED}
+    eventually(lambda: {process.status() for process in family} == {psutil.STATUS_STOPPED})
     station.wake()
     assert station.block("noop", (), 3, 60.0) is not None
     station.rest()
