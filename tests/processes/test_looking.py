@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import signal
+
 import pytest
 
 import cloudburst_nb as cb
@@ -36,3 +39,22 @@ def test_a_function_looks_for_the_answer_of_the_store_as_callers_do(alone, spin_
 
     with cb.up(executors=1, spin_us=spin_us):
         assert (cb.function(read)().get() > 0) == looks
+
+
+def test_calls_hops_and_writes_are_right_where_all_look_also_after_a_kill(alone):
+    """Only so do messages go to executors and stores by way of shared memory."""
+
+    def bump(cloudburst, number):
+        cloudburst.put(f"seen{number}", number)
+        return number
+
+    def read(cloudburst, number):
+        return cloudburst.get(f"seen{number}"), os.getpid()
+
+    with cb.up(executors=(2, 2), policy="round-robin", spin_us=300):
+        both = cb.dag("both", cb.function(bump, retries=3) >> cb.function(read, retries=3))
+        for number in range(600):
+            seen, pid = both(number).get(timeout=60)
+            assert seen == cb.get(f"seen{number}") == number
+            if number == 300:
+                os.kill(pid, signal.SIGKILL)
