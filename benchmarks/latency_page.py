@@ -118,7 +118,8 @@ MACHINES_TEXT = """
 
 The latest whole run on each, with each Python; what misses its goal is bold. Many goals are ratios, which
 depend on how long a machine takes to wake a process: where that is long, a call is little more than it; where
-it is short, what Python does for a call is all the more of it. Earlier runs are of earlier versions.
+it is short, what Python does for a call is all the more of it. Earlier runs are of earlier versions,
+some of them with executors that spun.
 
 {table}
 """
