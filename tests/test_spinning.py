@@ -23,7 +23,6 @@ from cloudburst_runtime.shell.spinning import (
     POWER_S,
     REST_MS_MAX,
     REST_MS_MIN,
-    ROUND_US,
     SKIPPED_WAITS,
     STAY_S,
     TURNS_MAX,
@@ -184,7 +183,7 @@ def test_what_others_have_of_the_processor_is_not_lost() -> None:
     machine = Machine()
     machine.break_us = [0.0, 150.0, 150.0]
     assert machine.spin().wait(0) == []
-    assert machine.now > 2 * (150.0 - ROUND_US) + LIMIT_US
+    assert machine.now > 300.0 + LIMIT_US
 
 
 def test_who_meets_a_process_that_does_not_give_way_stops_looking_and_soon_looks_no_more() -> None:
@@ -279,7 +278,15 @@ def test_leaving_a_processor_leaves_the_choice_of_processors_as_it_was() -> None
     assert os.sched_getaffinity(0) == before
 
 
-def test_good_looks_do_not_become_rare() -> None:
+def test_looks_in_vain_become_rare_and_good_ones_do_not() -> None:
+    machine = Machine()
+    spin = machine.spin()
+    for _ in range(10_000):
+        spin.wait(0)
+        machine.now += 1000.0
+    looked_us = machine.now - 1.0 - 10_000 * 1000.0
+    assert looked_us < 0.02 * machine.now
+
     machine = Machine()
     spin = machine.spin()
     for _ in range(1000):
@@ -331,7 +338,7 @@ def test_a_look_ends_however_often_others_break_it(break_us: float, timeout_s: f
     machine = Machine(ready_at=1e6)
     machine.break_us = [break_us] * 1000
     machine.spin().wait(timeout_s)
-    assert (1000 - len(machine.break_us)) * min(break_us, ROUND_US) <= LIMIT_US + ROUND_US
+    assert (1000 - len(machine.break_us)) * min(break_us, 10.0) <= LIMIT_US + 10.0
 
 
 def test_nothing_is_caught_in_passing_once_the_machine_lives_on_its_battery() -> None:

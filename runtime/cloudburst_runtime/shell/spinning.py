@@ -63,8 +63,8 @@ LOOKS_PER_BEAT = 4
 BREAK_US_MIN = 30.0
 """Two looks that lie this far apart: another process wanted this processor, and had it meanwhile."""
 
-ROUND_US = 10.0
-"""So much of a break counts as the look's own time: then it ends also where each round seems one."""
+BREAKS_MAX = 8
+"""After so many a look is over: where system calls are slow, each of its rounds seems one."""
 
 BREAK_US_MAX = 300.0
 """After such a break nobody looks on, and it was a loss: somebody else has much to do, and keeps on."""
@@ -294,8 +294,9 @@ class Spin:
                 return ready
             give_way()
             last, now = now, clock()
-            spent_us += now - last if now - last <= BREAK_US_MIN else ROUND_US
-            if now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
+            if now - last <= BREAK_US_MIN:
+                spent_us += now - last
+            elif now - last > BREAK_US_MAX:  # perhaps another thread has the interpreter each time
                 self._passing = False
                 break
         self._spent_us = spent_us
@@ -335,21 +336,22 @@ class Spin:
         poll, clock, give_way, watch = self._poll, self._clock, self._give_way, self._lines.watch
         end = began + self._limit_us
         given_us = break_us = 0.0
-        looks = 0
+        looks = breaks = 0
         while True:
             ready = poll(0)
             looks += 1
             if ready or watch():
                 self._found = (began, looks, break_us, given_us, now)
                 return ready
-            if break_us > BREAK_US_MAX or now - given_us >= end:
+            if break_us > BREAK_US_MAX or breaks == BREAKS_MAX or now - given_us >= end:
                 break
             last = now
             give_way()  # should the one that is waited for need this very processor
             now = clock()
             break_us = now - last
             if BREAK_US_MIN < break_us <= BREAK_US_MAX:  # it has had it: that was not lost
-                given_us += break_us - ROUND_US
+                given_us += break_us
+                breaks += 1
         self._learn(began, looks, break_us, given_us, now, False)
         return ready
 
