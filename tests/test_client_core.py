@@ -193,6 +193,13 @@ def test_after_a_call_that_did_not_ask_and_was_slow_the_next_ones_ask(bench):
     assert all(asks(bench, number, ("e2", "e1")) for number in range(101, 120))
 
 
+def test_so_they_do_if_it_was_the_last_of_those_that_did_not_ask(bench):
+    for number in range(1, 2 * ALIKE_MAX - 1):
+        asks(bench, number, ("e1", "e2"))
+    assert not asks(bench, 100, ("e1", "e2"), took_ms=4.0)
+    assert all(asks(bench, number, ("e1", "e2")) for number in range(101, 101 + ALIKE_MAX))
+
+
 def test_so_few_ask_also_among_calls_of_other_functions(bench):
     asked = [asks(bench, 100 * number, ("e1", "e2")) for number in range(1, 6 * ALIKE_MAX)]
     assert sum(asked) < 2 * ALIKE_MAX

@@ -335,7 +335,7 @@ class ClientCore:
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
         held.last = message.steps
-        if held.unasked:
+        if held.alike:
             note_unasked(held)
         if held.brief < BRIEF_MIN or held.warmth is not None:
             count_run(held, self.config.short_run_ms)

@@ -183,7 +183,7 @@ class Leases:
 
 
 def note_unasked(plain: Held) -> None:
-    """A call has ended while calls with references go by this lease: if it was slow, the next ones ask."""
+    """A call has ended that went by a lease which others were alike: if it was slow, the next ones ask."""
     if not plain.last or plain.last[-1].ended - plain.last[0].ready > UNASKED_MS_MAX:
         plain.alike = plain.unasked = 0
 
