@@ -106,7 +106,6 @@ class ExecutorProcess:
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
-        self._spins_for_work = config.spins_for_work
         self.core = ExecutorCore(config, name, hybrid_clock(), self.hub.is_amid)
         inplace.home = directory
         self.streams = Streams(config.printed_bytes_max)
@@ -173,7 +172,7 @@ class ExecutorProcess:
         sys.setswitchinterval(min(SWITCH_SECONDS, sys.getswitchinterval()))
         gc.collect()
         gc.freeze()
-        todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self._spins_for_work
+        todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
         heap.keep()
         while True:
             while not todo:
