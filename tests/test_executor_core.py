@@ -336,6 +336,20 @@ def test_waiting_requests_of_a_batching_function_run_together():
     assert executed(effects) == [["c1.5.0.0"]]
 
 
+def test_a_caller_is_woken_early_only_if_no_other_task_waits(bench):
+    bench.call(1)
+    [task] = bench.core.running
+    assert bench.core.to_wake(task) == "c1"
+    bench.call(2)
+    assert bench.core.to_wake(task) is None
+
+
+def test_nobody_is_woken_early_for_a_result_that_is_stored_first(bench):
+    bench.call(1, output_key="out")
+    [task] = bench.core.running
+    assert bench.core.to_wake(task) is None
+
+
 # ---------------------------------------------------------------- MULTIEXEC
 
 
@@ -365,20 +379,6 @@ def test_a_source_that_fails_leaves_the_race_to_the_other(bench):
 
 
 # ---------------------------------------------------------------- references
-
-
-def test_a_caller_is_woken_early_only_if_no_other_task_waits(bench):
-    bench.call(1)
-    [task] = bench.core.running
-    assert bench.core.to_wake(task) == "c1"
-    bench.call(2)
-    assert bench.core.to_wake(task) is None
-
-
-def test_nobody_is_woken_early_for_a_result_that_is_stored_first(bench):
-    bench.call(1, output_key="out")
-    [task] = bench.core.running
-    assert bench.core.to_wake(task) is None
 
 
 def referring(bench, number=1):
