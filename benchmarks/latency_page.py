@@ -55,7 +55,7 @@ system call; else through a socket, as the machine's ping-pong does, and a proce
 rest is Python at work in the client and the executor, one after the other, so it cannot be faster than the
 interpreter: a few dozen function calls in each process, every one run once, as fast as the caches allow.
 
-To be woken takes longer than all that. So a caller looks for up to {spin} µs whether its answer has come
+To be woken takes longer than any of that. So a caller looks for up to {spin} µs whether its answer has come
 before it lets the kernel put it to sleep
 ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)), and a short call has one process to
 wake where the ping-pong has two. Executors and stores sleep as soon as they have nothing to do. A call that
