@@ -16,7 +16,7 @@ import pickle
 import sys
 from collections.abc import Callable, Iterable
 from time import monotonic
-from types import CoroutineType, FunctionType
+from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from msgspec import Struct
@@ -24,7 +24,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, inplace
 from cloudburst_runtime.errors import SerializationError
-from cloudburst_runtime.executor import failures, figures
+from cloudburst_runtime.executor import failures, figures, hints
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
@@ -223,10 +223,7 @@ class Sandbox:
             self.in_user_code = False
             if self.forked:
                 _end_child(error)
-            _explain_arguments(error, _by_itself(task))
-            _explain_functions(error)
-            if function.library or _by_itself(task).resolved:
-                _explain_views(error)
+            hints.add_to(error, _by_itself(task))
             failure = failures.failure_of(error, function.name, OWN_FILES)
         ended = monotonic() * 1000.0
         if self.forked:  # user code forked, and the child came back here: it is no executor
@@ -375,62 +372,6 @@ def _close_figures() -> None:
     if pyplot is not None:
         with contextlib.suppress(Exception):
             pyplot.close("all")
-
-
-def _explain_arguments(error: BaseException, task: Task) -> None:
-    """Say where too many or too few arguments may have come from: a predecessor's tuple."""
-    frames = error.__traceback__
-    if type(error) is not TypeError or frames is None or frames.tb_next is not None or task.known is None:
-        return
-    for trigger in task.inputs:
-        value = None if trigger.value is None else decode(trigger.value)
-        if type(value) is tuple:
-            name = task.known.plan.nodes[trigger.source].function
-            error.add_note(
-                f"{name!r} returned a tuple: in a DAG each of its {len(value)} parts is an argument of its "
-                "own (return a list to pass it as one)"
-            )
-
-
-def _explain_functions(error: BaseException) -> None:
-    """Say what became of a cloud function that another one uses as in the notebook."""
-    if type(error) is not AttributeError:
-        return
-    if type(error.obj) is FunctionType and error.name in ("map", "local"):
-        how = "call it as it is"
-    elif error.name == "get" and (name := _captured_by(error)):
-        how = f"{name}(…) returns its result, not a future"
-    else:
-        return
-    error.add_note(
-        f"inside a cloud function others are plain functions, which run on the spot: {how}; or take "
-        "cb.get_function(name), whose calls go to executors"
-    )
-
-
-def _explain_views(error: BaseException) -> None:
-    """Say why an array or a frame cannot be changed, where it may have come from the store."""
-    if type(error) is ValueError and "read-only" in str(error):
-        error.add_note(
-            "large values that a reference or cloudburst.get() gives are views of the store, which all "
-            "share: take a copy to change (.copy())"
-        )
-
-
-def _captured_by(error: BaseException) -> str:
-    """A cloud function that is called by its name where this was raised, if there is one."""
-    raised = error.__traceback__
-    assert raised is not None
-    while raised.tb_next is not None:
-        raised = raised.tb_next
-    frame = raised.tb_frame
-    known = {**frame.f_globals, **frame.f_locals}
-    names = [*frame.f_code.co_names, *frame.f_code.co_freevars]
-    return next((name for name in names if _is_captured(known.get(name))), "")
-
-
-def _is_captured(value: Any) -> bool:
-    return type(value) is FunctionType and value in inplace.captured
 
 
 def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:

@@ -1,0 +1,78 @@
+"""Notes on exceptions of user code that come of its running here, and not in the notebook.
+
+Law: a note says what to do instead; the exception is otherwise as it was raised.
+"""
+
+from __future__ import annotations
+
+from types import FunctionType
+from typing import Any
+
+from cloudburst_runtime import inplace
+from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.values import decode
+
+
+def add_to(error: BaseException, task: Task) -> None:
+    """Add what there is to say of an exception that the function of this task has raised."""
+    assert task.function is not None
+    _explain_arguments(error, task)
+    _explain_functions(error)
+    if task.function.library or task.resolved:
+        _explain_views(error)
+
+
+def _explain_arguments(error: BaseException, task: Task) -> None:
+    """Say where too many or too few arguments may have come from: a predecessor's tuple."""
+    frames = error.__traceback__
+    if type(error) is not TypeError or frames is None or frames.tb_next is not None or task.known is None:
+        return
+    for trigger in task.inputs:
+        value = None if trigger.value is None else decode(trigger.value)
+        if type(value) is tuple:
+            name = task.known.plan.nodes[trigger.source].function
+            error.add_note(
+                f"{name!r} returned a tuple: in a DAG each of its {len(value)} parts is an argument of its "
+                "own (return a list to pass it as one)"
+            )
+
+
+def _explain_functions(error: BaseException) -> None:
+    """Say what became of a cloud function that another one uses as in the notebook."""
+    if type(error) is not AttributeError:
+        return
+    if type(error.obj) is FunctionType and error.name in ("map", "local"):
+        how = "call it as it is"
+    elif error.name == "get" and (name := _captured_by(error)):
+        how = f"{name}(…) returns its result, not a future"
+    else:
+        return
+    error.add_note(
+        f"inside a cloud function others are plain functions, which run on the spot: {how}; or take "
+        "cb.get_function(name), whose calls go to executors"
+    )
+
+
+def _explain_views(error: BaseException) -> None:
+    """Say why an array or a frame cannot be changed, where it may have come from the store."""
+    if type(error) is ValueError and "read-only" in str(error):
+        error.add_note(
+            "large values that a reference or cloudburst.get() gives are views of the store, which all "
+            "share: take a copy to change (.copy())"
+        )
+
+
+def _captured_by(error: BaseException) -> str:
+    """A cloud function that is called by its name where this was raised, if there is one."""
+    raised = error.__traceback__
+    assert raised is not None
+    while raised.tb_next is not None:
+        raised = raised.tb_next
+    frame = raised.tb_frame
+    known = {**frame.f_globals, **frame.f_locals}
+    names = [*frame.f_code.co_names, *frame.f_code.co_freevars]
+    return next((name for name in names if _is_captured(known.get(name))), "")
+
+
+def _is_captured(value: Any) -> bool:
+    return type(value) is FunctionType and value in inplace.captured
