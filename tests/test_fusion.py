@@ -60,7 +60,7 @@ def task_of(plan: Plan, args: dict[int, Args]) -> Task:
     return Task(header.task(0), header, args=in_one(args), function=function, ready_at=5.0)
 
 
-def inputs(member: Walk) -> list[Any]:
+def inputs(member: Task) -> list[Any]:
     """What a function is called with."""
     given = [] if member.args is None else list(decode(member.args.value)[0])
     return [*given, *(decode(trigger.value) for trigger in member.inputs if trigger.value is not None)]
@@ -69,11 +69,12 @@ def inputs(member: Walk) -> list[Any]:
 def walk(task: Task, took_ms: float = 0.1, fails: int = -1) -> tuple[Outcome, list[int]]:
     """Run the functions of a task, each of which returns its number and what it was given."""
     walked, now = Walk(task), 5.0
-    for member in walked:
-        node = member.member().id.node
+    for node, _, _ in walked:
+        member = walked.member()
+        assert member.id.node == node
         failure = Failure("user", "no") if node == fails else None
         value = None if failure else encode([node, *inputs(member)])
-        member.gave = Outcome(value, failure, now, now + took_ms)
+        walked.take(Outcome(value, failure, now, now + took_ms))
         now += took_ms
     outcome = walked.outcome()
     return outcome, [step.node for step in unfolded(outcome.steps or [])]
@@ -126,9 +127,10 @@ def test_a_step_is_ready_when_its_last_input_is_there() -> None:
 @given(graphs())
 def test_one_step_stands_for_all_and_unfolds_to_what_each_function_did(plan: Plan) -> None:
     topology, walked, gave = Topology.of(plan), Walk(task_of(plan, {})), {}
-    for turn, (node, member) in enumerate(zip(topology.order, walked, strict=True)):
+    for turn, (node, _) in enumerate(zip(topology.order, walked, strict=True)):
         value = encode("x" * node)
-        member.gave = gave[node] = Outcome(value, None, 6.0 + turn, 6.125 + turn, decode_ms=turn / 8)
+        gave[node] = Outcome(value, None, 6.0 + turn, 6.125 + turn, decode_ms=turn / 8)
+        walked.take(gave[node])
     expected = []
     for node, own in gave.items():
         arrivals = [Arrival(each, gave[each].value.nbytes, gave[each].ended) for each in topology.preds[node]]
@@ -144,8 +146,8 @@ def test_one_step_stands_for_all_and_unfolds_to_what_each_function_did(plan: Pla
 @pytest.mark.parametrize("shown", [{"stdout": "out"}, {"stderr": "err"}, {"figures": [b"png"]}])
 def test_what_a_function_prints_or_shows_is_in_its_own_step(shown: dict[str, Any]) -> None:
     walked = Walk(task_of(plan_of(3, [(0, 1), (1, 2)]), {}))
-    for node, member in enumerate(walked):
-        member.gave = Outcome(encode(node), None, 6.0, 6.1, **(shown if node == 1 else {}))
+    for node, _, _ in walked:
+        walked.take(Outcome(encode(node), None, 6.0, 6.1, **(shown if node == 1 else {})))
     [(name, what)] = shown.items()
     assert [getattr(step, name) or None for step in walked.outcome().steps] == [None, what, None]
 

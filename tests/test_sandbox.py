@@ -2,21 +2,36 @@
 
 from __future__ import annotations
 
+import asyncio
+import io
 import math
+import os
 import pickle
 import sys
+import threading
 import time
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
+from cloudburst_runtime.client.fusing import in_one
+from cloudburst_runtime.executor import figures
+from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.sandbox import LONG_MS, Sandbox
-from cloudburst_runtime.executor.tasks import Task
-from cloudburst_runtime.messages import Args, DagNode, FunctionSpec, Header
-from cloudburst_runtime.values import encode
+from cloudburst_runtime.executor.tasks import Known, Task
+from cloudburst_runtime.laps import unfolded
+from cloudburst_runtime.messages import Args, Context, DagNode, FunctionSpec, Header, Plan
+from cloudburst_runtime.values import decode, encode
 
 HAPPENED: list[str] = []
+
+
+@pytest.fixture(autouse=True)
+def streams_restored(monkeypatch):
+    for stream in ("stdout", "stderr"):  # the sandbox takes them over
+        monkeypatch.setattr(sys, stream, getattr(sys, stream))
 
 
 class Noticed:
@@ -37,8 +52,6 @@ def takes_long():
 def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
     long_ms, in_a_row, expected, monkeypatch
 ):
-    for stream in ("stdout", "stderr"):  # the sandbox takes them over
-        monkeypatch.setattr(sys, stream, getattr(sys, stream))
     monkeypatch.setattr("cloudburst_runtime.executor.sandbox.LONG_MS", long_ms)
     HAPPENED.clear()
     sandbox = Sandbox(SimpleNamespace(), Streams(100), soon=lambda task: HAPPENED.append("told"))
@@ -46,3 +59,132 @@ def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
     task = Task(header.task(0), header, args=Args(encode(((), {}))), node=DagNode("f"), function=function)
     assert sandbox.run_one(task, in_a_row).failure is None
     assert expected == HAPPENED
+
+
+# ---------------------------------------------------------------- a DAG as one task
+
+KEPT = np.zeros(1000)
+SEEDED: list[int] = []
+
+
+def first(*args, **kwargs):
+    return [args, kwargs]
+
+
+def last(*given):
+    KEPT[:] += 1
+    print("last")
+    return repr(given), os.getcwd(), SEEDED
+
+
+def gives_a_tuple(given):
+    return given, 2
+
+
+def changes_its_input(given):
+    given.clear()
+
+
+def gives_what_it_keeps(given):
+    return KEPT
+
+
+def gives_a_lock(given):
+    return threading.Lock()
+
+
+async def waits(given):
+    await asyncio.sleep(0)
+    return given
+
+
+def prints(given):
+    print("out")
+
+
+def complains(given):
+    print("err", file=sys.stderr)
+
+
+def takes_stdout(given):
+    sys.stdout = io.StringIO()
+
+
+def shows(given):
+    figures.shown.append(b"png")
+
+
+def moves(given):
+    os.chdir("/")
+
+
+def fails(given):
+    print("before")
+    raise ValueError(given)
+
+
+def exits(given):
+    sys.exit(3)
+
+
+def takes_nothing():
+    return 1
+
+
+def whole(middle):
+    """A task of ``first >> middle >> last``, where the last has what the first gives as well."""
+    functions, here = (first, middle, last), Context(cwd=os.getcwd())
+    nodes = [DagNode(function.__name__) for function in functions]
+    members = [FunctionSpec(each.__name__, 1, pickle.dumps(each), context=here) for each in functions]
+    plan = Plan(9, "whole", nodes, [1] * 3, [(0, 1), (1, 2), (0, 2)], fusible=True)
+    header = Header("c1", 1, 0, -9, ["e1"])
+    args = in_one({0: Args(encode(((1,), {"two": 2}))), 2: Args(encode((("fixed",), {})))})
+    return Task(header.task(0), header, args=args, function=Fused.of(Known.of(plan), members, "e1", math.inf))
+
+
+def one_by_one(sandbox, task):
+    walk = Walk(task)
+    for _ in walk:
+        walk.take(sandbox.run_one(walk.member(), True))
+    return walk.outcome()
+
+
+def all_but_times(run, task):
+    KEPT[:] = 0
+    SEEDED.clear()
+    seeds = SimpleNamespace(for_task=lambda task: SEEDED.append(task.id.node))
+    sandbox = Sandbox(SimpleNamespace(), Streams(100), seeds)
+    sandbox.streams.take()
+    run(sandbox, task)  # it loads the functions
+    outcome = run(sandbox, task)
+    steps = [
+        (
+            step.node,
+            step.stdout,
+            step.stderr,
+            step.figures,
+            step.intake and [(each.source, each.nbytes) for each in step.intake.arrivals],
+        )
+        for step in unfolded(outcome.steps)
+    ]
+    return outcome.value and decode(outcome.value), outcome.failure, steps
+
+
+@pytest.mark.parametrize(
+    "middle",
+    [
+        *(gives_a_tuple, changes_its_input, gives_what_it_keeps, gives_a_lock, waits),
+        *(prints, complains, takes_stdout, shows, moves, fails, exits, takes_nothing),
+    ],
+)
+def test_functions_do_in_one_task_what_they_do_one_by_one(middle, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    together, apart = whole(middle), whole(middle)
+    assert all_but_times(Sandbox.run_one, together) == all_but_times(one_by_one, apart)
+
+
+def test_of_a_dag_that_is_cancelled_no_further_function_begins():
+    task = whole(prints)
+    task.cancelled = True
+    _, failure, steps = all_but_times(Sandbox.run_one, task)
+    assert (failure.kind, len(steps)) == ("CallCancelled", 1)

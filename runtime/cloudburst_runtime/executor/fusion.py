@@ -9,17 +9,22 @@ the client, which has the others run apart: side by side, and where there is roo
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from operator import attrgetter
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
-from cloudburst_runtime.ids import Millis, PeerName, TaskId
+from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.laps import course_of, times_of, unfolded
-from cloudburst_runtime.messages import Args, DagNode, FunctionSpec, Laps, Step, Trail, Trigger
+from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Laps, Step, Trail, Trigger
 from cloudburst_runtime.values import Value
 
 _NO_TRAIL: Trail = {}
-_NONE: list[Any] = []
-"""Of the many that have none: one of each, which nobody changes."""
+"""Of the many that have none: one, which nobody changes."""
+_slot_and_value = attrgetter("slot", "value")
+
+Turn = tuple[int, tuple[str, int], tuple[int, ...]]
+"""A node, the name and version of its function, and the nodes that feed it."""
+Lap = tuple[Value | None, Millis, Millis, float]
+"""What a function gave, when it began and ended, and how long its inputs took to decode."""
 
 
 class Fused(FunctionSpec):
@@ -31,6 +36,8 @@ class Fused(FunctionSpec):
         The plan that it stands for.
     members
         The functions of that plan's nodes.
+    turns
+        The nodes in the order in which they run.
     executor
         Where this is.
     apart_ms
@@ -43,6 +50,7 @@ class Fused(FunctionSpec):
 
     whole: Known | None = None
     members: tuple[FunctionSpec, ...] = ()
+    turns: tuple[Turn, ...] = ()
     executor: PeerName = ""
     apart_ms: float = 0.0
     course: bytes = b""
@@ -52,21 +60,25 @@ class Fused(FunctionSpec):
     def of(cls, whole: Known, members: list[FunctionSpec], executor: PeerName, apart_ms: float) -> Fused:
         """That of a plan, with the functions of its nodes."""
         plan, topology = whole.plan, whole.topology
-        course = course_of((node, members[node].version, topology.preds[node]) for node in topology.order)
+        turns = tuple(
+            (node, (members[node].name, members[node].version), topology.preds[node])
+            for node in topology.order
+        )
         return cls(
             plan.target,
             -plan.number,
             b"",
             whole=whole,
             members=tuple(members),
+            turns=turns,
             executor=executor,
             apart_ms=apart_ms,
-            course=course,
+            course=course_of((node, version, sources) for node, (_, version), sources in turns),
         )
 
 
 class Walk:
-    """Takes one task through its DAG. At each function it stands for the task that this would be by itself.
+    """Takes one task through its DAG, and keeps what its functions give.
 
     Parameters
     ----------
@@ -77,115 +89,98 @@ class Walk:
     ----------
     whole
         That task.
-    function, node, args
-        Of the function whose turn it is, as a `Task` has them.
-    inputs
-        What came of those that feed it.
+    fixed, values
+        By node, the arguments that it is given, and what it gave.
     gave
-        What came of it: to be set before the next one.
+        What came of the function whose turn it is: to be set before the next one.
+    failure
+        Why it gave nothing.
 
     Examples
     --------
     >>> walk = Walk(task)                        # doctest: +SKIP
-    >>> for member in walk:                      # doctest: +SKIP
-    ...     member.gave = run(member)
+    >>> for _ in walk:                           # doctest: +SKIP
+    ...     walk.take(run(walk.member()))
     >>> outcome = walk.outcome()                 # doctest: +SKIP
     """
 
-    plain = False
-    """What it gives is for the functions that follow."""
-    resolved = None
-    """A call with references among its arguments is not run so."""
-
-    function: FunctionSpec
-    node: DagNode
-    args: Args | None
-    inputs: list[Outcome]
-    gave: Outcome
+    gave: Lap
+    failure: Failure | None = None
 
     def __init__(self, task: Task) -> None:
         assert isinstance(task.function, Fused)
         assert task.function.whole is not None
-        self.whole = task
-        self.known = task.function.whole
-        self._fused = task.function
-        self._number = 0
-        self._numbers: list[float] = []
-        self._quiet = True
-        self._outcomes: dict[int, Outcome] = {}
-        self._frontier: dict[int, Value] | None = None
-
-    def __iter__(self) -> Iterator[Walk]:
-        """Itself at each function, after those that feed it."""
-        task, fused, given, numbers = self.whole, self._fused, self._outcomes, self._numbers
-        order, preds, nodes = self.known.topology.order, self.known.topology.preds, self.known.plan.nodes
-        members, apart_ms, spent_ms = fused.members, fused.apart_ms, 0.0
         assert task.args is not None
-        fixed = {inline.slot: Args(inline.value, _NONE, _NONE) for inline in task.args.inline}
-        for number in order:
-            if spent_ms > apart_ms:
-                self._frontier = self._needed()
-                return
-            self._number = task.doing = number
-            self.function, self.node, self.args = members[number], nodes[number], fixed.get(number)
-            sources = preds[number]
-            self.inputs = [given[source] for source in sources] if sources else _NONE
-            yield self
-            gave = given[number] = self.gave
-            value, started, ended = gave.value, gave.started, gave.ended
-            numbers += (started, ended, gave.decode_ms, 0 if value is None else value.nbytes)
-            if gave.stdout or gave.stderr or gave.figures:
-                self._quiet = False
-            if value is None:
-                return
-            spent_ms += ended - started
+        self.whole = task
+        self._known = task.function.whole
+        self._fused = task.function
+        self.fixed: dict[int | str, Value] = dict(map(_slot_and_value, task.args.inline))
+        self.values: dict[int, Value] = {}
+        self._numbers: list[float] = []
+        self._shown: dict[int, Outcome] = {}
 
-    @property
-    def targets(self) -> tuple[int, ...]:
-        """The nodes that this function's outcome goes to."""
-        return self.known.topology.succs[self._number]
+    def __iter__(self) -> Iterator[Turn]:
+        """Each function after those that feed it."""
+        task, values, numbers, left_ms = self.whole, self.values, self._numbers, self._fused.apart_ms
+        for turn in self._fused.turns:
+            task.doing = node = turn[0]
+            yield turn
+            value, started, ended, decode_ms = self.gave
+            if value is None:
+                numbers += (started, ended, decode_ms, 0)
+                return
+            values[node] = value
+            nbytes = value.nbytes if value.buffers or value.shared else len(value.data)
+            numbers += (started, ended, decode_ms, nbytes)
+            left_ms -= ended - started
+            if left_ms < 0:
+                return
+
+    def take(self, outcome: Outcome) -> None:
+        """What came of the function whose turn it is, with what it has printed and shown."""
+        self.gave = outcome.value, outcome.started, outcome.ended, outcome.decode_ms
+        self.failure = outcome.failure
+        if outcome.stdout or outcome.stderr or outcome.figures:
+            self._shown[self.whole.doing] = outcome
 
     def member(self) -> Task:
         """The function whose turn it is, as a task of its own."""
-        header, (client, number, attempt, _) = self.whole.header, self.whole.id
+        header, node, known = self.whole.header, self.whole.doing, self._known
         return Task(
-            TaskId(client, number, attempt, self._number),
+            self.whole.id._replace(node=node),
             header,
             "running",
-            self.args,
+            Args(self.fixed[node]) if node in self.fixed else None,
             True,
-            self.known,
-            self.node,
-            function=self.function,
+            known,
+            known.plan.nodes[node],
+            function=self._fused.members[node],
             inputs=[
-                Trigger(header, source, self._number, self._outcomes[source].value, _NO_TRAIL)
-                for source in self.known.topology.preds[self._number]
+                Trigger(header, source, node, self.values[source], _NO_TRAIL)
+                for source in known.topology.preds[node]
             ],
         )
 
     def outcome(self, stdout: str = "", stderr: str = "") -> Outcome:
         """What came of the whole; what was printed besides counts for the last function."""
-        fused, last, started = self._fused, self.gave, self._numbers[0]
+        fused, started, ended = self._fused, self._numbers[0], self.gave[2]
         laps = Laps(fused.course, self._numbers)
-        steps = [Step(self._number, fused.executor, self.whole.ready_at, started, last.ended, laps=laps)]
-        value = None if self._frontier is not None else last.value
-        if value is None or stdout or stderr or not self._quiet:
+        steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]
+        value = self.values.get(self._known.topology.sink)
+        if value is None or stdout or stderr or self._shown:
             steps = unfolded(steps)
             for step in steps:
-                gave = self._outcomes[step.node]
-                step.stdout, step.stderr, step.figures = gave.stdout, gave.stderr, gave.figures
+                if (shown := self._shown.get(step.node)) is not None:
+                    step.stdout, step.stderr, step.figures = shown.stdout, shown.stderr, shown.figures
             steps[-1].stdout += stdout
             steps[-1].stderr += stderr
-        return Outcome(value, last.failure, started, last.ended, steps=steps, given=self._frontier)
+        given = self._needed() if value is None and self.failure is None else None
+        return Outcome(value, self.failure, started, ended, steps=steps, given=given)
 
     def _needed(self) -> dict[int, Value]:
         """What the nodes that are left need of those that have run."""
-        succs, given = self.known.topology.succs, self._outcomes
-        return {
-            number: each.value
-            for number, each in given.items()
-            if each.value is not None and any(target not in given for target in succs[number])
-        }
+        succs, values = self._known.topology.succs, self.values
+        return {node: value for node, value in values.items() if not values.keys() >= set(succs[node])}
 
 
 def runs(task: Task, outcome: Outcome) -> list[tuple[str, bool, Millis]]:

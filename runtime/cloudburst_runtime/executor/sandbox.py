@@ -15,6 +15,7 @@ import os
 import pickle
 import sys
 from collections.abc import Callable, Iterable
+from operator import attrgetter
 from time import monotonic
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -51,6 +52,9 @@ LONG_MS = 0.5
 """Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
+
+_NO_ARGUMENTS: tuple[Any, dict[str, Any]] = (), {}
+_value = attrgetter("value")
 
 
 class Interrupted(BaseException):
@@ -133,33 +137,24 @@ class Sandbox:
         ``waits``: other user code may run before the result is sent.
         """
         self.tasks = [task]
-        function = task.function
-        if type(function) is not Fused:
-            return self._run(task, waits)
-        walk = Walk(task)
-        for member in walk:
-            member.gave = self._run(member, True, function.writes)
-        stdout, stderr = self.streams.take()  # a system call: so it is one for all, as long as nothing comes
-        function.writes = function.writes or bool(stdout or stderr)
-        return walk.outcome(stdout, stderr)
-
-    def _run(self, task: Task | Walk, waits: bool, by_descriptor: bool = True) -> Outcome:
+        if type(task.function) is Fused:
+            return self._run_whole(task, task.function)
         failure, result, started, ended, decode_ms = self._attempt(task, _arguments)
         if not waits and ended - started > LONG_MS:
-            self._soon(_by_itself(task))
+            self._soon(task)
         value, invalid = None, False
         if failure is None:
             try:
                 value = encode(result)
                 if value.buffers:
-                    value = self._shared(value, task) or _settled(value, task, waits)
+                    value = self._share(value, task) or _settled(value, task, waits)
             except BaseException as error:
                 failure = _unsendable(error, result, task)
             else:
                 assert task.node is not None
                 if task.node.invalid:
                     invalid = _is_invalid(result, task.node.invalid)
-        stdout, stderr = self.streams.take(by_descriptor)
+        stdout, stderr = self.streams.take()
         shown = figures.take() if figures.shown else None
         outcome = Outcome(value, failure, started, ended, stdout, stderr, invalid, decode_ms, shown)
         return replace(outcome, load_ms=self._take_load()) if self.load_ms else outcome
@@ -168,43 +163,27 @@ class Sandbox:
         load_ms, self.load_ms = self.load_ms, 0.0
         return load_ms
 
-    def _shared(self, value: Value, task: Task | Walk) -> Value | None:
-        if isinstance(task, Walk):  # it goes on here, or to the client
-            return None if task.targets else self._share(value, task.whole)
-        return self._share(value, task)
-
     def _attempt(
-        self, task: Task | Walk, arguments: Callable[[Any], tuple[list[Any], dict[str, Any]]]
+        self, task: Task, arguments: Callable[[Task], tuple[list[Any], dict[str, Any]]]
     ) -> tuple[Failure | None, Any, float, float, float]:
         """Call the task's function; (failure, result, started, ended, milliseconds of decoding)."""
-        function = task.function
+        function, where = task.function, self.whereabouts
         assert function is not None
-        where = self.whereabouts
-        if where.strayed:
-            where.look_back()
         failure, result = None, None
         began = started = monotonic() * 1000.0
         decode_ms = 0.0
         try:
             loaded = self._loaded.get((function.name, function.version))
-            if loaded is None:
-                self.loading = True
-                try:
-                    loaded = self._load(function)
-                finally:
-                    self.loading = False
+            if loaded is None or where.strayed or loaded.context is not where.context:
+                loaded = self._make_ready(function)
                 began = monotonic() * 1000.0
-                if began - started >= LOAD_MS_MIN:
-                    self.load_ms = began - started
             args, kwargs = arguments(task)
-            if loaded.context is not where.context:
-                where.enter(loaded.context)
             if loaded.keeps_library:
-                self.library._task = self.witnessing._task = _by_itself(task)
+                self.library._task = self.witnessing._task = task
             if loaded.library:
-                args.insert(0, self._library_for(_by_itself(task)))
+                args.insert(0, self._library_for(task))
             if self.seeds is not None:
-                self.seeds.for_task(_by_itself(task))
+                self.seeds.for_task(task)
             started = monotonic() * 1000.0
             decode_ms = started - began
             self.in_user_code = True
@@ -214,26 +193,111 @@ class Sandbox:
             if type(result) is CoroutineType:
                 result = self._complete(result)
             self.in_user_code = False
-        except Interrupted:
-            self.in_user_code = False
-            for client in list(inplace.clients):
-                client.abandon(started)
-            failure = Failure("CallCancelled", f"the call of {function.name!r} was cancelled")
         except BaseException as error:
             self.in_user_code = False
-            if self.forked:
-                _end_child(error)
-            hints.add_to(error, _by_itself(task))
-            failure = failures.failure_of(error, function.name, OWN_FILES)
+            failure = self._failure(error, task, started)
         ended = monotonic() * 1000.0
+        if self.forked or PYPLOT in sys.modules or not where.hears:
+            self._tidy()
+        self.library._task = self.witnessing._task = None
+        return failure, result, started, ended, decode_ms
+
+    def _run_whole(self, task: Task, fused: Fused) -> Outcome:
+        """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
+        to make a task and an outcome. None of them has a library."""
+        walk, where, streams = Walk(task), self.whereabouts, self.streams
+        fixed, values, out, err = walk.fixed, walk.values, streams.stdout, streams.stderr
+        for node, key, sources in walk:
+            failure = value = None
+            began = started = monotonic() * 1000.0
+            try:
+                loaded = self._loaded.get(key)
+                if loaded is None or where.strayed or loaded.context is not where.context:
+                    loaded = self._make_ready(fused.members[node])
+                    began = started = monotonic() * 1000.0
+                args, kwargs = decode_own(fixed[node]) if node in fixed else _NO_ARGUMENTS
+                if sources:
+                    args = _followed_by(args, map(values.__getitem__, sources))
+                if self.seeds is not None:
+                    self.seeds.for_task(walk.member())
+                started = monotonic() * 1000.0
+                self.in_user_code = True
+                if task.cancelled:
+                    raise Interrupted
+                result = loaded.call(*args, **kwargs)
+                if type(result) is CoroutineType:
+                    result = self._complete(result)
+                self.in_user_code = False
+            except BaseException as error:
+                self.in_user_code = False
+                failure = self._failure(error, walk.member(), started)
+            ended = monotonic() * 1000.0
+            if self.forked or PYPLOT in sys.modules or not where.hears:
+                self._tidy()
+            if failure is None:
+                try:
+                    value = encode(result)
+                    if value.buffers:
+                        value = self._passed_on(value, walk)
+                except BaseException as error:
+                    failure = _unsendable(error, result, walk.member())
+            has_printed = out.parts or err.parts or sys.stdout is not out or sys.stderr is not err
+            if has_printed or failure is not None or fused.writes or figures.shown:
+                printed, shown = streams.take(fused.writes), figures.take() or None
+                walk.take(Outcome(value, failure, started, ended, *printed, False, started - began, shown))
+            else:
+                walk.gave = value, started, ended, started - began
+        self.library._task = self.witnessing._task = None
+        self.load_ms = 0.0
+        stdout, stderr = streams.take()  # a system call: so it is one for all, as long as nothing comes
+        if stdout or stderr:
+            fused.writes = True
+        return walk.outcome(stdout, stderr)
+
+    def _passed_on(self, value: Value, walk: Walk) -> Value:
+        """A result with buffers, which goes on here, or to the client."""
+        member = walk.member()
+        return (None if member.targets else self._share(value, walk.whole)) or _settled(value, member, True)
+
+    def _make_ready(self, function: FunctionSpec) -> Loaded:
+        """Load a function if need be, and go where it was registered."""
+        where = self.whereabouts
+        if where.strayed:
+            where.look_back()
+        loaded = self._loaded.get((function.name, function.version))
+        if loaded is None:
+            began, self.loading = monotonic(), True
+            try:
+                loaded = self._load(function)
+            finally:
+                self.loading = False
+            if (took_ms := (monotonic() - began) * 1000.0) >= LOAD_MS_MIN:
+                self.load_ms = took_ms
+        if loaded.context is not where.context:
+            where.enter(loaded.context)
+        return loaded
+
+    def _failure(self, error: BaseException, task: Task, started: float) -> Failure:
+        """What it means that the function of a task, begun then, has raised this."""
+        assert task.function is not None
+        name = task.function.name
+        if isinstance(error, Interrupted):
+            for client in list(inplace.clients):
+                client.abandon(started)
+            return Failure("CallCancelled", f"the call of {name!r} was cancelled")
+        if self.forked:
+            _end_child(error)
+        hints.add_to(error, task)
+        return failures.failure_of(error, name, OWN_FILES)
+
+    def _tidy(self) -> None:
+        """See to what user code seldom leaves behind."""
         if self.forked:  # user code forked, and the child came back here: it is no executor
             _end_child()
         if PYPLOT in sys.modules:
             _close_figures()
-        self.library._task = self.witnessing._task = None
-        if not where.hears:
-            where.strayed = True
-        return failure, result, started, ended, decode_ms
+        if not self.whereabouts.hears:
+            self.whereabouts.strayed = True
 
     def _library_for(self, task: Task) -> UserLibrary:
         return (self.witnessing if task.header.record else self.library)._for(task)
@@ -287,7 +351,7 @@ class Sandbox:
                 try:
                     value = encode(results[index])
                     if value.buffers:
-                        value = self._shared(value, task) or _settled(value, task, False)
+                        value = self._share(value, task) or _settled(value, task, False)
                 except BaseException as error:
                     own = _unsendable(error, results[index], task)
             outcome = Outcome(value, own, started, ended, stdout, stderr, False, decode_ms, shown)
@@ -358,11 +422,6 @@ def _end_child(error: BaseException | None = None) -> NoReturn:
     os._exit(status if isinstance(status, int) else int(status is not None))
 
 
-def _by_itself(task: Task | Walk) -> Task:
-    """A function of a whole DAG as the task that it would be."""
-    return task.member() if isinstance(task, Walk) else task
-
-
 def _close_figures() -> None:
     """As after a notebook's cell: the next call draws on figures of its own.
 
@@ -374,11 +433,8 @@ def _close_figures() -> None:
             pyplot.close("all")
 
 
-def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
-    """Fixed arguments with references filled in, then the predecessors' results in order.
-
-    A predecessor that returned a tuple supplies several arguments.
-    """
+def _arguments(task: Task) -> tuple[list[Any], dict[str, Any]]:
+    """Fixed arguments with references filled in, then the predecessors' results in order."""
     if task.args is None:
         args, kwargs = [], {}
     else:
@@ -389,14 +445,18 @@ def _arguments(task: Task | Walk) -> tuple[list[Any], dict[str, Any]]:
                 _fill(args, kwargs, slot, reveal(kept))
         for inline in task.args.inline:
             _fill(args, kwargs, inline.slot, decode_own(inline.value))
-    for trigger in task.inputs:
-        assert trigger.value is not None
-        value = decode_own(trigger.value)
+    return _followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
+
+
+def _followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:
+    """Arguments, and behind them what predecessors gave; a tuple is several arguments."""
+    args = [*fixed]
+    for value in map(decode_own, inputs):
         if type(value) is tuple:
-            args.extend(value)
+            args += value
         else:
             args.append(value)
-    return args, kwargs
+    return args
 
 
 def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:
@@ -406,7 +466,7 @@ def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) 
         kwargs[slot] = value
 
 
-def _settled(value: Value, task: Task | Walk, waits: bool) -> Value:
+def _settled(value: Value, task: Task, waits: bool) -> Value:
     """A result as it is now: user code may keep its arrays, and change them when it runs next.
 
     Only what is large and leaves at once need not be copied. An array that one other function gets, and
@@ -419,7 +479,7 @@ def _settled(value: Value, task: Task | Walk, waits: bool) -> Value:
     return value.copied(writable=sole)
 
 
-def _unsendable(error: BaseException, result: Any, task: Task | Walk) -> Failure:
+def _unsendable(error: BaseException, result: Any, task: Task) -> Failure:
     """Why a result cannot be sent back: encoding it raised this."""
     assert task.function is not None
     name = task.function.name

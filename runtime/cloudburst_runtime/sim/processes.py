@@ -28,7 +28,7 @@ from cloudburst_runtime.client.calls import (
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.silence import READ_AT_ONCE
 from cloudburst_runtime.effects import Rouse, Send, SetTimer, Timer
-from cloudburst_runtime.executor.fusion import Fused, Walk
+from cloudburst_runtime.executor.fusion import Fused, Turn, Walk
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
@@ -291,7 +291,7 @@ class ExecutorProcess(Process):
         self._row = Row(())
         self._rest: Iterator[Task] = iter(())
         self._walk: Walk | None = None
-        self._members: Iterator[Walk] = iter(())
+        self._turns: Iterator[Turn] = iter(())
         self.ops = 0
         self.pace = world.random(f"executor/{name}")
         self._luck = world.random(f"silence/{name}")
@@ -334,8 +334,9 @@ class ExecutorProcess(Process):
     def _begin(self, tasks: list[Task]) -> None:
         if isinstance(tasks[0].function, Fused):
             self._walk = Walk(tasks[0])
-            self._members = iter(self._walk)
-            tasks = [next(self._members).member()]
+            self._turns = iter(self._walk)
+            next(self._turns)
+            tasks = [self._walk.member()]
         for task in tasks:
             multi = task.node is not None and task.node.invalid is not None
             source = task.inputs[0].source if multi and task.inputs else -1
@@ -348,10 +349,9 @@ class ExecutorProcess(Process):
         """User code has ended: the next call of the row begins, or the core is told."""
         self.code = None
         if self._walk is not None:
-            self._walk.gave = outcomes[0]
-            member = next(self._members, None)
-            if member is not None:
-                self._begin([member.member()])
+            self._walk.take(outcomes[0])
+            if next(self._turns, None) is not None:
+                self._begin([self._walk.member()])
                 return
             tasks, outcomes, self._walk = [self._walk.whole], [self._walk.outcome()], None
         if tasks[0].batching:
