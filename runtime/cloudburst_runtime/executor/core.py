@@ -235,6 +235,10 @@ class ExecutorCore:
         """
         return task.recipients[0] if task.prompt and not self.runner.queue else None
 
+    def has_handed_on(self, task: Task) -> bool:
+        """Whether another executor goes on with what this task gave, and no task waits here."""
+        return task.given is not None and bool(task.targets) and not self.runner.queue
+
     def dropped(self) -> list[FunctionKey]:
         """The functions that no call needs any more, each once: they may be unloaded."""
         return self.catalog.take_dropped(task.header.plan for task in self.tasks.values())

@@ -56,6 +56,7 @@ from cloudburst_runtime.shell import heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
+from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
@@ -124,6 +125,7 @@ class ExecutorProcess:
         self._rests_at: Millis | None = None
         self._shown = ("", "")
         self._usage = Usage()
+        self._courtesy = Courtesy()
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
@@ -189,10 +191,12 @@ class ExecutorProcess:
             self._run_row(tasks)
             return
         outcomes = self.sandbox.run(tasks)
-        if len(tasks) == 1 and tasks[0].prompt:
-            self.loop.post_all((Gave(tasks[0], outcomes[0]), Ran(tasks, outcomes)))
-        else:
-            self.loop.post(Ran(tasks, outcomes))
+        task = tasks[0]
+        if len(tasks) == 1 and task.prompt:
+            self.loop.post(Gave(task, outcomes[0]))
+            if not task.plain and self.core.has_handed_on(task):
+                self._courtesy.step_aside()
+        self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
 
     def _run_row(self, tasks: list[Task]) -> None:

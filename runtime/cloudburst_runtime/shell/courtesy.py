@@ -1,0 +1,47 @@
+"""Letting the next executor of a DAG go first.
+
+Where no other processor is free, the kernel wakes the executor of the next step on that of the one before.
+It would wait there until this one has put its own task away, which nobody waits for, and which takes a third
+as long as a short step. So this one steps aside. If the next one is elsewhere, that takes a microsecond.
+
+Law: who steps aside may be gone for as long as the kernel lets others compute; so what is lost that way is
+rationed, as for looks (`spinning.Patience`).
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+
+from cloudburst_runtime.shell.spinning import BREAK_US_MAX, Patience, clock_us
+
+
+class Courtesy:
+    """Gives this processor away for a moment, as long as it comes back soon.
+
+    Parameters
+    ----------
+    clock
+        The time in microseconds.
+    give_way
+        Lets whoever else needs this processor have it.
+    """
+
+    def __init__(
+        self, clock: Callable[[], float] = clock_us, give_way: Callable[[], None] = os.sched_yield
+    ) -> None:
+        self._clock = clock
+        self._give_way = give_way
+        self._patience = Patience()
+
+    def step_aside(self) -> None:
+        """Another process has just been given something to do."""
+        began = self._clock()
+        if not self._patience.may_look(began):
+            return
+        self._give_way()
+        now = self._clock()
+        if now - began > BREAK_US_MAX:
+            self._patience.lost(now - began, now)
+        else:
+            self._patience.found()
