@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb import runtimes
@@ -89,6 +90,28 @@ def plain_arguments(
     if CloudburstReference in kinds:
         return _with_holes(name, args, kwargs, settled)
     return Args(encode_arguments(name, args, kwargs, settled), _NO_REFS, _NO_INLINE)
+
+
+def rows_of(node_args: dict[str, Any]) -> dict[str, tuple[Any, ...]]:
+    """The arguments of a DAG's functions, from a list or a bare one for each.
+
+    Examples
+    --------
+    >>> rows_of({"f": [1, 2], "g": "bare"})
+    {'f': (1, 2), 'g': ('bare',)}
+    """
+    return {node: (*given,) if isinstance(given, list) else (given,) for node, given in node_args.items()}
+
+
+def are_numbers(rows: dict[str, tuple[Any, ...]]) -> bool:
+    """Whether there is nothing else in them.
+
+    Examples
+    --------
+    >>> are_numbers({"f": (1, 2.5), "g": ()}), are_numbers({"f": ([1],)})
+    (True, False)
+    """
+    return NUMBERS.issuperset(map(type, chain.from_iterable(rows.values())))
 
 
 def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled) -> Args:

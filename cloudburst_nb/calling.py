@@ -13,7 +13,14 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb import runtimes
-from cloudburst_nb.arguments import check_arguments, keys_of, pack_arguments, plain_arguments
+from cloudburst_nb.arguments import (
+    are_numbers,
+    check_arguments,
+    keys_of,
+    pack_arguments,
+    plain_arguments,
+    rows_of,
+)
 from cloudburst_nb.connection import Connection
 from cloudburst_nb.enums import Consistency
 from cloudburst_nb.future import CloudburstFuture
@@ -101,7 +108,7 @@ class Caller(Connection):
         check_name(name, "DAG" if kind == "dag" else kind)
         check_arguments(args, kwargs, node_args)
         runtimes.settle(self)
-        by_node = _by_node(args, kwargs or {}, node_args or {})
+        by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
         return self._submit(kind, name, by_node, consistency, output_key, timeout, continuation, retries)
 
     def _call_plain(
@@ -109,15 +116,28 @@ class Caller(Connection):
     ) -> CloudburstFuture:
         """The common call: arguments for the only source, and no options; without detours."""
         shell = self._shell
+        number = shell.new_number()
         packed = None if ENTERED.get() is not None else plain_arguments(name, args, kwargs, shell.settled)
         if packed is None:
-            return self._submit(kind, name, {None: (args, kwargs)})
-        number, now = shell.new_number(), now_ms()
+            return self._submit(kind, name, {None: (args, kwargs)}, number=number)
+        now = now_ms()
         future = CloudburstFuture(self, number, name, nodes, now)
         call = OwnedCall(number, kind, name, {None: packed}, True, kind == "function", submitted=now)
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
+        return future
+
+    def _call_nodes(self, name: str, node_args: dict[str, Any], nodes: list[str]) -> CloudburstFuture:
+        """The same of a DAG whose functions are given arguments by name."""
+        shell = self._shell
+        number = shell.new_number()
+        rows = rows_of(node_args)
+        if ENTERED.get() is not None or not are_numbers(rows):
+            return self._submit("dag", name, _by_node((), {}, rows), number=number)
+        now = now_ms()
+        future = CloudburstFuture(self, number, name, nodes, now)
+        shell.submit(OwnedCall(number, "dag", name, {}, submitted=now, numbers=rows), future)
         return future
 
     def _map_function(self, name: str, rows: Iterator[tuple[Any, ...]]) -> list[CloudburstFuture]:
@@ -168,9 +188,9 @@ class Caller(Connection):
     ) -> CloudburstFuture:
         nodes = self._nodes[dag.name] = dag.functions
         plain = consistency is None and output_key is None and timeout is None and continuation is None
-        if plain and retries is None:
+        if plain and retries is None and not (args and node_args):
             if node_args:
-                return self._submit("dag", dag.name, _by_node(args, {}, node_args))
+                return self._call_nodes(dag.name, node_args, nodes)
             return self._call_plain("dag", dag.name, args, {}, nodes)
         return self.call(
             dag.name,
@@ -196,8 +216,14 @@ class Caller(Connection):
         retries: int | None = None,
         pinned: dict[str, Value] | None = None,
         make: type[CloudburstFuture] = CloudburstFuture,
+        number: int = 0,
     ) -> CloudburstFuture:
-        """Submit a call. With a ``make`` of another kind, that future hears of each task that is done."""
+        """Submit a call. With a ``make`` of another kind, that future hears of each task that is done.
+
+        ``number``: the call has been begun already, under this one.
+        """
+        if not number:
+            number = self._shell.new_number()
         session = current(self)
         level = level_of(consistency, session)
         if output_key is not None:
@@ -205,7 +231,7 @@ class Caller(Connection):
         if continuation is not None:
             check_name(continuation, "DAG")
         call = OwnedCall(
-            self._shell.new_number(),
+            number,
             kind,
             name,
             {},
@@ -294,10 +320,10 @@ class Caller(Connection):
         self._shell.store("write", done._key, LWW(stamp, self.name, result.value))
 
 
-def _by_node(args: tuple[Any, ...], kwargs: dict[str, Any], node_args: dict[str, Any]) -> ByNode:
-    by_node: ByNode = {None: (args, kwargs)} if args or kwargs or not node_args else {}
-    for node, given in node_args.items():
-        by_node[node] = (tuple(given) if isinstance(given, list) else (given,), {})
+def _by_node(args: tuple[Any, ...], kwargs: dict[str, Any], rows: dict[str, tuple[Any, ...]]) -> ByNode:
+    by_node: ByNode = {None: (args, kwargs)} if args or kwargs or not rows else {}
+    for node, row in rows.items():
+        by_node[node] = (row, {})
     return by_node
 
 

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.client.fusing import in_one
+from cloudburst_runtime.client.fusing import in_one, numbers_in_one
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.tasks import Execute, Known, Outcome, Ran, Task
@@ -117,6 +117,12 @@ def test_what_is_given_back_is_all_that_the_rest_needs(plan: Plan, took_ms: floa
     left = set(range(len(plan.nodes))) - set(ran)
     assert left
     assert outcome.given.keys() == {source for node in left for source in topology.preds[node]} - left
+
+
+def test_a_function_that_is_given_numbers_has_them_as_a_task_of_its_own() -> None:
+    task = task_of(plan_of(3, [(0, 2), (1, 2)]), {})
+    task.args = numbers_in_one({0: (1, None), 2: (2.5,)})
+    assert decode(walk(task)[0].value) == [2, 2.5, [0, 1, None], [1]]
 
 
 def test_a_step_is_ready_when_its_last_input_is_there() -> None:
@@ -323,6 +329,36 @@ def test_a_task_that_never_came_is_sent_again_as_it_was(client: clients.Bench) -
     sent = clients.messages(client.submit(10, "wide"), Call)
     assert [message.node for _, message in clients.messages(client.tick(10), Probe)] == [0]
     assert clients.messages(client.tell("e1", Unknown(10, 0, 0)), Call) == sent
+
+
+def submit_numbers(client: clients.Bench, **numbers: tuple[float, ...]) -> list[Any]:
+    effects: list[Any] = client.submit(10, "wide", args={}, numbers=numbers)
+    return effects
+
+
+def given_to(effects: list[Any]) -> dict[int, Any]:
+    return {call.node: decode(call.args.value) for _, call in clients.messages(effects, Call)}
+
+
+def test_numbers_for_several_functions_go_as_one_value(client: clients.Bench) -> None:
+    settle(client)
+    assert given_to(submit_numbers(client, e=(2.5, 3), a=(1,))) == {0: {0: (1,), 4: (2.5, 3)}}
+
+
+def test_numbers_go_to_each_function_of_a_dag_that_is_sent_in_parts(client: clients.Bench) -> None:
+    settle(client, SLOW)
+    assert given_to(submit_numbers(client, e=(2.5, 3), a=(1,))) == {0: ((1,), {}), 4: ((2.5, 3), {})}
+
+
+def test_so_they_do_for_what_is_left_when_it_took_long(client: clients.Bench) -> None:
+    settle(client)
+    submit_numbers(client, e=(2.5, 3), a=(1,))
+    assert given_to(answer(client, 10, SLOW[:1], given={0: encode("a's")})) == {4: ((2.5, 3), {})}
+
+
+def test_numbers_that_no_function_takes_are_refused(client: clients.Bench) -> None:
+    settle(client)
+    assert clients.outcomes(submit_numbers(client, a=(1,), nobody=(2,))) == [(10, "InvalidDag")]
 
 
 def test_another_attempt_is_sent_in_parts(client: clients.Bench) -> None:

@@ -140,6 +140,7 @@ class Recorder:
     def submitted(self, client: int, call: OwnedCall, name: str) -> int:
         """A call leaves the client; its arguments are copied before user code can change them."""
         index = self.calls[(name, call.number)] = next(self._indices)
+        call.spell_out()
         args = {
             node: Args(given.value.copied() if given.value.buffers else given.value, given.refs, given.inline)
             for node, given in call.args.items()

@@ -58,6 +58,8 @@ STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 NUMBERS = frozenset((type(None), bool, int, float))
 """Types whose pickle has neither names nor buffers."""
+Numbers = tuple[float | None, ...]
+"""Arguments of these types: nobody can change them."""
 REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
 """What pickle itself raises; all else comes from code that it calls, or that is called amid it."""
 _NO_BUFFERS: list[memoryview] = []

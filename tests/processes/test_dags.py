@@ -603,6 +603,22 @@ def test_a_short_dag_says_the_same_before_and_after_it_becomes_one_task():
     assert all(future.timings["run"] <= future.timings["total"] for future in futures)
 
 
+@pytest.mark.parametrize("given", [1, [True, None, 2.5, 2**70], [], "text", [[1], 2]])
+def test_arguments_by_name_arrive_as_they_were_when_the_call_was_made(given):
+    names = ["named1", "named2", "named3"]
+    first, second, third = (cb.function(lambda *args: [*args], name=name) for name in names)
+    dag, row = cb.dag("named", [[first, second] >> third]), given if isinstance(given, list) else [given]
+
+    def ran_as_one():
+        changed = [7]
+        future = dag(named1=given, named3=changed)
+        changed.clear()
+        assert repr(future.get(LIMIT)) == repr([7, row, []])
+        return future._result.steps[0].laps is not None
+
+    eventually(ran_as_one)
+
+
 def test_an_error_in_a_short_dag_names_the_function():
     dag = cb.dag("short-fail", load >> fail)
     for _ in range(10):

@@ -306,6 +306,13 @@ def test_a_function_of_a_dag_is_run_again_by_its_name(tmp_path: Path) -> None:
         cb.replay(future, node="other")
 
 
+def test_numbers_that_a_function_of_a_dag_is_given_by_name_are_recorded(tmp_path: Path) -> None:
+    chain = cb.dag("chain", cb.function(increment) >> cb.function(fail))
+    with cb.record(tmp_path / "r"):
+        future = chain(increment=4)
+    assert cb.replay(future, node="increment") == 5
+
+
 def test_a_function_that_a_failed_call_did_not_come_to_is_not_said_to_be_unknown(tmp_path: Path) -> None:
     chain = cb.dag("chain", cb.function(fail) >> cb.function(increment))
     with cb.record(tmp_path / "r"):

@@ -28,7 +28,7 @@ from cloudburst_runtime.messages import (
     Trail,
 )
 from cloudburst_runtime.scheduler.dag import Topology
-from cloudburst_runtime.values import Value
+from cloudburst_runtime.values import Numbers, Value, encode_numbers
 
 if TYPE_CHECKING:
     from cloudburst_runtime.client.fusing import Fusing
@@ -99,6 +99,9 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         ``"function"`` or ``"dag"``, its name, and a DAG that the result is fed into.
     args
         Fixed arguments by node name; None stands for the only source.
+    numbers
+        The same as they were given, if all are numbers and for nodes by name: until `spell_out`, which a DAG
+        that is sent as one task does without (`fusing`).
     depends
         Calls of this client whose results are arguments here: number → where each goes.
     arrived
@@ -184,6 +187,13 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     ahead: int = 0
     relays: tuple[PeerName, ...] = ()
     arrived: tuple[Result, ...] = ()
+    numbers: Mapping[str, Numbers] = _NOTHING
+
+    def spell_out(self) -> None:
+        """Have all fixed arguments in ``args``."""
+        if self.numbers:
+            self.args = {name: Args(encode_numbers(given)) for name, given in self.numbers.items()}
+            self.numbers = _NOTHING
 
     @property
     def lease_key(self) -> LeaseKey:

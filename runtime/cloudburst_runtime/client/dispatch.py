@@ -14,7 +14,7 @@ import msgspec
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Held, OwnedCall
-from cloudburst_runtime.client.fusing import NO_ARGS, in_one
+from cloudburst_runtime.client.fusing import NO_ARGS, in_one, numbers_in_one
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.client.silence import Silence
 from cloudburst_runtime.config import Config
@@ -148,7 +148,11 @@ class Dispatcher:
             If the arguments do not fit the nodes of the plan.
         """
         assert held.fusing is not None
-        args = in_one(_args_by_node(call, held))
+        numbers, names = call.numbers, held.names
+        if numbers and numbers.keys() <= names.keys():
+            args = numbers_in_one(dict(zip(map(names.__getitem__, numbers), numbers.values(), strict=True)))
+        else:
+            args = in_one(_args_by_node(call, held))
         call.args_by_node, call.args = call.args, {None: args}
         return self.send_plain(call, held.fusing.fused, floor, now)
 
@@ -401,6 +405,7 @@ def again(send: Send, asked: int) -> Send:
 
 
 def _args_by_node(call: OwnedCall, held: Held) -> dict[int, Args]:
+    call.spell_out()
     sources, names = held.topology.sources, held.names
     by_node: dict[int, Args] = {}
     for name, args in call.args.items():

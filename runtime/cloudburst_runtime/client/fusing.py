@@ -7,6 +7,7 @@ take long gives back what there is, and the rest of that call runs apart (`execu
 
 from __future__ import annotations
 
+import pickle
 from operator import attrgetter
 
 from cloudburst_runtime.client.calls import Held, OwnedCall
@@ -14,11 +15,11 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.messages import Args, Inline, Lease, Result
 from cloudburst_runtime.scheduler.dag import fused
-from cloudburst_runtime.values import encode
+from cloudburst_runtime.values import Numbers, Value, encode
 
 CALLS_MAX = 64
 """After how many short calls in a row a DAG is fused at the latest, however often that was a mistake."""
-NO_ARGS = encode(((), {}))
+NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
 
 _value, _inline = attrgetter("value"), attrgetter("inline")
 
@@ -83,11 +84,22 @@ class Fusing:
 
 
 def in_one(by_node: dict[int, Args]) -> Args:
-    """The arguments of several nodes, as those of one task.
+    """The arguments of several nodes, as those of one task: each in the slot of its node.
 
     Examples
     --------
     >>> [inline.slot for inline in in_one({0: Args(NO_ARGS), 3: Args(NO_ARGS)}).inline]
     [0, 3]
     """
-    return Args(NO_ARGS, [], list(map(Inline, by_node, map(_value, by_node.values()))))
+    return Args(NO_NUMBERS, [], list(map(Inline, by_node, map(_value, by_node.values()))))
+
+
+def numbers_in_one(by_node: dict[int, Numbers]) -> Args:
+    """The same of numbers. No function can change them for another, so they are one value.
+
+    Examples
+    --------
+    >>> pickle.loads(numbers_in_one({0: (1, 2.5), 3: ()}).value.data)
+    {0: (1, 2.5), 3: ()}
+    """
+    return Args(Value(pickle.dumps(by_node, 5)))

@@ -15,7 +15,7 @@ from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.laps import course_of, times_of, unfolded
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Laps, Step, Trail, Trigger
-from cloudburst_runtime.values import Value
+from cloudburst_runtime.values import Numbers, Value, decode, encode_numbers
 
 _NO_TRAIL: Trail = {}
 """Of the many that have none: one, which nobody changes."""
@@ -83,14 +83,16 @@ class Walk:
     Parameters
     ----------
     task
-        Its function is a `Fused` one; its arguments are those of the nodes, each in the slot of its number.
+        Its function is a `Fused` one; its arguments are those of the nodes (`client.fusing.in_one`).
 
     Attributes
     ----------
     whole
         That task.
-    fixed, values
-        By node, the arguments that it is given, and what it gave.
+    fixed, numbers
+        By node, the arguments that it is given: encoded, or as they are.
+    values
+        What each has given.
     gave
         What came of the function whose turn it is: to be set before the next one.
     failure
@@ -115,23 +117,24 @@ class Walk:
         self._known = task.function.whole
         self._fused = task.function
         self.fixed: dict[int | str, Value] = dict(map(_slot_and_value, task.args.inline))
+        self.numbers: dict[int, Numbers] = decode(task.args.value)
         self.values: dict[int, Value] = {}
-        self._numbers: list[float] = []
+        self._laps: list[float] = []
         self._shown: dict[int, Outcome] = {}
 
     def __iter__(self) -> Iterator[Turn]:
         """Each function after those that feed it."""
-        task, values, numbers, left_ms = self.whole, self.values, self._numbers, self._fused.apart_ms
+        task, values, laps, left_ms = self.whole, self.values, self._laps, self._fused.apart_ms
         for turn in self._fused.turns:
             task.doing = node = turn[0]
             yield turn
             value, started, ended, decode_ms = self.gave
             if value is None:
-                numbers += (started, ended, decode_ms, 0)
+                laps += (started, ended, decode_ms, 0)
                 return
             values[node] = value
             nbytes = value.nbytes if value.buffers or value.shared else len(value.data)
-            numbers += (started, ended, decode_ms, nbytes)
+            laps += (started, ended, decode_ms, nbytes)
             left_ms -= ended - started
             if left_ms < 0:
                 return
@@ -150,7 +153,7 @@ class Walk:
             self.whole.id._replace(node=node),
             header,
             "running",
-            Args(self.fixed[node]) if node in self.fixed else None,
+            Args(self.fixed.get(node) or encode_numbers(self.numbers.get(node, ()))),
             True,
             known,
             known.plan.nodes[node],
@@ -163,8 +166,8 @@ class Walk:
 
     def outcome(self, stdout: str = "", stderr: str = "") -> Outcome:
         """What came of the whole; what was printed besides counts for the last function."""
-        fused, started, ended = self._fused, self._numbers[0], self.gave[2]
-        laps = Laps(fused.course, self._numbers)
+        fused, started, ended = self._fused, self._laps[0], self.gave[2]
+        laps = Laps(fused.course, self._laps)
         steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]
         value = self.values.get(self._known.topology.sink)
         if value is None or stdout or stderr or self._shown:

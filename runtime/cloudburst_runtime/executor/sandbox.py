@@ -53,7 +53,6 @@ LONG_MS = 0.5
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
 
-_NO_ARGUMENTS: tuple[Any, dict[str, Any]] = (), {}
 _value = attrgetter("value")
 
 
@@ -206,7 +205,8 @@ class Sandbox:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
         to make a task and an outcome. None of them has a library."""
         walk, where, streams = Walk(task), self.whereabouts, self.streams
-        fixed, values, out, err = walk.fixed, walk.values, streams.stdout, streams.stderr
+        fixed, numbers, values = walk.fixed, walk.numbers, walk.values
+        out, err = streams.stdout, streams.stderr
         for node, key, sources in walk:
             failure = value = None
             began = started = monotonic() * 1000.0
@@ -215,7 +215,7 @@ class Sandbox:
                 if loaded is None or where.strayed or loaded.context is not where.context:
                     loaded = self._make_ready(fused.members[node])
                     began = started = monotonic() * 1000.0
-                args, kwargs = decode_own(fixed[node]) if node in fixed else _NO_ARGUMENTS
+                args, kwargs = decode_own(fixed[node]) if node in fixed else (numbers.get(node, ()), {})
                 if sources:
                     args = _followed_by(args, map(values.__getitem__, sources))
                 if self.seeds is not None:
