@@ -157,6 +157,21 @@ def test_who_is_roused_is_told_nothing_and_looks(pair: Pair) -> None:
     assert arrive(here, 1) == [Received("c1", Done(1))]
 
 
+def test_a_ring_before_a_message_does_not_keep_the_next_one_out_of_memory(
+    pair: Pair, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    here, there = pair
+    assert not there.is_looked_at_by("e1")
+    there.rouse("e1")
+    there.send("e1", Done(1))
+    assert arrive(here, 1) == [Received("c1", Done(1))]
+    sent = through_sockets(there, monkeypatch)
+    look(here)
+    assert there.is_looked_at_by("e1")
+    there.send("e1", Done(2))
+    assert (arrive(here, 1), sent) == ([Received("c1", Done(2))], [])
+
+
 def test_what_is_handed_over_is_kept_until_it_was_read(pair: Pair) -> None:
     here, there = pair
     look(here)  # all the same it goes through the socket, where one can see what was read

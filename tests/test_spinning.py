@@ -403,6 +403,31 @@ def test_a_look_in_vain_now_and_then_does_not_end_the_looking() -> None:
             assert answered_after(machine, spin, pause) >= 40.0
 
 
+def test_who_had_given_up_looks_again_at_once_if_that_said_nothing_of_the_next() -> None:
+    tries = Tries()
+    for _ in range(MISSES_MAX):
+        tries.missed()
+    assert not tries.may_look(100.0)
+    tries.renew()
+    assert tries.may_look(100.0)
+
+
+def test_there_is_room_while_others_have_processors_of_their_own() -> None:
+    machine = Machine()
+    spin = machine.spin()
+    for breaks, has_room in (([], True), ([100.0], False), ([], True)):
+        for _ in range(3):
+            machine.break_us, machine.ready_at = list(breaks), machine.now + 50.0
+            assert spin.wait(-1) == READY
+        assert spin.has_room == has_room
+
+
+def test_there_is_no_room_on_a_machine_without_time_to_spare() -> None:
+    spin = Machine(ready_at=50.0).spin(allowed=lambda: False)
+    assert spin.wait(-1) == READY
+    assert not spin.has_room
+
+
 def test_a_battery_is_noticed(tmp_path: Path) -> None:
     assert not on_battery(tmp_path)
     (tmp_path / "BAT0").mkdir()

@@ -58,3 +58,45 @@ def test_calls_hops_and_writes_are_right_where_all_look_also_after_a_kill(alone)
             assert seen == cb.get(f"seen{number}") == number
             if number == 300:
                 os.kill(pid, signal.SIGKILL)
+
+
+class Noticed:
+    """Says when it is encoded."""
+
+    def __init__(self, happened):
+        self.happened = happened
+
+    def __reduce__(self):
+        self.happened.append("encoded")
+        return int, ()
+
+
+@pytest.mark.parametrize(("has_room", "expected"), [(True, ["woken", "encoded"]), (False, ["encoded"])])
+def test_an_executor_is_woken_before_the_arguments_are_encoded(alone, monkeypatch, has_room, expected):
+    with cb.up(executors=1) as client:
+        same, other = cb.function(lambda x: x, name="same"), cb.function(lambda x: x, name="other")
+        dag, hub, happened = cb.dag("both", same >> other), client._shell.hub, []
+        rouse = hub.rouse
+        monkeypatch.setattr(hub, "rouse", lambda peer: happened.append("woken") or rouse(peer))
+        for call in (
+            same,
+            dag,
+            lambda given: dag(same=given),
+            lambda given: dag(given, timeout=60),
+        ):
+            assert call(0).get(timeout=60) == 0
+            happened.clear()
+            hub.spin.has_room = has_room
+            assert call(Noticed(happened)).get(timeout=60) == 0
+            assert happened == expected
+
+
+@pytest.mark.parametrize(("brief", "misses"), [(True, 0), (False, 5)])
+def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypatch, brief, misses):
+    with cb.up(executors=1) as client:
+        same, shell = cb.function(lambda x: x, name="same"), client._shell
+        same(0).get(timeout=60)
+        monkeypatch.setattr(shell.core, "was_brief", lambda: brief)
+        shell.hub.spin.has_room, shell.hub.spin.tries.misses = True, 5
+        shell.forewarn("function", "same")
+        assert shell.hub.spin.tries.misses == misses

@@ -41,7 +41,7 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
 )
-from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run
+from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, are_brief, cancels, count_run
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.recovery import LOST_TIMER, Recovery
@@ -70,6 +70,7 @@ from cloudburst_runtime.messages import (
     Revoke,
     Running,
     Standstill,
+    Step,
     Unknown,
 )
 from cloudburst_runtime.trails import steps_of, trail_of
@@ -132,6 +133,7 @@ class ClientCore:
         )
         self._deadlines: list[tuple[Millis, int]] = []
         self._tick_armed = False
+        self._last: list[Step] = []
         self._changes: list[Register | DefineDag | DeleteDag] = []
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
             Result: self._on_result,
@@ -159,6 +161,18 @@ class ClientCore:
     def held(self, keys: list[str]) -> list[AnyLattice | None] | None:
         """What is read of keys without a session, if it is known here (`Requests.held`)."""
         return self.requests.held(keys, self.floor)
+
+    def to_wake(self, kind: str, target: str) -> PeerName | None:
+        """Who is worth waking for a call that is being made, if anybody; it changes nothing.
+
+        While other calls are under way, executors are awake.
+        """
+        held = None if self.calls else self.leases.held.get((kind, target, None, ()))
+        return None if held is None else self.dispatcher.foresee(held)
+
+    def was_brief(self) -> bool:
+        """Whether each function of the call that ended last was over in a moment."""
+        return are_brief(self._last)
 
     def start(self, now: Millis) -> Effects:
         """A client begins with nothing to do."""
@@ -334,7 +348,7 @@ class ClientCore:
             held.fusing.note(message)
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
-        held.last = message.steps
+        held.last = self._last = message.steps
         if held.alike:
             note_unasked(held)
         if held.brief < BRIEF_MIN or held.warmth is not None:

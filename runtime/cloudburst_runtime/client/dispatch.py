@@ -20,10 +20,11 @@ from cloudburst_runtime.client.silence import Silence
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
+from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.levels import REPEATABLE
 from cloudburst_runtime.messages import Args, Call, Cancel, Header, Session, Step, Trigger
 from cloudburst_runtime.scheduler.dag import Topology, alone
-from cloudburst_runtime.scheduler.policy import assign, deal, least, spread
+from cloudburst_runtime.scheduler.policy import assign, deal, least, pick, spread
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector
 
@@ -40,6 +41,8 @@ BRIEF_MS = 0.02
 wake another one up only costs some."""
 BRIEF_MIN = 16
 """So many such calls in a row, and the next ones are taken for such, too."""
+STEPS_MAX = 32
+"""So many steps of a call tell what its functions are like."""
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
 
@@ -155,6 +158,15 @@ class Dispatcher:
             args = in_one(_args_by_node(call, held))
         call.args_by_node, call.args = call.args, {None: args}
         return self.send_plain(call, held.fusing.fused, floor, now)
+
+    def foresee(self, held: Held) -> PeerName | None:
+        """Where the next call on a lease will begin if no other is under way; None: that cannot be told."""
+        lease, source = held.lease, held.topology.sources[0]
+        if lease.policy == "locality":
+            return lease.placement[source][0] if held.warmth is None else None
+        if lease.policy == "random":
+            return None
+        return pick(lease.placement[source], self.load, lease.policy, self._uniform, self._turn + 1 + source)
 
     def _begin(self, call: OwnedCall, held: Held, floor: Vector, probe_at: Millis) -> Header:
         """A plain call of one node is under way, to the executor that suits it."""
@@ -316,6 +328,11 @@ def count_run(held: Held, short_ms: Millis) -> None:
 def is_brief(steps: list[Step]) -> bool:
     """Whether a call was over in a moment."""
     return bool(steps) and steps[-1].ended - steps[0].started <= BRIEF_MS
+
+
+def are_brief(steps: list[Step]) -> bool:
+    """Whether each function of a call was over in a moment; of very many, the first ones."""
+    return max(times_of(steps[:STEPS_MAX]), default=math.inf) <= BRIEF_MS
 
 
 def cancels(header: Header) -> Effects:

@@ -174,6 +174,21 @@ class ClientShell:
         """A number for the next call."""
         return next(self._numbers)
 
+    def forewarn(self, kind: str, target: str) -> None:
+        """A call is being made: its executor wakes up while the arguments are encoded.
+
+        If the functions of the last one took no time, its answer was late only as processors slept: that is
+        no reason to stop looking, which would keep them asleep.
+        """
+        spin = self.hub.spin
+        peer = self.core.to_wake(kind, target) if spin is not None and spin.has_room else None
+        if spin is None or peer is None or self.closed_because or self.loop.amid():
+            return
+        if not self.hub.is_looked_at_by(peer):
+            self.loop.rouse(peer)
+        if spin.tries.misses and self.core.was_brief():
+            spin.tries.renew()
+
     def settled(self, value: Value) -> Value:
         """The same value, whatever its owner does to his arrays from now on; or a MemoryError."""
         return (None if self.loop.amid() else self.arena.shared(value)) or copied(value)

@@ -25,7 +25,7 @@ STRANGER_BYTES_MAX = 4096
 LARGE_BYTES = 131_072
 """A message from here on is read into a buffer of its own, and its arrays are views of that."""
 
-_length = struct.Struct("<I")
+_length, _two_lengths = struct.Struct("<I"), struct.Struct("<II")
 length_bytes = _length.pack
 
 
@@ -108,12 +108,12 @@ class Connection:
     def receive(self) -> list[Any] | None:
         """The messages that are here; None at the end of the stream."""
         messages = self._receive()
-        if self.line is not None:
-            earlier = self.take()  # it was put there before what has just been read was sent
-            if earlier:
-                messages = [*earlier, *(messages or ())]
+        line = self.line
+        if line is not None:
+            if line.words[line.into]:  # it was put there before what has just been read was sent
+                messages = [*self.take(), *(messages or ())]
             if not self.rest and self.large is None:
-                self.line.took(self.read)
+                line.took(self.read)
         return messages
 
     def take(self) -> list[Any]:
@@ -153,6 +153,9 @@ class Connection:
         size = len(data)
         if size > 4 and _length.unpack_from(data)[0] == size - 4:  # the common case: one whole message
             return [unpack(data[4:])]
+        if size > 8 and _two_lengths.unpack_from(data) == (0, size - 8):  # or that behind a ring
+            self.read -= 4
+            return [unpack(data[8:])]
         return self._split(data, size)
 
     def _split(self, data: bytes, size: int) -> list[Any]:

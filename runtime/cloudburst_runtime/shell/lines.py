@@ -148,6 +148,11 @@ class Line:
         return not self.begins or self.buffer.is_open
 
     @property
+    def is_looked_at(self) -> bool:
+        """Whether the other end looks for pieces."""
+        return self.words[self._looks] != 0
+
+    @property
     def was_taken(self) -> bool:
         """Whether the other end has what was put there last."""
         return not self.words[self.out]

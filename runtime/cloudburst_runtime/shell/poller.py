@@ -22,7 +22,7 @@ class Poller:
         self._spin: Spin | None = None
         self.lines = Lines()
 
-    def spin_for(self, limit_us: float, turns_max: int) -> None:
+    def spin_for(self, limit_us: float, turns_max: int) -> Spin | None:
         """From now on, let an eager `poll` look for so long before it sleeps; with epoll only."""
         if self._epoll is not None and limit_us:
             roaming = Roaming(turns_max, processors.leave)
@@ -34,6 +34,7 @@ class Poller:
                 processors.staying,
                 lines=self.lines,
             )
+        return self._spin
 
     def catch(self) -> list[tuple[int, int]]:
         """What comes within some microseconds, if it pays to look for that; else nothing: then `poll`."""

@@ -131,6 +131,11 @@ class Patience:
 class Tries:
     """Decides whether a wait looks, from what looks have found. Times are in microseconds.
 
+    Attributes
+    ----------
+    misses
+        How many more looks were in vain than worth it.
+
     Examples
     --------
     >>> tries = Tries()
@@ -140,10 +145,10 @@ class Tries:
     (False, True)
     """
 
-    __slots__ = ("_misses", "_rests_until", "_skips")
+    __slots__ = ("_rests_until", "_skips", "misses")
 
     def __init__(self) -> None:
-        self._misses = 0
+        self.misses = 0
         self._skips = 0
         self._rests_until = 0.0
 
@@ -156,14 +161,19 @@ class Tries:
 
     def found(self) -> None:
         """A look was worth it."""
-        if self._misses:
-            self._misses -= 1
+        if self.misses:
+            self.misses -= 1
+
+    def renew(self) -> None:
+        """Those in vain say nothing of the next."""
+        self.misses = self._skips = 0
+        self._rests_until = 0.0
 
     def missed(self) -> None:
         """Nothing came in time."""
-        self._misses += 1
-        if self._misses >= MISSES_MAX:
-            self._misses -= LOOKS_PER_BEAT
+        self.misses += 1
+        if self.misses >= MISSES_MAX:
+            self.misses -= LOOKS_PER_BEAT
             self._skips = SKIPPED_WAITS
 
 
@@ -241,6 +251,13 @@ class Spin:
         Lets whoever else needs this processor have it.
     lines
         Memory to look at, too.
+
+    Attributes
+    ----------
+    tries
+        What its looks have found.
+    has_room
+        Whether there is time to spare, and this process does not take turns with another on its processor.
     """
 
     def __init__(
@@ -257,7 +274,7 @@ class Spin:
         self._poll = poll
         self._limit_us = limit_us
         self._patience = Patience()
-        self._tries = Tries()
+        self.tries = Tries()
         self._allowed = allowed
         self._roaming = roaming
         self._stay = stay
@@ -266,7 +283,7 @@ class Spin:
         self._lines = Lines() if lines is None else lines
         self._ask_at = 0.0
         self._answer = False
-        self._passing = False
+        self._passing = self.has_room = False
         self._spent_us = 0.0
         self._found: tuple[float, int, float, float, float] | None = None
 
@@ -290,7 +307,7 @@ class Spin:
             ready = poll(0)
             if ready or watch():
                 lines.add_found(ready)
-                self._tries.found()
+                self.tries.found()
                 return ready
             give_way()
             last, now = now, clock()
@@ -326,7 +343,9 @@ class Spin:
         if now >= self._ask_at:
             self._ask_at = now + POWER_S * 1e6
             self._answer = self._allowed()
-        return self._answer and self._patience.may_look(now) and self._tries.may_look(now)
+        free = self._answer and self._patience.may_look(now)
+        self.has_room = free and not self._roaming.turns
+        return free and self.tries.may_look(now)
 
     def _look(self, now: float, spent_us: float) -> list[Any]:
         self._lines.begin()
@@ -365,9 +384,9 @@ class Spin:
             self._patience.lost(now - began - (0.0 if in_turn else given_us), now)
         elif found:
             self._patience.found()
-            self._tries.found()
+            self.tries.found()
         else:
-            self._tries.missed()
+            self.tries.missed()
         self._roaming.note(in_turn, now)
 
     def _sleep(self, timeout_s: float) -> list[Any]:

@@ -29,6 +29,7 @@ from cloudburst_runtime.shell import lines
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.poller import Poller
+from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
 
 HELD_MESSAGES_MAX = 100_000
@@ -69,6 +70,8 @@ class Hub:
         self._poller.add(self._wake_r)
         self._watched: dict[int, str] = {}
         self._handing: list[Connection] = []
+        self.spin: Spin | None = None
+        """What looks in eager waits, if anything does."""
         self.shares = True
         """Whether this process sees the memory that others of the runtime share."""
         self.entrusted: Collection[PeerName] = ()
@@ -221,6 +224,11 @@ class Hub:
                 connection.sock.send(lines.RING)
             except OSError:  # it is gone, or has enough to read
                 return
+
+    def is_looked_at_by(self, peer: PeerName) -> bool:
+        """Whether a peer is awake, and looks for what this process may send."""
+        connection = self.peers.get(peer)
+        return connection is not None and connection.line is not None and connection.line.is_looked_at
 
     def may_hand(self, peer: PeerName) -> bool:
         """Whether `hand` may be used with this peer."""
@@ -381,7 +389,7 @@ class Hub:
 
     def spin_for(self, limit_us: float, turns_max: int = 0) -> None:
         """How long eager waits may spin; after so many turns taken on one processor, leave it (0: never)."""
-        self._poller.spin_for(limit_us, turns_max)
+        self.spin = self._poller.spin_for(limit_us, turns_max)
 
     def has_news(self, peer: PeerName) -> bool:
         """Whether something that this peer has sent may not have been collected; from any thread."""
