@@ -422,6 +422,17 @@ def test_there_is_room_while_others_have_processors_of_their_own() -> None:
         assert spin.has_room == has_room
 
 
+def test_an_answer_that_is_there_at_once_may_have_been_made_on_this_processor() -> None:
+    """The kernel lets who is woken go first: to wake it sooner would only make one more turn."""
+    machine = Machine()
+    spin = machine.spin()
+    for after_us, has_room in ((20.0, True), (0.0, False), (20.0, True)):
+        for _ in range(3):
+            machine.ready_at = machine.now + after_us
+            assert (spin.catch() or spin.wait(-1)) == READY
+        assert spin.has_room == has_room
+
+
 def test_there_is_no_room_on_a_machine_without_time_to_spare() -> None:
     spin = Machine(ready_at=50.0).spin(allowed=lambda: False)
     assert spin.wait(-1) == READY

@@ -97,6 +97,6 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
         same, shell = cb.function(lambda x: x, name="same"), client._shell
         same(0).get(timeout=60)
         monkeypatch.setattr(shell.core, "was_brief", lambda: brief)
-        shell.hub.spin.has_room, shell.hub.spin.tries.misses = True, 5
+        shell.hub.spin.tries.misses = 5
         shell.forewarn("function", "same")
         assert shell.hub.spin.tries.misses == misses

@@ -180,11 +180,10 @@ class ClientShell:
         If the functions of the last one took no time, its answer was late only as processors slept: that is
         no reason to stop looking, which would keep them asleep.
         """
-        spin = self.hub.spin
-        peer = self.core.to_wake(kind, target) if spin is not None and spin.has_room else None
+        spin, peer = self.hub.spin, self.core.to_wake(kind, target)
         if spin is None or peer is None or self.closed_because or self.loop.amid():
             return
-        if not self.hub.is_looked_at_by(peer):
+        if spin.has_room and not self.hub.is_looked_at_by(peer):
             self.loop.rouse(peer)
         if spin.tries.misses and self.core.was_brief():
             spin.tries.renew()

@@ -257,7 +257,8 @@ class Spin:
     tries
         What its looks have found.
     has_room
-        Whether there is time to spare, and this process does not take turns with another on its processor.
+        Whether the last look had its processor to itself while the answer was made. One that is there at once
+        may have been made on this very processor.
     """
 
     def __init__(
@@ -308,6 +309,7 @@ class Spin:
             if ready or watch():
                 lines.add_found(ready)
                 self.tries.found()
+                self.has_room = spent_us > 0.0
                 return ready
             give_way()
             last, now = now, clock()
@@ -343,9 +345,10 @@ class Spin:
         if now >= self._ask_at:
             self._ask_at = now + POWER_S * 1e6
             self._answer = self._allowed()
-        free = self._answer and self._patience.may_look(now)
-        self.has_room = free and not self._roaming.turns
-        return free and self.tries.may_look(now)
+        if self._answer and self._patience.may_look(now):
+            return self.tries.may_look(now)
+        self.has_room = False
+        return False
 
     def _look(self, now: float, spent_us: float) -> list[Any]:
         self._lines.begin()
@@ -380,6 +383,7 @@ class Spin:
         """What a look came to: so many looks, the last break between two, and what others had of the time."""
         in_turn = looks == 2 and break_us > BREAK_US_MIN
         self._passing = found and break_us <= BREAK_US_MIN
+        self.has_room = looks > 1 and not given_us and break_us <= BREAK_US_MIN
         if break_us > BREAK_US_MAX or (in_turn and self._roaming.turns >= TURNS_MAX):
             self._patience.lost(now - began - (0.0 if in_turn else given_us), now)
         elif found:
