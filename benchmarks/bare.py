@@ -25,7 +25,7 @@ import numpy
 
 from benchmarks import work
 from benchmarks.forks import Forks
-from benchmarks.measure import Probe, timed
+from benchmarks.measure import Probe, all_but, for_each_more, timed
 from cloudburst_runtime.config import SPIN_US
 
 READ_BYTES = 65_536
@@ -130,6 +130,9 @@ class Bare(Forks):
         """On two workers in turn."""
         return self._in_turn(["increment"] * length, 1 + length)
 
+    def further_hop(self, short: int, long: int) -> Probe:
+        return for_each_more(self.chain(short), self.chain(long), long - short)
+
     def _in_turn(self, names: list[str], expected: int) -> Probe:
         here, first = self._line()
         back, second = self._line()
@@ -233,14 +236,20 @@ class Bare(Forks):
     def arrays(self, size: int, state: str) -> Probe | None:
         if state != "hot":
             return None
+        return timed(self._summing(size, work.total), expect=work.sum_of_arrays(size))
+
+    def around_sum(self, size: int) -> Probe:
+        return all_but(self._summing(size, work.time_of_total))
+
+    def _summing(self, size: int, sums: Callable[..., float]) -> Callable[[], float]:
         here, there = self._line()
         kept = {}
         for index, array in enumerate(work.new_arrays(size)):
             kept[f"array{index}"] = _shared(size)
             numpy.copyto(kept[f"array{index}"], array)
         names = list(kept)
-        self._serve(lambda: there.send(work.total(*[kept[name] for name in there.receive()])))
-        return timed(lambda: here.ask(names), expect=work.sum_of_arrays(size))
+        self._serve(lambda: there.send(sums(*[kept[name] for name in there.receive()])))
+        return lambda: float(here.ask(names))
 
 
 def _shared(size: int) -> Any:

@@ -39,7 +39,9 @@ class Case:
     rows
         Further rows: variants of a contender's usage.
     peers
-        Whether peers take part.
+        Whether peers take part, and with them plain Python.
+    bare
+        Whether that does without them.
     unit
         ``"s"``, ``"B"``, ``"core"`` or ``"/s"``.
     each
@@ -62,6 +64,7 @@ class Case:
     beside: tuple[str, tuple[Any, ...]] | None = None
     rows: tuple[Row, ...] = ()
     peers: bool = True
+    bare: bool = False
     unit: str = "s"
     each: str = ""
     series: str = ""

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from benchmarks.cases.calls import BESIDE_ZMQ
+from benchmarks.cases.chains import HOP
 from benchmarks.cases.levels import LATENCY, label
 from benchmarks.chosen import OURS, by_name, ours, row
 from benchmarks.table import figure_text
@@ -134,7 +135,7 @@ GOALS = (
         to_limit("square(increment(x))", IN_TURN),
         2.0,
     ),
-    Goal("each further hop", median("each further hop"), 45e-6, "s"),
+    Goal(HOP, median(HOP), 45e-6, "s"),
     Goal(
         "10-way fan-out and fan-in, to ten messages in two pieces", to_limit("10 at once and their sum"), 2.5
     ),

@@ -10,6 +10,8 @@ from typing import Any
 
 from benchmarks import large_put, runs
 from benchmarks.cases import spins
+from benchmarks.cases.arrays import AROUND
+from benchmarks.cases.chains import HOP
 from benchmarks.cases.stages import GROUP, PUT_BYTES, TOTAL, WHOLES, put_title, title
 from benchmarks.chosen import ours, row
 from benchmarks.goals import AWAITED, in_plain_python, verdicts
@@ -55,13 +57,14 @@ system call; else through a socket, as the machine's ping-pong does, and a proce
 rest is Python at work in the client and the executor, one after the other, so it cannot be faster than the
 interpreter: a few dozen function calls in each process, every one run once, as fast as the caches allow.
 
-To be woken takes longer than any of that. So a caller looks for up to {spin} µs whether its answer has come
-before it lets the kernel put it to sleep
-([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)), and a short call has one process to
+To be woken takes longer than any of that. So a client wakes the executor first, and encodes the call
+meanwhile: that system call is most of **encode**. And a caller looks for up to {spin} µs whether its answer
+has come before it lets the kernel put it to sleep
+([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)), so a short call has one process to
 wake where the ping-pong has two. Executors and stores sleep as soon as they have nothing to do. A call that
 takes longer than the look, or on a machine whose cores are all taken, has its caller to wake as well.
 
-{looking}{longer}{put}## What tracing costs when it is off
+{looking}{longer}{floors}{put}## What tracing costs when it is off
 
 Nothing. A runtime that is started with `trace=True` puts its stamps in front of the core, the socket's
 `wait` and the sandbox, once, when a process starts
@@ -103,6 +106,17 @@ why it has to be asked for.
 
 """
 
+FLOORS_TEXT = """\
+## What the machine leaves of two goals
+
+Two goals are times, not ratios: 45 µs for a hop, and 250 µs around the sum of 80 MB. This is what processes
+need for the same that only pass a message on, what plain Python needs (see below), and what we do. The sum
+says how long it took, and that is left out.
+
+{table}
+
+"""
+
 PUT_TEXT = """\
 ## The stages of a put of {megabytes} MB
 
@@ -126,11 +140,14 @@ some of them with executors that spun.
 
 AWAKE = "What it takes with executors that stay awake is in the table on looking"
 WHY = {
-    "10-way": "the eleven functions run as one task, and each has its arguments decoded, its result encoded "
-    "and its times noted (**between**); the client encodes the arguments of ten (**encode**). The limit is "
-    "ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
+    "10-way": "the eleven functions run as one task, and each has its result encoded and its times noted "
+    "(**between**). Where that outlasts the caller's look, the caller has to be woken (**reply**). The limit "
+    "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
-    "has nine of the first and ten of the others. A hop is mostly a wake-up. " + AWAKE,
+    "has nine of the first and ten of the others. The kernel wakes the next executor on the other core or on "
+    "the same one. On the other, the wake-up alone takes most of the goal (the table on what the machine "
+    "leaves). On the same, where plain Python stays, it waits for all that the one before does for a step, "
+    "also for what is kept for a repetition and counted. " + AWAKE,
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
     "cores that three processes share; each call has a future, a header and retries of its own",
     "shared counter": "it is a call that writes: the stages of a no-op, and within **run** a write "
@@ -144,7 +161,8 @@ WHY = {
     "then the sums take the same time. What is beyond is a call with ten references, as **10 × 10 KB, hot** "
     "is, in processes whose code and data 80 MB have driven out of the processors' caches. No "
     "stage stands out: each takes several times what it does of a no-op, and the client, which does not spin "
-    "for milliseconds, has to be woken (in **pack**)",
+    "for milliseconds, has to be woken (in **pack**). Plain Python, with one message each way and no future, "
+    "takes most of the goal for that (the table on what the machine leaves)",
     "its p99": "the slowest of a hundred calls is slow for what else the machine does meanwhile, and a call "
     "has more time than a ping-pong to meet it",
     "with `await`": "it is the call that `.get()` waits for, and a turn of the event loop",
@@ -152,8 +170,8 @@ WHY = {
     "processor, and a sync of the disk",
     "no-op call, to": "the sum of the stages of a no-op that are not **request** and **reply**",
     "on two executors": "the stages of a no-op, from **receive** to **pack**, twice, a **hop**, "
-    "and the client's. Three processes are woken one after the other (**request**, **hop**, **reply**), "
-    "as in the limit, and each finds its caches cold. " + AWAKE,
+    "and the client's. Where that outlasts the caller's look, three processes are woken one after the other "
+    "(**request**, **hop**, **reply**), as in the limit, and each finds its caches cold. " + AWAKE,
     "at dsrr": "what was read, in which version and where it is kept, is noted at each read and travels "
     "along, which takes the time of some more reads; the functions of the case do nothing but read",
     "more functions": "client and executor execute as many bytecodes as with one function "
@@ -195,6 +213,7 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
         spin=SPIN_US,
         looking=_looking(result),
         longer=_longer(result),
+        floors=_floors(result),
         put=_put(result),
         goals="\n".join(_goals(result)),
         machines=MACHINES_TEXT.format(table="\n".join(runs.table(known))) if known else "",
@@ -235,6 +254,15 @@ def _looking(result: dict[str, Any]) -> str:
     columns = ["by default", *(f"`spin_us={spin}`" for spin in spins.SPINS.values())]
     head = [f"| | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
     return LOOKING_TEXT.format(table="\n".join([*head, *lines]))
+
+
+def _floors(result: dict[str, Any]) -> str:
+    """The section on what others need where a goal is a time; empty if that was not measured."""
+    roles = {"limit": "on two cores", "beside": "on one", "bare": "plain Python", "ours": "cloudburst-nb"}
+    rows = {name: [row(result, name, role=role) for role in roles] for name in (HOP, AROUND)}
+    lines = [f"| {name} | {' | '.join(map(_median, found))} |" for name, found in rows.items() if all(found)]
+    head = [f"| | {' | '.join(roles.values())} |", "|---|" + "---:|" * len(roles)]
+    return FLOORS_TEXT.format(table="\n".join([*head, *lines])) if lines else ""
 
 
 def _put(result: dict[str, Any]) -> str:

@@ -16,6 +16,7 @@ import mmap
 import os
 import pickle
 import socket
+import struct
 import tempfile
 from collections.abc import Iterator
 from functools import partial
@@ -25,9 +26,10 @@ import numpy
 
 from benchmarks import work
 from benchmarks.forks import Forks
-from benchmarks.measure import Probe, timed
+from benchmarks.measure import Probe, all_but, for_each_more, timed
 
 MESSAGE = b"x" * 64
+SECONDS = struct.Struct("d")
 CHUNK_MESSAGES = 1024
 READ_BYTES = 65_536
 
@@ -87,6 +89,13 @@ for child in children:
 
     def ring(self, hops: int, cores: str) -> Probe:
         """A message through so many processes, one after the other, and back."""
+        return pinned(self._ring(hops, cores), cores)
+
+    def further_hop(self, short: int, long: int, cores: str) -> Probe:
+        """What a longer ring takes more, for each process."""
+        return pinned(for_each_more(self._ring(short, cores), self._ring(long, cores), long - short), cores)
+
+    def _ring(self, hops: int, cores: str) -> Probe:
         first, incoming = socket.socketpair()
         out = first
         for hop in range(hops):
@@ -96,7 +105,7 @@ for child in children:
             left.close()
             incoming = right
         self._kept += [out, incoming]
-        return pinned(timed(lambda: (out.send(MESSAGE), incoming.recv(READ_BYTES))), cores)
+        return timed(lambda: (out.send(MESSAGE), incoming.recv(READ_BYTES)))
 
     def scatter(self, width: int, cores: str) -> Probe:
         """So many messages to two processes, sent as one to each; one collects the answers."""
@@ -135,6 +144,24 @@ for child in children:
             return back
 
         return pinned(timed(once, expect=count, each=count), cores)
+
+    def around_sum(self, size: int, cores: str) -> Probe:
+        """A ping-pong with a process that sums ten arrays before it answers; without the time of that."""
+        here, there = socket.socketpair()
+
+        def serve() -> None:
+            kept = work.new_arrays(size)
+            while there.recv(READ_BYTES):
+                there.send(SECONDS.pack(work.time_of_total(*kept)))
+
+        def once() -> float:
+            here.send(MESSAGE)
+            return float(SECONDS.unpack(here.recv(READ_BYTES))[0])
+
+        self._fork(serve, _core(cores, 1))
+        there.close()
+        self._kept.append(here)
+        return pinned(all_but(once), cores)
 
     # ------------------------------------------------------------ memory
 

@@ -130,6 +130,45 @@ def timed(
     return block
 
 
+def for_each_more(less: Probe, more: Probe, count_more: int) -> Probe:
+    """What one probe takes longer than another, for each of so many things more; sample by sample in turn, as
+    the machine drifts.
+
+    Examples
+    --------
+    >>> for_each_more(lambda count, seconds: [1.0], lambda count, seconds: [7.0], 3)(2, 60.0)
+    [2.0, 2.0]
+    """
+
+    def block(count: int, seconds: float) -> list[float]:
+        samples: list[float] = []
+        enough = time.perf_counter() + seconds
+        while (len(samples) < count and time.perf_counter() < enough) or not samples:
+            [short], [long] = less(1, seconds), more(1, seconds)
+            samples.append((long - short) / count_more)
+        return samples
+
+    return block
+
+
+def all_but(call: Callable[[], float]) -> Probe:
+    """A probe that takes the time of a call, without the seconds that it returns.
+
+    Examples
+    --------
+    >>> all_but(lambda: 60.0)(1, 1.0)[0] < 0
+    True
+    """
+    said: list[float] = []
+    whole = timed(lambda: said.append(call()))
+
+    def block(count: int, seconds: float) -> list[float]:
+        said.clear()
+        return [took - part for took, part in zip(whole(count, seconds), said, strict=True)]
+
+    return block
+
+
 def check(result: object, expected: object) -> None:
     """Raise if a contender computed something else."""
     if result != expected:

@@ -17,7 +17,7 @@ from typing import Any, ClassVar
 from benchmarks import dags, large_put, pauses, stores, work
 from benchmarks.clients import close_all, shared
 from benchmarks.contender import Contender
-from benchmarks.measure import Probe, timed
+from benchmarks.measure import Probe, all_but, for_each_more, timed
 from benchmarks.writers import Writers
 
 Call = Callable[[], Any]
@@ -210,18 +210,8 @@ cb.down()
         return lambda: dag(1)
 
     def further_hop(self, short: int, long: int) -> Probe:
-        """What a longer chain takes more, for each link; call by call in turn, as the machine drifts."""
-        probes = self.chain(short), self.chain(long)
-
-        def block(count: int, seconds: float) -> list[float]:
-            samples: list[float] = []
-            enough = time.perf_counter() + seconds
-            while (len(samples) < count and time.perf_counter() < enough) or not samples:
-                [less], [more] = (probe(1, seconds) for probe in probes)
-                samples.append((more - less) / (long - short))
-            return samples
-
-        return block
+        """What a longer chain takes more, for each link."""
+        return for_each_more(self.chain(short), self.chain(long), long - short)
 
     def fan(self, width: int) -> Probe:
         call = self.fanning(width)
@@ -262,12 +252,19 @@ cb.down()
             lambda: call().get(), expect=work.sum_of_arrays(size), before=store if state == "cold" else None
         )
 
+    def around_sum(self, size: int) -> Probe:
+        """What a call that sums hot arrays takes besides the sum."""
+        call = self._stored_arrays(size, work.time_of_total)[0]
+        return all_but(lambda: call().get())
+
     def summing(self, size: int) -> Call:
         return self._stored_arrays(size)[0]
 
-    def _stored_arrays(self, size: int) -> tuple[Call, Callable[[], None]]:
+    def _stored_arrays(
+        self, size: int, sums: Callable[..., float] = work.total
+    ) -> tuple[Call, Callable[[], None]]:
         """What sums ten arrays of the store, and what puts new ones in their place."""
-        total = self._function("total", work.total)
+        total = self._function(sums.__name__, sums)
         arrays = work.new_arrays(size)
         kept: list[str] = []
 

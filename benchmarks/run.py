@@ -73,7 +73,7 @@ def entries(case: Case, peers: Iterable[str]) -> list[Entry]:
         for role, limit in (("limit", case.limit), ("beside", case.beside))
         if limit is not None
     ]
-    if case.peers and case.limit is not None and case.probe in vars(contender_class(BARE)):
+    if (case.peers or case.bare) and case.limit is not None and case.probe in vars(contender_class(BARE)):
         rows.append(Entry(BARE, contender_class(BARE).label, BARE, case.probe, case.args, {}))
     ours = [Entry(OURS, contender_class(OURS).label, "ours", case.probe, case.args, case.options)]
     others = [

@@ -6,6 +6,7 @@ Law: a module that every worker can import, with nothing in it but this work.
 from __future__ import annotations
 
 import dataclasses
+import time
 from typing import Any
 
 import numpy
@@ -37,6 +38,13 @@ def add(*numbers: int) -> int:
 def total(*arrays: Any) -> float:
     """The sum of all elements of some arrays."""
     return float(sum(array.sum() for array in arrays))
+
+
+def time_of_total(*arrays: Any) -> float:
+    """The seconds that `total` takes."""
+    began = time.perf_counter()
+    total(*arrays)
+    return time.perf_counter() - began
 
 
 def item() -> Any:

@@ -327,7 +327,8 @@ def test_limits_answer_and_give_the_cores_back(cores: str) -> None:
     made = machine.Machine()
     try:
         probes = [made.ring(3, cores), made.scatter(10, cores), made.flood(2_500, cores)]
-        assert [len(probe(3, 60.0)) for probe in probes] == [3, 3, 3]
+        probes += [made.further_hop(2, 4, cores), made.around_sum(8_000, cores)]
+        assert [len(probe(3, 60.0)) for probe in probes] == [3] * 5
     finally:
         made.stop()
     assert machine.available() == before
@@ -341,6 +342,7 @@ def test_plain_python_computes_what_the_systems_do() -> None:
         probes = [made.noop(), made.square_increment(), made.fan(10), made.burst(100), made.counter()]
         probes += [made.chain(length) for length in (1, 2, 5, 20)]
         probes += [made.put(8), made.put(100_000), made.arrays(8_000, "hot")]
+        probes += [made.further_hop(2, 4), made.around_sum(8_000)]
         assert [len(probe(3, 60.0)) for probe in probes if probe is not None] == [3] * len(probes)
     finally:
         made.stop()
@@ -471,12 +473,12 @@ def test_a_case_runs_against_a_real_runtime_and_failures_become_notes(tmp_path: 
 @pytest.mark.processes
 def test_cases_with_probes_of_their_own_run_against_a_real_runtime() -> None:
     wanted = [*chosen(FULL, "after 100 µs"), *chosen(FULL, "put of 8 MB")]
-    wanted += chosen(FULL, "pyzmq")
+    wanted += [*chosen(FULL, "pyzmq"), *chosen(FULL, "all but the sum")]
     result = run.Bench(TINY, [], lambda line: None).run(
         dataclasses.replace(case, rounds=1) for case in wanted
     )
-    assert [case["notes"] for case in result["cases"]] == [{}] * 8
-    assert [len(case["rows"]) for case in result["cases"]] == [3, 3, 1, 1, 2, 1, 1, 2]
+    assert [case["notes"] for case in result["cases"]] == [{}] * 9
+    assert [len(case["rows"]) for case in result["cases"]] == [3, 3, 1, 1, 2, 1, 1, 2, 4]
     assert all(row["p50"] > 0 for case in result["cases"] for row in case["rows"])
 
 

@@ -133,6 +133,15 @@ def test_the_page_says_what_looks_of_each_length_gain_and_cost() -> None:
     assert "gains and costs" not in latency_page.page(result_of(*STAGED))
 
 
+def test_the_page_says_what_the_machine_leaves_of_goals_that_are_times() -> None:
+    [hop] = chosen(FULL, "Compositions: each further hop")
+    rows = zip(run.entries(hop, PEERS), (30, 9, 10, 76), strict=True)
+    page = latency_page.page(result_of(*STAGED, run.describe(hop, [(e, [[us * US]]) for e, us in rows], {})))
+    assert "| | on two cores | on one | plain Python | cloudburst-nb |" in page
+    assert "| each further hop | 30.0 µs | 9.00 µs | 10.0 µs | 76.0 µs |\n\n" in page
+    assert "## What the machine leaves" not in latency_page.page(result_of(*STAGED))
+
+
 def test_without_stages_there_is_no_such_page(tmp_path: Path) -> None:
     report.write(result_of(NOOP), tmp_path)
     assert not (tmp_path / "latency.md").exists()

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from benchmarks.case import Case, Effort, cases_of
+from benchmarks.case import Case, Effort, cases_of, messages_limit
 
 GROUP = "Ten arrays summed by a function"
 SIZES = (10_000, 100_000, 1_000_000, 8_000_000)
 SIZES_QUICK = (10_000, 8_000_000)
+AROUND = "10 × 8 MB, hot, all but the sum"
 
 
 @cases_of
@@ -26,6 +27,14 @@ def arrays(effort: Effort) -> list[Case]:
         for state in ("hot", "cold")
         for size in (SIZES_QUICK if effort.quick else SIZES)
     ]
+
+
+@cases_of
+def around_the_sum(effort: Effort) -> list[Case]:
+    """The sum differs from one time to the next by more than all else takes, so it is left out."""
+    size, rounds = SIZES[-1], effort.more_rounds
+    limits = messages_limit("around_sum", size)
+    return [Case(GROUP, AROUND, "around_sum", (size,), peers=False, bare=True, rounds=rounds, **limits)]
 
 
 @cases_of

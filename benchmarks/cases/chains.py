@@ -8,6 +8,7 @@ GROUP = "Compositions"
 LENGTHS = (1, 2, 5, 10, 20)
 HOPS = (2, 20)
 """What a further hop takes is measured between chains of these lengths."""
+HOP = "each further hop"
 WIDTH = 10
 APART = {"policy": "round-robin"}
 ON_TWO = "cloudburst-nb, on two executors in turn"
@@ -29,12 +30,14 @@ def chains(effort: Effort) -> list[Case]:
     )
     hop = Case(
         GROUP,
-        "each further hop",
+        HOP,
         "further_hop",
         HOPS,
         peers=False,
+        bare=True,
         options=APART,
         rounds=effort.more_rounds,
+        **messages_limit("further_hop", *HOPS),
     )
     return [composed, *[_chain(length) for length in LENGTHS], hop, _fan(effort)]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from benchmarks.case import Case, Effort, Row, cases_of
-from benchmarks.cases.chains import APART, HOPS, WIDTH
+from benchmarks.cases.chains import APART, HOP, HOPS, WIDTH
 
 GROUP = "Looking before sleeping"
 SPINS = {"cloudburst-nb, spin_us=0": 0, "cloudburst-nb, spin_us=300": 300}
@@ -13,7 +13,7 @@ PAUSES_US = (0, 50, 100, 250, 1000)
 COMPOSED = {
     f"{WIDTH} at once and their sum": ("fan", (WIDTH,), {}),
     "square(increment(x)) on two executors": ("square_increment", (), APART),
-    "each further hop": ("further_hop", HOPS, APART),
+    HOP: ("further_hop", HOPS, APART),
 }
 """By name: the probe, its arguments, and the options of its runtime."""
 
