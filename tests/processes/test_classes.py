@@ -1,0 +1,277 @@
+"""Stateful classes as cloud functions."""
+
+from __future__ import annotations
+
+import functools
+import os
+import threading
+
+import msgspec
+import pytest
+
+import cloudburst_nb as cb
+from tests.processes.watching import eventually
+
+pytestmark = pytest.mark.usefixtures("client")
+
+LIMIT = 20.0
+
+
+def test_structs_of_the_notebook_go_to_functions_and_come_back(client):
+    class Job(msgspec.Struct):
+        name: str
+        sizes: list[int] = msgspec.field(default_factory=list)
+
+        def total(self) -> int:
+            return sum(self.sizes)
+
+    @cb.function
+    def grow(job):
+        assert isinstance(job, Job)
+        return Job(f"{job.name}, {job.total()} grown", [2 * size for size in job.sizes])
+
+    for _ in range(2):
+        assert grow(Job("a", [1, 2])).get(LIMIT) == Job("a, 3 grown", [2, 4])
+    cb.put("job", Job("kept"))
+    assert grow(cb.ref("job")).get(LIMIT) == Job("kept, 0 grown")
+    assert type(cb.get("job")) is Job
+
+
+def test_a_class_is_built_once_per_executor_and_keeps_its_state():
+    @cb.function
+    class Tally:
+        def __init__(self, start, step=1):
+            import uuid
+
+            self.total, self.step, self.me = start, step, uuid.uuid4().hex
+
+        def run(self, times=1):
+            self.total += self.step * times
+            return os.getpid(), self.me, self.total
+
+    tally = Tally.bind(100, step=10)
+    seen = [tally().get(LIMIT) for _ in range(12)]
+    builds = {pid: me for pid, me, _ in seen}
+    assert len({me for _, me, _ in seen}) == len(builds)
+    for pid in builds:
+        totals = [total for p, _, total in seen if p == pid]
+        assert totals == [100 + 10 * (i + 1) for i in range(len(totals))]
+    with pytest.raises(TypeError, match="bind"):
+        Tally(1)
+
+
+def test_a_thread_that_a_call_has_left_behind_is_told_that_its_library_serves_it_no_more(tmp_path):
+    told = str(tmp_path / "told")  # a file, since the next call may run elsewhere
+
+    @cb.function
+    def leave(cloudburst):
+        def refusal(ask):
+            while True:  # it is served until the call is over, which is a moment after its result is there
+                try:
+                    ask()
+                except Exception as error:
+                    return f"{type(error).__name__}: {error}"
+
+        def later():
+            asks = (lambda: cloudburst.delete("calls/late"), lambda: cloudburst.progress(0.5))
+            said = "\n".join(map(refusal, asks))
+            with open(f"{told}.new", "w") as file:
+                file.write(said)
+            os.rename(f"{told}.new", told)
+
+        threading.Thread(target=later).start()
+
+    leave().get(LIMIT)
+    eventually(lambda: os.path.exists(told))
+    said = "RuntimeError: the user library serves a function while it runs, not afterwards"
+    with open(told) as file:
+        assert file.read().split("\n") == [said, said]
+
+
+def test_functions_that_take_the_library_are_called_in_place_as_from_the_notebook():
+    cb.put("calls/place", 5)
+
+    @cb.function
+    def read(cloudburst, key):
+        return cloudburst.get(key)
+
+    @cb.function
+    class Keeps:
+        def __init__(self, cloudburst, key):
+            self.cloudburst, self.key = cloudburst, key
+
+        def run(self, more):
+            return self.cloudburst.get(self.key) + more
+
+    @cb.function
+    class Adds:
+        def run(self, cloudburst, more):
+            return cloudburst.get("calls/place") + more
+
+    @cb.function(batching=True)
+    def many(cloudburst, keys):
+        return [cloudburst.get(key) for key in keys]
+
+    @cb.function
+    def down(cloudburst, count):
+        return count + down(count - 1) if count else cloudburst.get("calls/place")
+
+    keeps = Keeps.bind("calls/place")
+
+    @cb.function
+    def without():
+        return read("calls/place"), keeps(1), Adds(2), many("calls/place"), down(3), read.__name__
+
+    @cb.function
+    def handing_on(cloudburst):
+        return (
+            read(cloudburst, "calls/place"),
+            read("calls/place"),
+            read(cloudburst=cloudburst, key="calls/place"),
+        )
+
+    for _ in range(6):  # on each executor, and again on an instance that was built before
+        assert without().get(LIMIT) == (5, 6, 7, 5, 11, "read")
+        assert handing_on().get(LIMIT) == (5, 5, 5)
+    assert without.local() == (5, 6, 7, 5, 11, "read")
+    assert handing_on.local() == (5, 5, 5)
+
+
+def test_a_class_that_is_bound_twice_is_two_functions():
+    @cb.function
+    class Suffix:
+        def __init__(self, suffix="?"):
+            self.suffix = suffix
+
+        def run(self, text):
+            return text + self.suffix
+
+    first = Suffix.bind("!")
+    second = Suffix.bind("!!")
+    assert second.name == "Suffix"
+    assert [each("a").get(LIMIT) for each in (Suffix, first, second, first)] == ["a?", "a!", "a!!", "a!"]
+    third = Suffix.bind("…")
+    shout = cb.function(str.upper, name="shout")
+    dags = [cb.dag(f"ends{number}", each >> shout) for number, each in enumerate((first, second, third))]
+    assert [dag("a").get(LIMIT) for dag in dags] == ["A!", "A!!", "A…"]
+    assert cb.get_function("Suffix")("b").get(LIMIT) == "b…"
+
+
+def test_functions_that_one_definition_makes_each_keep_what_they_captured():
+    def times(factor):
+        @cb.function
+        def scale(x):
+            return factor * x
+
+        return scale
+
+    def use(functions):
+        return [each(10).get(LIMIT) for each in functions]
+
+    scales, powers = [times(factor) for factor in (1, 2, 3)], []
+    assert use(scales) == use(scales) == [10, 20, 30]
+    assert (scales[-1].name, cb.get_function("scale")(1).get(LIMIT)) == ("scale", 3)
+    assert cb.dag("scales", scales[0] >> scales[1] >> scales[2])(1).get(LIMIT) == 6
+    for exponent in (1, 2):
+
+        @cb.function
+        def raised(x, exponent=exponent):
+            return x**exponent
+
+        powers.append(raised)
+    assert use(powers) == [10, 100]
+    assert use([cb.function(functools.partial(pow, base)) for base in (1, 2)]) == [1, 1024]
+
+
+def test_a_function_that_is_registered_again_is_a_new_version_of_itself():
+    offset = 1
+
+    def shift(x):
+        return x + offset
+
+    def define(text):
+        exec(text, defined := {"cb": cb})
+        return defined["edited"]
+
+    first, offset = cb.function(shift), 2
+    assert (cb.function(shift)(1).get(LIMIT), first(1).get(LIMIT)) == (3, 3)
+    named = [cb.function(lambda x, by=by: x + by, name="named") for by in (1, 2)]
+    assert [each(1).get(LIMIT) for each in named] == [3, 3]
+    cell = "@cb.function\ndef edited(): return "
+    assert [each().get(LIMIT) for each in [define(f"{cell}1"), define(f"{cell}2")]] == [2, 2]
+
+
+def test_a_function_may_have_the_name_that_a_bound_class_was_given():
+    @cb.function
+    class Shift:
+        def __init__(self, by):
+            self.by = by
+
+        def run(self, x):
+            return x + self.by
+
+    first, second = Shift.bind(10), Shift.bind(20)
+    assert (first(1).get(LIMIT), second(1).get(LIMIT)) == (11, 21)
+    mine = cb.function(lambda x: "mine", name=first.name)
+    assert (first(1).get(LIMIT), mine(1).get(LIMIT)) == (11, "mine")
+
+
+@pytest.mark.parametrize("default", [(), (7,)])
+def test_what_a_class_was_bound_to_stays_when_its_cell_is_run_again(default):
+    def define():
+        def init(self, factor):
+            self.factor = factor
+
+        init.__defaults__ = default
+        return cb.function(type("Again", (), {"__init__": init, "run": lambda self, x: self.factor * x}))
+
+    tenfold = define().bind(10)
+    assert tenfold(1).get(LIMIT) == 10
+    again = define()
+    assert tenfold(1).get(LIMIT) == 10
+    assert again.bind(100)(1).get(LIMIT) == 100
+    assert tenfold(1).get(LIMIT) == 10
+
+
+def test_a_class_gets_the_library_in_init_and_in_run():
+    cb.put("calls/base", 40)
+
+    @cb.function
+    class Offset:
+        def __init__(self, cloudburst):
+            self.base = cloudburst.get("calls/base")
+
+        def run(self, cloudburst, x):
+            return self.base + x, cloudburst.get("calls/base")
+
+    assert Offset(2).get(LIMIT) == (42, 40)
+
+
+def test_a_class_may_keep_the_library_that_its_init_got():
+    cb.put("calls/kept", 1)
+
+    @cb.function
+    class Keeper:
+        def __init__(self, cloudburst):
+            self.store = cloudburst
+
+        def run(self, x):
+            return self.store.get("calls/kept") + x
+
+    assert [Keeper(x).get(LIMIT) for x in range(10)] == list(range(1, 11))
+
+
+def test_an_exception_in_init_is_the_calls_and_the_next_call_builds_again():
+    @cb.function
+    class Fragile:
+        def __init__(self, cloudburst):
+            if cloudburst.get("calls/fragile") is None:
+                raise LookupError("no model yet")
+
+        def run(self):
+            return "built"
+
+    with pytest.raises(LookupError, match="no model yet"):
+        Fragile().get(LIMIT)
+    cb.put("calls/fragile", 1)
+    assert Fragile().get(LIMIT) == "built"

@@ -1,0 +1,424 @@
+"""Calls that are given references and futures, many at once, and batches."""
+
+from __future__ import annotations
+
+import gc
+import os
+import queue
+import sys
+import threading
+import time
+import weakref
+
+import numpy as np
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb.errors import CallTimeout
+from tests.processes.watching import eventually
+
+pytestmark = pytest.mark.usefixtures("client")
+
+LIMIT = 20.0
+
+
+# ---------------------------------------------------------------- references and futures as arguments
+
+
+def test_a_reference_becomes_the_value_of_its_key_by_position_and_by_name():
+    cb.put("calls/a", 1)
+    cb.put("calls/b", {2})
+
+    @cb.function
+    def pair(x, y, z=None):
+        return x, y, z
+
+    assert pair(cb.ref("calls/a"), 5, z=cb.ref("calls/b")).get(LIMIT) == (1, 5, {2})
+
+
+def test_a_call_waits_for_its_reference_and_holds_up_nobody():
+    @cb.function
+    def plus_one(x):
+        return x + 1
+
+    waiting = [plus_one(cb.ref("calls/later")) for _ in range(40)]
+    assert plus_one(1).get(LIMIT) == 2
+    assert cb.gather(plus_one.map(range(50)), timeout=LIMIT) == list(range(1, 51))
+    assert not any(future.done() for future in waiting)
+    cb.put("calls/later", 41)
+    assert cb.gather(waiting, timeout=LIMIT) == [42] * 40
+
+
+def test_futures_are_arguments_also_of_each_other():
+    @cb.function
+    def add(x, y=0):
+        return x + y
+
+    first = add(1, 2)
+    assert add(first, y=add(first, first)).get(LIMIT) == 9
+    done = add(5)
+    done.get(LIMIT)
+    assert add(done, done).get(LIMIT) == 10
+
+
+def test_a_future_that_ends_while_the_other_arguments_are_encoded_is_an_argument_all_the_same():
+    @cb.function
+    def slowly(x):
+        time.sleep(0.05)
+        return x
+
+    @cb.function
+    def three(*args):
+        return args
+
+    class Waits:
+        """An argument that takes until the future has ended."""
+
+        def __reduce__(self):
+            return int, (first.get(LIMIT),)
+
+    first = slowly(7)
+    assert three(first, Waits(), first).get(LIMIT) == (7, 7, 7)
+
+
+@pytest.mark.parametrize("wait_first", [False, True])
+def test_a_failed_future_as_argument_fails_the_call_with_its_exception(wait_first):
+    @cb.function
+    def fail(x):
+        time.sleep(0.05)
+        raise KeyError(x)
+
+    @cb.function
+    def use(x):
+        return x
+
+    bad = fail("gone")
+    if wait_first:
+        assert isinstance(bad.exception(LIMIT), KeyError)
+    with pytest.raises(KeyError, match="gone"):
+        use(use(bad)).get(LIMIT)
+
+
+def test_the_key_of_a_future_holds_its_value_for_anybody():
+    @cb.function
+    def make():
+        return [1, 2]
+
+    @cb.function
+    def total(xs):
+        return sum(xs)
+
+    future = make()
+    assert total(cb.ref(future.key)).get(LIMIT) == 3
+    assert future.obj_id == future.key
+    assert cb.get(future.key) == [1, 2]
+
+
+def test_whoever_has_the_value_of_a_future_finds_it_under_its_key():
+    @cb.function
+    def slowly(x):
+        time.sleep(0.01)
+        return x
+
+    for number in range(10):
+        future = slowly(number)
+        key = future.key  # asked for while the call runs
+        assert future.get(LIMIT) == number
+        assert cb.get(key) == number
+
+
+# ---------------------------------------------------------------- many calls
+
+
+def test_map_keeps_the_order_and_zips_several_iterables():
+    @cb.function
+    def power(x, n=2):
+        return x**n
+
+    assert cb.gather(power.map(range(200)), timeout=LIMIT) == [x * x for x in range(200)]
+    assert cb.gather(power.map([2, 3], [3, 2])) == [8, 9]
+    assert cb.gather([]) == []
+
+
+def test_as_completed_and_wait_tell_the_quick_from_the_slow():
+    @cb.function
+    def gate(cloudburst, key, value):
+        while cloudburst.get(key) is None:
+            time.sleep(0.005)
+        return value
+
+    slow, quick = gate("calls/slow", "slow"), gate("calls/quick", "quick")
+    cb.put("calls/quick", 1)
+    done, not_done = cb.wait([slow, quick], timeout=LIMIT, return_when="FIRST_COMPLETED")
+    assert (done, not_done) == ({quick}, {slow})
+    order = cb.as_completed([slow, quick], timeout=LIMIT)
+    assert next(order).get() == "quick"
+    cb.put("calls/slow", 1)
+    assert next(order).get() == "slow"
+    assert cb.wait([slow, quick]).not_done == set()
+    with pytest.raises(ValueError, match="return_when"):
+        cb.wait([slow], return_when="NEVER")
+
+
+def test_a_call_that_goes_on_does_not_keep_those_that_were_done_before_it():
+    waits = cb.function(lambda gate: gate, name="waits")(cb.ref("calls/never"))
+    ends = cb.function(lambda: 1, name="ends")
+
+    def first_of_wait(futures):
+        return cb.wait(futures, LIMIT, "FIRST_COMPLETED").done.pop()
+
+    def first_as_completed(futures):
+        return next(cb.as_completed(futures, LIMIT))
+
+    for first in (first_of_wait, first_as_completed):
+        assert (done := weakref.ref(first([waits, ends()])))
+        gc.collect()
+        assert done() is None
+    waits.cancel()
+
+
+def test_as_completed_keeps_no_results_that_it_has_given():
+    ends = cb.function(lambda n: n, name="ends")
+    given = []
+    for future in cb.as_completed(ends.map(range(3)), LIMIT):
+        given.append(weakref.ref(future))
+        del future
+        gc.collect()
+        assert given[-1]() is None
+    assert len(given) == 3
+
+
+def test_as_completed_says_how_many_calls_are_not_done_in_time():
+    @cb.function
+    def late(x):
+        return x
+
+    waiting = late(cb.ref("calls/never"))
+    with pytest.raises(CallTimeout, match="1 of 2 calls"):
+        list(cb.as_completed([late(1), waiting], timeout=0.3))
+    waiting.cancel()
+
+
+def test_a_wait_for_a_call_that_lacks_a_key_ends_with_the_name_of_the_key():
+    @cb.function
+    def late(x):
+        return x
+
+    waiting = late(cb.ref("calls/nevr"))
+    with pytest.raises(CallTimeout, match="it begins once 'calls/nevr' is in the store"):
+        waiting.get(timeout=0.01)
+    waiting.cancel()
+
+
+def test_a_variable_that_is_gone_from_the_environment_is_gone_for_what_is_registered_then(monkeypatch):
+    def told():
+        return os.environ.get("CLOUDBURST_NB_TOLD")
+
+    monkeypatch.setenv("CLOUDBURST_NB_TOLD", "yes")
+    before = cb.function(told, name="told before")
+    monkeypatch.delenv("CLOUDBURST_NB_TOLD")
+    after = cb.function(told, name="told after")
+    for _ in range(3):
+        assert set(cb.gather([before() for _ in range(4)], timeout=LIMIT)) == {"yes"}
+        assert set(cb.gather([after() for _ in range(4)], timeout=LIMIT)) == {None}
+
+
+def test_a_module_in_a_package_comes_along_also_for_code_within_the_function():
+    import wsgiref.util  # which nothing else imports
+
+    names = {"wsgiref": wsgiref, "__name__": "__main__"}
+    exec("def guess(hosts):\n    return [wsgiref.util.guess_scheme({}) for host in hosts]\n", names)
+    assert cb.function(names["guess"])(["a"]).get(LIMIT) == ["http"]
+
+
+def test_references_and_futures_are_values_wherever_they_are_arguments():
+    @cb.function
+    def inc(x, by=1):
+        return x + by
+
+    @cb.function
+    class Add:
+        def __init__(self, start, by=0):
+            self.start = start + by
+
+        def run(self, x):
+            return self.start + x
+
+    cb.put("calls/given", 5)
+    assert inc.local(cb.ref("calls/given"), by=inc(1)) == 7
+    assert Add.bind(cb.ref("calls/given"), by=inc(1))(1).get(LIMIT) == 8
+    for use in (inc.local, Add.bind):
+        with pytest.raises(cb.errors.KeyNotFound, match="calls/nowhere"):
+            use(cb.ref("calls/nowhere"))
+
+
+def test_a_callback_runs_for_an_outcome_that_nobody_waits_for():
+    @cb.function
+    def work(x):
+        if x < 0:
+            raise ValueError(x)
+        return x
+
+    seen, enough = [], threading.Event()
+
+    def note(future):
+        seen.append(future)
+        if len(seen) == 2:
+            enough.set()
+
+    futures = [work(1), work(-1)]
+    for future in futures:
+        future.add_done_callback(note)
+    assert enough.wait(LIMIT)
+    assert set(seen) == set(futures)
+    at_once = []
+    futures[0].add_done_callback(at_once.append)
+    assert at_once == [futures[0]]
+
+
+def test_what_a_callback_raises_is_shown_and_not_raised_whether_the_call_is_done_or_not(monkeypatch):
+    @cb.function
+    def inc(x):
+        return x + 1
+
+    shown: queue.Queue = queue.Queue()
+    monkeypatch.setattr(sys, "excepthook", lambda kind, error, frames: shown.put(kind))
+    waiting = inc(cb.ref("calls/callback"))
+    waiting.add_done_callback(lambda _: {}["early"])
+    cb.put("calls/callback", 1)
+    assert waiting.get(LIMIT) == 2
+    assert shown.get(timeout=LIMIT) is KeyError
+    waiting.add_done_callback(lambda _: 1 / 0)
+    assert shown.get(timeout=LIMIT) is ZeroDivisionError
+
+
+def test_a_callback_may_call_and_wait_itself():
+    @cb.function
+    def inc(x):
+        return x + 1
+
+    answers, enough = [], threading.Event()
+
+    def follow(future):
+        answers.append(inc(future.get()).get(LIMIT))
+        if len(answers) == 5:
+            enough.set()
+
+    for x in range(5):
+        inc(x).add_done_callback(follow)
+    assert enough.wait(LIMIT)
+    assert sorted(answers) == [2, 3, 4, 5, 6]
+
+
+def test_many_threads_share_one_client():
+    @cb.function
+    def label(thread, n):
+        return thread, n
+
+    wrong, threads = [], []
+
+    def use(me):
+        wrong.extend(n for n in range(30) if label(me, n).get(LIMIT) != (me, n))
+        if cb.gather(label.map([me] * 20, range(20)), timeout=LIMIT) != [(me, n) for n in range(20)]:
+            wrong.append(me)
+
+    for me in range(8):
+        threads.append(threading.Thread(target=use, args=(me,)))
+        threads[-1].start()
+    for thread in threads:
+        thread.join(LIMIT)
+        assert not thread.is_alive()
+    assert not wrong
+
+
+@pytest.mark.parametrize("batching", [False, True])
+def test_timings_say_what_building_an_instance_took(batching):
+    @cb.function(batching=batching)
+    class Slow:
+        def __init__(self):
+            time.sleep(0.6)
+
+        def run(self, x):
+            return x
+
+    first = Slow(3)
+    assert first.get(LIMIT) == 3
+    assert first.timings["queued"] >= first.timings["load"] >= 0.6
+    assert first.timings["run"] < first.timings["load"]
+    assert "load" in first._repr_html_()
+
+
+def test_timings_say_where_the_time_went():
+    @cb.function
+    def sleep(seconds):
+        time.sleep(seconds)
+
+    future = sleep(0.1)
+    assert future.timings == {}
+    future.get(LIMIT)
+    timings = future.timings
+    assert set(timings) == {"queued", "transfer", "run", "return", "total"}
+    assert timings["total"] >= timings["run"] >= 0.1
+    assert all(part >= 0 for part in timings.values())
+
+
+# ---------------------------------------------------------------- batching
+
+
+def test_waiting_requests_become_one_call_of_at_most_twenty():
+    @cb.function(batching=True)
+    def sized(xs, ys):
+        time.sleep(0.02)
+        return [(x, y, len(xs)) for x, y in zip(xs, ys, strict=True)]
+
+    results = cb.gather(sized.map(range(100), range(100, 200)), timeout=LIMIT)
+    assert [(x, y) for x, y, _ in results] == [(n, n + 100) for n in range(100)]
+    sizes = [size for _, _, size in results]
+    assert max(sizes) <= 20
+    assert max(sizes) > 1
+    assert sized(1, 2).get(LIMIT) == (1, 2, 1)
+
+
+def test_a_map_over_large_arrays_begins_before_all_of_them_are_encoded():
+    @cb.function
+    def note(cloudburst, array):
+        cloudburst.put("calls/large", 1, lattice="counter")
+        return array.nbytes
+
+    def arrays():
+        for number in range(3):
+            yield np.full(100_000, number)
+            eventually(lambda: cb.get("calls/large", 0) > number, LIMIT)  # noqa: B023
+
+    assert cb.gather(note.map(arrays()), timeout=LIMIT) == [800_000] * 3
+
+
+def test_a_batching_function_takes_single_requests_in_place_and_locally_too():
+    @cb.function(batching=True)
+    def add(cloudburst, xs, ys):
+        assert cloudburst.get("calls/nothing") is None
+        return [x + y for x, y in zip(xs, ys, strict=True)]
+
+    @cb.function(batching=True)
+    class Scale:
+        def __init__(self, factor=10):
+            self.factor = factor
+
+        def run(self, xs):
+            return [self.factor * x for x in xs]
+
+    @cb.function
+    def both(cloudburst, x):
+        return add(cloudburst, x, ys=1), Scale(x)
+
+    assert both(2).get(LIMIT) == both.local(2) == (3, 20)
+    assert (add.local(2, ys=1), Scale.local(2)) == (3, 20)
+
+
+def test_a_batch_that_returns_the_wrong_number_of_results_is_told_so():
+    @cb.function(batching=True)
+    def short(xs):
+        return xs[1:]
+
+    with pytest.raises(ValueError, match="one result per request"):
+        short(1).get(LIMIT)
