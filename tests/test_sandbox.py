@@ -23,7 +23,7 @@ from cloudburst_runtime.executor.sandbox import LONG_MS, Sandbox
 from cloudburst_runtime.executor.tasks import Known, Task
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Args, Context, DagNode, FunctionSpec, Header, Plan
-from cloudburst_runtime.values import decode, encode
+from cloudburst_runtime.values import Value, decode, encode
 
 HAPPENED: list[str] = []
 
@@ -185,6 +185,17 @@ def test_functions_do_in_one_task_what_they_do_one_by_one(middle, monkeypatch, t
 
 def test_of_a_dag_that_is_cancelled_no_further_function_begins():
     task = whole(prints)
-    task.cancelled = True
-    _, failure, steps = all_but_times(Sandbox.run_one, task)
-    assert (failure.kind, len(steps)) == ("CallCancelled", 1)
+    seeds = SimpleNamespace(for_task=lambda member: setattr(task, "cancelled", member.id.node == 1))
+    outcome = Sandbox(SimpleNamespace(), Streams(100), seeds).run_one(task)
+    assert outcome.failure.kind == "CallCancelled"
+    assert [step.stdout for step in outcome.steps] == ["", ""]
+
+
+@pytest.mark.parametrize("run", [Sandbox.run_one, one_by_one])
+def test_a_result_that_there_is_no_memory_for_ends_its_dag(run, monkeypatch):
+    def copied(value, writable):
+        raise MemoryError
+
+    monkeypatch.setattr(Value, "copied", copied)
+    value, failure, steps = all_but_times(run, whole(gives_what_it_keeps))
+    assert (value, type(decode(failure.exception)), len(steps)) == (None, MemoryError, 2)

@@ -83,7 +83,7 @@ class Walk:
     Parameters
     ----------
     task
-        Its function is a `Fused` one; its arguments are those of the nodes (`client.fusing.in_one`).
+        Its function is a `Fused` one; its arguments are those of the nodes, as `client.fusing` packs them.
 
     Attributes
     ----------

@@ -148,7 +148,7 @@ class Sandbox:
                 if value.buffers:
                     value = self._share(value, task) or _settled(value, task, waits)
             except BaseException as error:
-                failure = _unsendable(error, result, task)
+                value, failure = None, _unsendable(error, result, task)
             else:
                 assert task.node is not None
                 if task.node.invalid:
@@ -165,7 +165,10 @@ class Sandbox:
     def _attempt(
         self, task: Task, arguments: Callable[[Task], tuple[list[Any], dict[str, Any]]]
     ) -> tuple[Failure | None, Any, float, float, float]:
-        """Call the task's function; (failure, result, started, ended, milliseconds of decoding)."""
+        """Call the task's function; (failure, result, started, ended, milliseconds of decoding).
+
+        `_run_whole` does the same in a loop; ``tests/test_sandbox.py`` compares the two.
+        """
         function, where = task.function, self.whereabouts
         assert function is not None
         failure, result = None, None
@@ -203,12 +206,12 @@ class Sandbox:
 
     def _run_whole(self, task: Task, fused: Fused) -> Outcome:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
-        to make a task and an outcome. None of them has a library."""
+        to make a task and an outcome. None of them takes the library."""
         walk, where, streams = Walk(task), self.whereabouts, self.streams
         fixed, numbers, values = walk.fixed, walk.numbers, walk.values
         out, err = streams.stdout, streams.stderr
         for node, key, sources in walk:
-            failure = value = None
+            failure = result = value = None
             began = started = monotonic() * 1000.0
             try:
                 loaded = self._loaded.get(key)
@@ -240,14 +243,14 @@ class Sandbox:
                     if value.buffers:
                         value = self._passed_on(value, walk)
                 except BaseException as error:
-                    failure = _unsendable(error, result, walk.member())
+                    value, failure = None, _unsendable(error, result, walk.member())
             has_printed = out.parts or err.parts or sys.stdout is not out or sys.stderr is not err
             if has_printed or failure is not None or fused.writes or figures.shown:
                 printed, shown = streams.take(fused.writes), figures.take() or None
                 walk.take(Outcome(value, failure, started, ended, *printed, False, started - began, shown))
             else:
                 walk.gave = value, started, ended, started - began
-        self.library._task = self.witnessing._task = None
+        self.library._task = self.witnessing._task = None  # after `library_in_place`
         self.load_ms = 0.0
         stdout, stderr = streams.take()  # a system call: so it is one for all, as long as nothing comes
         if stdout or stderr:
@@ -353,7 +356,7 @@ class Sandbox:
                     if value.buffers:
                         value = self._share(value, task) or _settled(value, task, False)
                 except BaseException as error:
-                    own = _unsendable(error, results[index], task)
+                    value, own = None, _unsendable(error, results[index], task)
             outcome = Outcome(value, own, started, ended, stdout, stderr, False, decode_ms, shown)
             outcomes.append(replace(outcome, load_ms=load_ms) if load_ms else outcome)
         return outcomes
