@@ -5,7 +5,7 @@ result that cannot be pickled. Only the end of the process itself (a signal, ``o
 and that is the supervisor's business.
 
 A function is unpickled once per version; a class is built once per version and kept, and its ``run`` is
-called per request. Arguments are decoded for each call, so that no call sees what another did to them.
+called per request.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ import os
 import pickle
 import sys
 from collections.abc import Callable, Iterable
-from operator import attrgetter
 from time import monotonic
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -25,7 +24,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, inplace
 from cloudburst_runtime.errors import SerializationError
-from cloudburst_runtime.executor import failures, figures, hints
+from cloudburst_runtime.executor import arguments, failures, figures, hints
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
@@ -33,14 +32,13 @@ from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.imported import imported
-from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.values import Value, decode, decode_own, encode, explain
 
 if TYPE_CHECKING:
     import asyncio
 
-OWN_FILES = (__file__,)
+OWN_FILES = (__file__, arguments.__file__)
 
 PYPLOT = "matplotlib.pyplot"
 
@@ -52,8 +50,6 @@ LONG_MS = 0.5
 """Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
-
-_value = attrgetter("value")
 
 
 class Interrupted(BaseException):
@@ -138,7 +134,7 @@ class Sandbox:
         self.tasks = [task]
         if type(task.function) is Fused:
             return self._run_whole(task, task.function)
-        failure, result, started, ended, decode_ms = self._attempt(task, _arguments)
+        failure, result, started, ended, decode_ms = self._attempt(task, arguments.of_task)
         if not waits and ended - started > LONG_MS:
             self._soon(task)
         value, invalid = None, False
@@ -163,7 +159,7 @@ class Sandbox:
         return load_ms
 
     def _attempt(
-        self, task: Task, arguments: Callable[[Task], tuple[list[Any], dict[str, Any]]]
+        self, task: Task, given: Callable[[Task], tuple[list[Any], dict[str, Any]]]
     ) -> tuple[Failure | None, Any, float, float, float]:
         """Call the task's function; (failure, result, started, ended, milliseconds of decoding).
 
@@ -179,7 +175,7 @@ class Sandbox:
             if loaded is None or where.strayed or loaded.context is not where.context:
                 loaded = self._make_ready(function)
                 began = monotonic() * 1000.0
-            args, kwargs = arguments(task)
+            args, kwargs = given(task)
             if loaded.keeps_library:
                 self.library._task = self.witnessing._task = task
             if loaded.library:
@@ -220,7 +216,7 @@ class Sandbox:
                     began = started = monotonic() * 1000.0
                 args, kwargs = decode_own(fixed[node]) if node in fixed else (numbers.get(node, ()), {})
                 if sources:
-                    args = _followed_by(args, map(values.__getitem__, sources))
+                    args = arguments.followed_by(args, map(values.__getitem__, sources))
                 if self.seeds is not None:
                     self.seeds.for_task(walk.member())
                 started = monotonic() * 1000.0
@@ -341,7 +337,7 @@ class Sandbox:
         function = tasks[0].function
         assert function is not None
         failure, results, started, ended, decode_ms = self._attempt(
-            tasks[0], lambda _: self._columns(tasks, function)
+            tasks[0], lambda _: arguments.columns(tasks, function)
         )
         stdout, stderr = self.streams.take()
         shown = figures.take() if figures.shown else None
@@ -360,15 +356,6 @@ class Sandbox:
             outcome = Outcome(value, own, started, ended, stdout, stderr, False, decode_ms, shown)
             outcomes.append(replace(outcome, load_ms=load_ms) if load_ms else outcome)
         return outcomes
-
-    def _columns(self, tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
-        rows = [_arguments(task) for task in tasks]
-        counts = {(len(args), tuple(sorted(kwargs))) for args, kwargs in rows}
-        if len(counts) > 1:
-            raise TypeError(f"requests of the batching function {function.name!r} differ in their arguments")
-        args = [list(column) for column in zip(*(args for args, _ in rows), strict=True)]
-        kwargs = {name: [row[1][name] for row in rows] for name in rows[0][1]}
-        return args, kwargs
 
     @staticmethod
     def _check_batch(results: Any, tasks: list[Task], function: FunctionSpec) -> Failure | None:
@@ -434,39 +421,6 @@ def _close_figures() -> None:
     if pyplot is not None:
         with contextlib.suppress(Exception):
             pyplot.close("all")
-
-
-def _arguments(task: Task) -> tuple[list[Any], dict[str, Any]]:
-    """Fixed arguments with references filled in, then the predecessors' results in order."""
-    if task.args is None:
-        args, kwargs = [], {}
-    else:
-        given, kwargs = decode_own(task.args.value)
-        args = [*given]
-        if task.resolved:
-            for slot, kept in task.resolved.items():
-                _fill(args, kwargs, slot, reveal(kept))
-        for inline in task.args.inline:
-            _fill(args, kwargs, inline.slot, decode_own(inline.value))
-    return _followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
-
-
-def _followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:
-    """Arguments, and behind them what predecessors gave; a tuple is several arguments."""
-    args = [*fixed]
-    for value in map(decode_own, inputs):
-        if type(value) is tuple:
-            args += value
-        else:
-            args.append(value)
-    return args
-
-
-def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:
-    if isinstance(slot, int):
-        args[slot] = value
-    else:
-        kwargs[slot] = value
 
 
 def _settled(value: Value, task: Task, waits: bool) -> Value:
