@@ -22,7 +22,8 @@ from hypothesis import strategies as st
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.messages import Done, Hello
 from cloudburst_runtime.shell import lines
-from cloudburst_runtime.shell.spinning import Roaming, Spin
+from cloudburst_runtime.shell.roaming import Roaming
+from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.shell.transport import Hub
 from tests.amid import Amid
 

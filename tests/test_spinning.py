@@ -13,22 +13,19 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.shell import processors
 from cloudburst_runtime.shell.processors import on_battery
+from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX, MOVE_US_MIN, TURNS_MAX, Roaming
 from cloudburst_runtime.shell.spinning import (
     BEAT_US,
     BREAK_US_MAX,
-    CLIENT_TURNS_MAX,
     LOSS_US_MAX,
     MISSES_MAX,
-    MOVE_US_MIN,
     POWER_S,
     REST_MS_MAX,
     REST_MS_MIN,
     SKIPPED_WAITS,
     STAY_S,
-    TURNS_MAX,
     Patience,
     Poll,
-    Roaming,
     Spin,
     Tries,
 )

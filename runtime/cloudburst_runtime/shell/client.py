@@ -57,7 +57,7 @@ from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.names import CONFIG_NAME, SCHEME
-from cloudburst_runtime.shell.spinning import CLIENT_TURNS_MAX
+from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.values import Value

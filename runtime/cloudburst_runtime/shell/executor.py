@@ -61,7 +61,7 @@ from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
-from cloudburst_runtime.shell.spinning import EXECUTOR_TURNS_MAX
+from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
 from cloudburst_runtime.values import Value

@@ -9,7 +9,8 @@ import select
 
 from cloudburst_runtime.shell import processors, threads
 from cloudburst_runtime.shell.lines import Lines
-from cloudburst_runtime.shell.spinning import Roaming, Spin
+from cloudburst_runtime.shell.roaming import Roaming
+from cloudburst_runtime.shell.spinning import Spin
 
 
 class Poller:

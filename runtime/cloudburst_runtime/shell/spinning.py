@@ -17,12 +17,12 @@ try again at the same time; so all processes of a host try at the same beats of 
 It matters as much where the two ends are. The kernel wakes a process on the processor of the one that woke
 it if the others sleep; on virtual machines also a processor that only rests counts as taken away. The two
 then take turns there, with caches that are cold each time. So whoever has looked in vain sleeps where it is,
-for a while (`processors.staying`), and of two that take turns one moves.
+for a while (`processors.staying`), and of two that take turns one moves (`roaming`).
 
 Where two processes share memory, a look is at that first of all (`lines`), and at the sockets now and then.
 While one message comes shortly after the other, the look is not even ended between them (`Spin.catch`).
 
-Law: `Patience`, `Tries` and `Roaming` decide, from times that they are told, and own no clock; `Spin` looks.
+Law: `Patience` and `Tries` decide, from times that they are told, and own no clock; `Spin` looks.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.shell.lines import Lines
+from cloudburst_runtime.shell.roaming import TURNS_MAX, Roaming
 
 Poll = Callable[[float], list[Any]]
 
@@ -68,19 +69,6 @@ BREAKS_MAX = 8
 
 BREAK_US_MAX = 300.0
 """After such a break nobody looks on, and it was a loss: somebody else has much to do, and keeps on."""
-
-CLIENT_TURNS_MAX, EXECUTOR_TURNS_MAX = 3, 6
-"""So many waits in a row that ended with the first break: two processes take turns on one processor, and one
-leaves it. Of a client and an executor the client does; a store stays, as it serves all."""
-
-TURNS_MAX = 64
-"""So many, and to leave does not seem to help: then to sleep is as good."""
-
-MOVE_US_MIN, MOVE_US_MAX = 2_000.0, 16_000.0
-"""How long to stay on a processor at least, as a move may take milliseconds: twice as long after each …"""
-
-MOVE_SHARE = 0.9
-"""… and shorter by so much with each look that nobody broke."""
 
 STAY_S = 0.05
 """How long a sleep after a look is on the same processor; after that the kernel may find a better one."""
@@ -180,54 +168,6 @@ class Tries:
 def clock_us() -> float:
     """A clock for short times, the same in all processes of a host."""
     return time.perf_counter() * 1e6
-
-
-class Roaming:
-    """Decides whether a process leaves its processor, from whether its looks ended in turns.
-
-    Parameters
-    ----------
-    turns_max
-        After how many in a row; 0: never.
-    move
-        Goes to another processor.
-
-    Attributes
-    ----------
-    turns
-        How many there have been in a row.
-
-    Examples
-    --------
-    >>> roaming = Roaming(2, lambda: print("off"))
-    >>> for now in (10.0, 20.0):
-    ...     roaming.note(True, now)
-    off
-    >>> roaming.note(False, 30.0)
-    >>> roaming.turns
-    0
-    """
-
-    __slots__ = ("_move", "_move_us", "_moves_at", "_turns_max", "turns")
-
-    def __init__(self, turns_max: int, move: Callable[[], None]) -> None:
-        self._turns_max = turns_max
-        self._move = move
-        self._moves_at = 0.0
-        self._move_us = MOVE_US_MIN
-        self.turns = 0
-
-    def note(self, in_turn: bool, now: float) -> None:
-        """A look is over, at so many microseconds."""
-        if not in_turn:
-            self.turns = 0
-            self._move_us = max(MOVE_US_MIN, self._move_us * MOVE_SHARE)
-            return
-        self.turns += 1
-        if self.turns >= self._turns_max > 0 and now >= self._moves_at:
-            self._move_us = min(2 * self._move_us, MOVE_US_MAX)
-            self._moves_at = now + self._move_us
-            self._move()
 
 
 class Spin:
