@@ -116,8 +116,7 @@ class Caller(Connection):
     ) -> CloudburstFuture:
         """The common call: arguments for the only source, and no options; without detours."""
         shell = self._shell
-        number = shell.new_number()
-        shell.forewarn(kind, name)
+        number = shell.begin(kind, name)
         packed = None if ENTERED.get() is not None else plain_arguments(name, args, kwargs, shell.settled)
         if packed is None:
             return self._submit(kind, name, {None: (args, kwargs)}, number=number)
@@ -132,8 +131,7 @@ class Caller(Connection):
     def _call_nodes(self, name: str, node_args: dict[str, Any], nodes: list[str]) -> CloudburstFuture:
         """The same of a DAG whose functions are given arguments by name."""
         shell = self._shell
-        number = shell.new_number()
-        shell.forewarn("dag", name)
+        number = shell.begin("dag", name)
         rows = rows_of(node_args)
         if ENTERED.get() is not None or not are_numbers(rows):
             return self._submit("dag", name, _by_node((), {}, rows), number=number)
@@ -224,9 +222,7 @@ class Caller(Connection):
 
         ``number``: the call has been begun already, under this one.
         """
-        if not number:
-            number = self._shell.new_number()
-            self._shell.forewarn(kind, name)
+        number = number or self._shell.begin(kind, name)
         session = current(self)
         level = level_of(consistency, session)
         if output_key is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from cloudburst_runtime.messages import Call, Intake, Lease, Place, Placed, Result, Step
 from cloudburst_runtime.values import encode
@@ -36,7 +37,22 @@ def test_a_call_was_brief_if_each_function_was_however_far_they_lay_apart(
     bench.submit(2, "p")
     steps = [Step(node, "e1", node, node, node + run_ms) for node, run_ms in enumerate(runs_ms)]
     bench.tell("e1", Result(2, 0, encode(1), steps))
-    assert bench.core.was_brief() == brief
+    assert bench.core.was_brief("dag", "p") == brief
+    bench.running(3, "f")
+    bench.tell("e1", Result(3, 0, encode(1), [Step(0, "e1", 0.0, 0.0, 5.0 * brief)]))
+    assert bench.core.was_brief("dag", "p") == brief, "what others take says nothing of it"
+
+
+def test_a_dag_that_is_one_task_begins_where_all_its_functions_may_run() -> None:
+    bench, plan = Bench(), replace(PLANS["p"], fusible=True)
+    _, place = one(bench.submit(1, "p"), Place)
+    bench.tell("node", Placed(place.req, Lease(plan, [["e1", "e2"], ["e2"]], "locality", 1)))
+    begun = []
+    for number in range(1, 6):
+        bench.tell("e1", Result(number, 0, encode(1), [Step(node, "e1", 0.0, 0.0, 0.0) for node in (0, 1)]))
+        begun.append(bench.core.to_wake("dag", "p"))
+        assert one(bench.submit(number + 1, "p"), Call)[0] == begun[-1]
+    assert (begun[0], begun[-1]) == ("e1", "e2")
 
 
 def test_nobody_is_woken_for_a_call_without_a_lease() -> None:

@@ -401,12 +401,17 @@ def test_a_look_in_vain_now_and_then_does_not_end_the_looking() -> None:
 
 
 def test_who_had_given_up_looks_again_at_once_if_that_said_nothing_of_the_next() -> None:
-    tries = Tries()
-    for _ in range(MISSES_MAX):
-        tries.missed()
-    assert not tries.may_look(100.0)
-    tries.renew()
-    assert tries.may_look(100.0)
+    machine = Machine()
+    spin = machine.spin()
+    assert not spin.has_missed
+    for _ in range(MISSES_MAX + 1):
+        machine.looks = 0
+        spin.wait(0)
+    assert spin.has_missed
+    assert machine.looks == 1
+    spin.look_again()
+    spin.wait(0)
+    assert machine.looks > 10
 
 
 def test_there_is_room_while_others_have_processors_of_their_own() -> None:
@@ -431,8 +436,12 @@ def test_an_answer_that_is_there_at_once_may_have_been_made_on_this_processor() 
 
 
 def test_there_is_no_room_on_a_machine_without_time_to_spare() -> None:
-    spin = Machine(ready_at=50.0).spin(allowed=lambda: False)
-    assert spin.wait(-1) == READY
+    machine = Machine()
+    spin = machine.spin(allowed=lambda: machine.now < POWER_S * 1e6)
+    spin.wait(0)
+    assert spin.has_room
+    machine.now += 2 * POWER_S * 1e6
+    spin.wait(0)
     assert not spin.has_room
 
 

@@ -8,7 +8,8 @@ import signal
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_runtime.shell import processors, spinning
+from cloudburst_runtime.shell import courtesy, processors, spinning
+from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.skipif(not processors.to_spare(), reason="nobody looks on one core or on a battery")
 
@@ -77,6 +78,7 @@ def test_an_executor_is_woken_before_the_arguments_are_encoded(alone, monkeypatc
         same, other = cb.function(lambda x: x, name="same"), cb.function(lambda x: x, name="other")
         dag, hub, happened = cb.dag("both", same >> other), client._shell.hub, []
         rouse = hub.rouse
+        monkeypatch.setattr(client._shell.core, "to_wake", lambda kind, target: "e1")
         monkeypatch.setattr(hub, "rouse", lambda peer: happened.append("woken") or rouse(peer))
         for call in (
             same,
@@ -96,7 +98,24 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
     with cb.up(executors=1) as client:
         same, shell = cb.function(lambda x: x, name="same"), client._shell
         same(0).get(timeout=60)
-        monkeypatch.setattr(shell.core, "was_brief", lambda: brief)
-        shell.hub.spin.tries.misses = 5
-        shell.forewarn("function", "same")
-        assert shell.hub.spin.tries.misses == misses
+        monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
+        monkeypatch.setattr(shell.core, "to_wake", lambda kind, target: "e1")
+        shell.hub.spin._tries.misses = 5
+        shell.begin("function", "same")
+        assert shell.hub.spin._tries.misses == misses
+
+
+def steps_aside_so_far(*given):
+    """How often this process has stepped aside since it was first asked, and what it was given."""
+    if not hasattr(courtesy, "taken"):
+        courtesy.taken = []
+        courtesy.Courtesy.step_aside = lambda self: courtesy.taken.append(1)
+    return sum(given) + len(courtesy.taken)
+
+
+def test_an_executor_steps_aside_for_the_next_one_of_a_dag(alone):
+    with cb.up(executors=(2, 2), policy="round-robin"):
+        first, second = (cb.function(steps_aside_so_far, name=name) for name in ("first", "second"))
+        assert [first().get(timeout=60) for _ in range(10)] == [0] * 10
+        both = cb.dag("both", first >> second)
+        eventually(lambda: both().get(timeout=60) > 0)

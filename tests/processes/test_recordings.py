@@ -534,7 +534,7 @@ def test_each_way_out_of_a_client_is_watched() -> None:
         "abandon",
         "new_number",
         "settled",
-        "forewarn",
+        "begin",
         "in_one_piece",
         "cancel",
         "cancel_all",

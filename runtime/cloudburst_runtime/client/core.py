@@ -41,7 +41,7 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
 )
-from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, are_brief, cancels, count_run
+from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.recovery import LOST_TIMER, Recovery
@@ -70,7 +70,6 @@ from cloudburst_runtime.messages import (
     Revoke,
     Running,
     Standstill,
-    Step,
     Unknown,
 )
 from cloudburst_runtime.trails import steps_of, trail_of
@@ -133,7 +132,6 @@ class ClientCore:
         )
         self._deadlines: list[tuple[Millis, int]] = []
         self._tick_armed = False
-        self._last: list[Step] = []
         self._changes: list[Register | DefineDag | DeleteDag] = []
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
             Result: self._on_result,
@@ -165,14 +163,16 @@ class ClientCore:
     def to_wake(self, kind: str, target: str) -> PeerName | None:
         """Who is worth waking for a call that is being made, if anybody; it changes nothing.
 
-        While other calls are under way, executors are awake.
+        It is a guess, as references or options may lead elsewhere. While other calls are under way, executors
+        are awake.
         """
-        held = None if self.calls else self.leases.held.get((kind, target, None, ()))
+        held = None if self.calls else self.leases.usual(kind, target)
         return None if held is None else self.dispatcher.foresee(held)
 
-    def was_brief(self) -> bool:
-        """Whether each function of the call that ended last was over in a moment."""
-        return are_brief(self._last)
+    def was_brief(self, kind: str, target: str) -> bool:
+        """Whether each function of its last call was over in a moment."""
+        held = self.leases.usual(kind, target)
+        return held is not None and each_is_brief(held.last)
 
     def start(self, now: Millis) -> Effects:
         """A client begins with nothing to do."""
@@ -348,7 +348,7 @@ class ClientCore:
             held.fusing.note(message)
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
-        held.last = self._last = message.steps
+        held.last = message.steps
         if held.alike:
             note_unasked(held)
         if held.brief < BRIEF_MIN or held.warmth is not None:

@@ -330,7 +330,7 @@ def is_brief(steps: list[Step]) -> bool:
     return bool(steps) and steps[-1].ended - steps[0].started <= BRIEF_MS
 
 
-def are_brief(steps: list[Step]) -> bool:
+def each_is_brief(steps: list[Step]) -> bool:
     """Whether each function of a call was over in a moment; of very many, the first ones."""
     return max(times_of(steps[:STEPS_MAX]), default=math.inf) <= BRIEF_MS
 

@@ -69,10 +69,15 @@ class Fusing:
         elif result.failure is None and len(times := times_of(result.steps)) == len(self.names):
             self._short = self._short + 1 if sum(times) <= self._short_ms else 0
 
+    @property
+    def is_on(self) -> bool:
+        """Whether calls without options are sent as one task now."""
+        return self._short >= self._after
+
     def takes(self, call: OwnedCall) -> bool:
         """Whether to send this call as one task."""
         return (
-            self._short >= self._after
+            self.is_on
             and call.attempt == 0
             and call.level == "lww"
             and call.session is None

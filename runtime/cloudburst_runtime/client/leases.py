@@ -86,6 +86,12 @@ class Leases:
         are_busy = plain is not None and all(map(load.get, plain.executors))
         return _without_references(key) if are_busy or together + len(self.placing) > ASKING_MAX else key
 
+    def usual(self, kind: str, target: str) -> Held | None:
+        """The lease that a call without references or options goes by, if there is one."""
+        held = self.held.get((kind, target, None, ()))
+        fusing = None if held is None else held.fusing
+        return fusing.fused if fusing is not None and fusing.is_on else held
+
     def wait(self, key: LeaseKey, call: OwnedCall) -> bool:
         """Let a call wait for a lease; True if it is the first, so that the scheduler is to be asked."""
         waiting = self.placing.get(key)

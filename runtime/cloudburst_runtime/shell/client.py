@@ -174,19 +174,21 @@ class ClientShell:
         """A number for the next call."""
         return next(self._numbers)
 
-    def forewarn(self, kind: str, target: str) -> None:
-        """A call is being made: its executor wakes up while the arguments are encoded.
+    def begin(self, kind: str, target: str) -> int:
+        """A number for a call that is being made; its executor wakes up while the arguments are encoded.
 
-        If the functions of the last one took no time, its answer was late only as processors slept: that is
-        no reason to stop looking, which would keep them asleep.
+        If its functions took no time the last time, an answer was late only as processors slept: that is no
+        reason to stop looking, which would keep them asleep.
         """
-        spin, peer = self.hub.spin, self.core.to_wake(kind, target)
-        if spin is None or peer is None or self.closed_because or self.loop.amid():
-            return
-        if spin.has_room and not self.hub.is_looked_at_by(peer):
+        number, spin = self.new_number(), self.hub.spin
+        if spin is None or (peer := self.core.to_wake(kind, target)) is None:
+            return number
+        is_free = not (self.closed_because or self.loop.amid())
+        if spin.has_room and is_free and not self.hub.is_looked_at_by(peer):
             self.loop.rouse(peer)
-        if spin.tries.misses and self.core.was_brief():
-            spin.tries.renew()
+        if spin.has_missed and self.core.was_brief(kind, target):
+            spin.look_again()
+        return number
 
     def settled(self, value: Value) -> Value:
         """The same value, whatever its owner does to his arrays from now on; or a MemoryError."""

@@ -9,7 +9,8 @@ busy, for as long as calls follow each other closely.
 No wait looks for longer than `Config.spin_us`, which is about what it costs a processor to fall asleep and be
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
-spin, and one that mostly looks in vain soon looks only now and then.
+spin, and one that mostly looks in vain soon looks only now and then, unless it is told that the functions it
+waits for take no time (`Spin.look_again`).
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
 try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
@@ -152,11 +153,6 @@ class Tries:
         if self.misses:
             self.misses -= 1
 
-    def renew(self) -> None:
-        """Those in vain say nothing of the next."""
-        self.misses = self._skips = 0
-        self._rests_until = 0.0
-
     def missed(self) -> None:
         """Nothing came in time."""
         self.misses += 1
@@ -194,8 +190,6 @@ class Spin:
 
     Attributes
     ----------
-    tries
-        What its looks have found.
     has_room
         Whether the last look had its processor to itself while the answer was made. One that is there at once
         may have been made on this very processor.
@@ -215,7 +209,7 @@ class Spin:
         self._poll = poll
         self._limit_us = limit_us
         self._patience = Patience()
-        self.tries = Tries()
+        self._tries = Tries()
         self._allowed = allowed
         self._roaming = roaming
         self._stay = stay
@@ -227,6 +221,15 @@ class Spin:
         self._passing = self.has_room = False
         self._spent_us = 0.0
         self._found: tuple[float, int, float, float, float] | None = None
+
+    @property
+    def has_missed(self) -> bool:
+        """Whether looks were in vain of late."""
+        return self._tries.misses > 0
+
+    def look_again(self) -> None:
+        """Those say nothing of the next one."""
+        self._tries = Tries()
 
     def catch(self) -> list[Any]:
         """What comes within a look, if the last one was worth it and nobody else wanted this processor; else
@@ -248,7 +251,7 @@ class Spin:
             ready = poll(0)
             if ready or watch():
                 lines.add_found(ready)
-                self.tries.found()
+                self._tries.found()
                 self.has_room = spent_us > 0.0
                 return ready
             give_way()
@@ -286,7 +289,7 @@ class Spin:
             self._ask_at = now + POWER_S * 1e6
             self._answer = self._allowed()
         if self._answer and self._patience.may_look(now):
-            return self.tries.may_look(now)
+            return self._tries.may_look(now)
         self.has_room = False
         return False
 
@@ -328,9 +331,9 @@ class Spin:
             self._patience.lost(now - began - (0.0 if in_turn else given_us), now)
         elif found:
             self._patience.found()
-            self.tries.found()
+            self._tries.found()
         else:
-            self.tries.missed()
+            self._tries.missed()
         self._roaming.note(in_turn, now)
 
     def _sleep(self, timeout_s: float) -> list[Any]:
