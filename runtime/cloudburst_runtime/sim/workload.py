@@ -298,6 +298,9 @@ class Session:
         refs: dict[str, None] = {}
         for node, given in args.items():
             call.args[node] = self._packed(given, call, refs)
+        if number % 2 and self.level == "lww" and None not in args and not (refs or call.depends):
+            # as numbers go that are given by name; the core does not look at what they are
+            call.args, call.numbers = {}, {str(node): tuple(given) for node, given in args.items()}
         call.refs = tuple(refs)
         call.plain = is_plain(call)
         self.results[op] = (number, None)
