@@ -17,6 +17,7 @@ from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX, MOVE_US_MIN, TURN
 from cloudburst_runtime.shell.spinning import (
     BEAT_US,
     BREAK_US_MAX,
+    EXCUSES_MAX,
     LOSS_US_MAX,
     MISSES_MAX,
     POWER_S,
@@ -403,15 +404,29 @@ def test_a_look_in_vain_now_and_then_does_not_end_the_looking() -> None:
 def test_who_had_given_up_looks_again_at_once_if_that_said_nothing_of_the_next() -> None:
     machine = Machine()
     spin = machine.spin()
-    assert not spin.has_missed
+    assert not spin.may_excuse
     for _ in range(MISSES_MAX + 1):
         machine.looks = 0
         spin.wait(0)
-    assert spin.has_missed
+    assert spin.may_excuse
     assert machine.looks == 1
-    spin.look_again()
+    spin.excuse()
     spin.wait(0)
     assert machine.looks > 10
+
+
+def test_excuses_end_where_nothing_comes_of_them_and_begin_again_with_a_look_that_was_worth_it() -> None:
+    """A function that takes no time may be given so much that no look lasts long enough."""
+    tries, looks = Tries(), 0
+    for call in range(10_000):
+        if tries.may_excuse:
+            tries.excuse()
+        if tries.may_look(call * 400.0):
+            tries.missed()
+            looks += 1
+    assert EXCUSES_MAX < looks < 1_200
+    tries.found()
+    assert tries.may_excuse
 
 
 def test_there_is_room_while_others_have_processors_of_their_own() -> None:

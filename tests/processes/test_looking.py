@@ -100,9 +100,9 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
         same(0).get(timeout=60)
         monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
         monkeypatch.setattr(shell.core, "to_wake", lambda kind, target: "e1")
-        shell.hub.spin._tries.misses = 5
+        shell.hub.spin._tries._misses = 5
         shell.begin("function", "same")
-        assert shell.hub.spin._tries.misses == misses
+        assert shell.hub.spin._tries._misses == misses
 
 
 def steps_aside_so_far(*given):

@@ -177,8 +177,8 @@ class ClientShell:
     def begin(self, kind: str, target: str) -> int:
         """A number for a call that is being made; its executor wakes up while the arguments are encoded.
 
-        If its functions took no time the last time, an answer was late only as processors slept: that is no
-        reason to stop looking, which would keep them asleep.
+        If its functions took no time the last time, an answer may have been late only as processors slept:
+        that is no reason yet to stop looking, which would keep them asleep.
         """
         number, spin = self.new_number(), self.hub.spin
         if spin is None or (peer := self.core.to_wake(kind, target)) is None:
@@ -186,8 +186,8 @@ class ClientShell:
         is_free = not (self.closed_because or self.loop.amid())
         if spin.has_room and is_free and not self.hub.is_looked_at_by(peer):
             self.loop.rouse(peer)
-        if spin.has_missed and self.core.was_brief(kind, target):
-            spin.look_again()
+        if spin.may_excuse and self.core.was_brief(kind, target):
+            spin.excuse()
         return number
 
     def settled(self, value: Value) -> Value:

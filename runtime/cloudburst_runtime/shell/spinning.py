@@ -9,8 +9,8 @@ busy, for as long as calls follow each other closely.
 No wait looks for longer than `Config.spin_us`, which is about what it costs a processor to fall asleep and be
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
-spin, and one that mostly looks in vain soon looks only now and then, unless it is told that the functions it
-waits for take no time (`Spin.look_again`).
+spin, and one that mostly looks in vain soon looks only now and then, or a little later if the functions that
+it waits for take no time (`Spin.excuse`).
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
 try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
@@ -61,6 +61,9 @@ BEAT_US = 16_000.0
 
 LOOKS_PER_BEAT = 4
 """So often it looks then, unless it finds something: the first calls after a sleep are slow."""
+
+EXCUSES_MAX = 64
+"""So many looks in vain are excused after one that was worth it: some answers are late whoever is awake."""
 
 BREAK_US_MIN = 30.0
 """Two looks that lie this far apart: another process wanted this processor, and had it meanwhile."""
@@ -120,11 +123,6 @@ class Patience:
 class Tries:
     """Decides whether a wait looks, from what looks have found. Times are in microseconds.
 
-    Attributes
-    ----------
-    misses
-        How many more looks were in vain than worth it.
-
     Examples
     --------
     >>> tries = Tries()
@@ -134,10 +132,11 @@ class Tries:
     (False, True)
     """
 
-    __slots__ = ("_rests_until", "_skips", "misses")
+    __slots__ = ("_excuses", "_misses", "_rests_until", "_skips")
 
     def __init__(self) -> None:
-        self.misses = 0
+        self._misses = 0
+        self._excuses = EXCUSES_MAX
         self._skips = 0
         self._rests_until = 0.0
 
@@ -150,14 +149,26 @@ class Tries:
 
     def found(self) -> None:
         """A look was worth it."""
-        if self.misses:
-            self.misses -= 1
+        self._excuses = EXCUSES_MAX
+        if self._misses:
+            self._misses -= 1
+
+    @property
+    def may_excuse(self) -> bool:
+        """Whether there are looks in vain to `excuse`, and not too many were."""
+        return self._misses > 0 and self._excuses > 0
+
+    def excuse(self) -> None:
+        """Those so far say nothing of the next."""
+        self._excuses -= 1
+        self._misses = self._skips = 0
+        self._rests_until = 0.0
 
     def missed(self) -> None:
         """Nothing came in time."""
-        self.misses += 1
-        if self.misses >= MISSES_MAX:
-            self.misses -= LOOKS_PER_BEAT
+        self._misses += 1
+        if self._misses >= MISSES_MAX:
+            self._misses -= LOOKS_PER_BEAT
             self._skips = SKIPPED_WAITS
 
 
@@ -223,13 +234,13 @@ class Spin:
         self._found: tuple[float, int, float, float, float] | None = None
 
     @property
-    def has_missed(self) -> bool:
-        """Whether looks were in vain of late."""
-        return self._tries.misses > 0
+    def may_excuse(self) -> bool:
+        """Whether looks were in vain of late, and `excuse` has not been of no use too often."""
+        return self._tries.may_excuse
 
-    def look_again(self) -> None:
+    def excuse(self) -> None:
         """Those say nothing of the next one."""
-        self._tries = Tries()
+        self._tries.excuse()
 
     def catch(self) -> list[Any]:
         """What comes within a look, if the last one was worth it and nobody else wanted this processor; else
