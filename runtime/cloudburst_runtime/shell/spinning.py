@@ -62,8 +62,9 @@ BEAT_US = 16_000.0
 LOOKS_PER_BEAT = 4
 """So often it looks then, unless it finds something: the first calls after a sleep are slow."""
 
-EXCUSES_MAX = 64
-"""So many looks in vain are excused after one that was worth it: some answers are late whoever is awake."""
+EXCUSES_MAX, EXCUSES_GAINED = 64, 4
+"""So many looks in vain are excused, and so many again for each that was worth it: some answers are late
+whoever is awake."""
 
 BREAK_US_MIN = 30.0
 """Two looks that lie this far apart: another process wanted this processor, and had it meanwhile."""
@@ -149,7 +150,8 @@ class Tries:
 
     def found(self) -> None:
         """A look was worth it."""
-        self._excuses = EXCUSES_MAX
+        if self._excuses < EXCUSES_MAX:
+            self._excuses += EXCUSES_GAINED
         if self._misses:
             self._misses -= 1
 
