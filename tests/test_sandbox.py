@@ -127,6 +127,19 @@ def exits(given):
     sys.exit(3)
 
 
+def stop():
+    raise StopIteration
+
+
+class Stops:
+    def __reduce__(self):
+        return stop, ()
+
+
+def gives_what_stops(given):
+    return Stops()
+
+
 def takes_nothing():
     return 1
 
@@ -181,6 +194,11 @@ def test_functions_do_in_one_task_what_they_do_one_by_one(middle, monkeypatch, t
     monkeypatch.chdir(tmp_path)
     together, apart = whole(middle), whole(middle)
     assert all_but_times(Sandbox.run_one, together) == all_but_times(one_by_one, apart)
+
+
+def test_an_input_that_cannot_be_decoded_is_not_left_out_whatever_it_raises():
+    _, failure, _ = all_but_times(Sandbox.run_one, whole(gives_what_stops))
+    assert type(decode(failure.exception)) is StopIteration
 
 
 def test_of_a_dag_that_is_cancelled_no_further_function_begins():

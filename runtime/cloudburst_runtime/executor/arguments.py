@@ -35,7 +35,8 @@ def of_task(task: Task) -> tuple[list[Any], dict[str, Any]]:
 def followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:
     """Arguments, and behind them what predecessors gave; a tuple is several arguments."""
     args = [*fixed]
-    for value in map(decode_own, inputs):
+    for encoded in inputs:
+        value = decode_own(encoded)  # not by `map`, which would end at a StopIteration of user code
         if type(value) is tuple:
             args += value
         else:
