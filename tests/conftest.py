@@ -6,7 +6,7 @@ import gc
 import signal
 import sys
 
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, find, settings, strategies
 
 sys.modules.setdefault("rfc3987_syntax", None)  # type: ignore[arg-type]  # see tests/absent
 
@@ -21,5 +21,8 @@ settings.load_profile("steady")  # others are drawn with: pytest --hypothesis-pr
 
 def pytest_collection_finish() -> None:
     """Thousands of tests, and what they import, stay to the end: no collection of garbage need look there."""
+    # Hypothesis makes its generator at its first use, and asks the collector who holds it: that sees nothing
+    # that is frozen.
+    find(strategies.none(), lambda _: True)
     gc.collect()
     gc.freeze()
