@@ -188,7 +188,9 @@ class Caller(Connection):
     ) -> CloudburstFuture:
         nodes = self._nodes[dag.name] = dag.functions
         plain = consistency is None and output_key is None and timeout is None and continuation is None
-        if plain and retries is None and not (args and node_args):
+        if plain and retries is None:
+            if node_args and args:
+                return self._submit("dag", dag.name, _by_node(args, {}, rows_of(node_args)))
             if node_args:
                 return self._call_nodes(dag.name, node_args, nodes)
             return self._call_plain("dag", dag.name, args, {}, nodes)
