@@ -109,9 +109,9 @@ why it has to be asked for.
 FLOORS_TEXT = """\
 ## What the machine leaves of two goals
 
-Two goals are times, not ratios: 45 µs for a hop, and 250 µs around the sum of 80 MB. This is what processes
-need for the same that only pass a message on, what plain Python needs (see below), and what we do. The sum
-says how long it took, and that is left out.
+The goals for a hop and for the hot sum of 80 MB are fixed times, however long this machine takes to wake a
+process. This is what processes need for the same that only pass a message on, what plain Python needs (see
+below), and what we do. The sum says how long it took, and that is left out.
 
 {table}
 
