@@ -1,4 +1,4 @@
-"""Calls that are given references and futures, many at once, and batches."""
+"""Many calls at once: making them, and waiting for them."""
 
 from __future__ import annotations
 
@@ -10,124 +10,14 @@ import threading
 import time
 import weakref
 
-import numpy as np
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import CallTimeout
-from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("client")
 
 LIMIT = 20.0
-
-
-# ---------------------------------------------------------------- references and futures as arguments
-
-
-def test_a_reference_becomes_the_value_of_its_key_by_position_and_by_name():
-    cb.put("calls/a", 1)
-    cb.put("calls/b", {2})
-
-    @cb.function
-    def pair(x, y, z=None):
-        return x, y, z
-
-    assert pair(cb.ref("calls/a"), 5, z=cb.ref("calls/b")).get(LIMIT) == (1, 5, {2})
-
-
-def test_a_call_waits_for_its_reference_and_holds_up_nobody():
-    @cb.function
-    def plus_one(x):
-        return x + 1
-
-    waiting = [plus_one(cb.ref("calls/later")) for _ in range(40)]
-    assert plus_one(1).get(LIMIT) == 2
-    assert cb.gather(plus_one.map(range(50)), timeout=LIMIT) == list(range(1, 51))
-    assert not any(future.done() for future in waiting)
-    cb.put("calls/later", 41)
-    assert cb.gather(waiting, timeout=LIMIT) == [42] * 40
-
-
-def test_futures_are_arguments_also_of_each_other():
-    @cb.function
-    def add(x, y=0):
-        return x + y
-
-    first = add(1, 2)
-    assert add(first, y=add(first, first)).get(LIMIT) == 9
-    done = add(5)
-    done.get(LIMIT)
-    assert add(done, done).get(LIMIT) == 10
-
-
-def test_a_future_that_ends_while_the_other_arguments_are_encoded_is_an_argument_all_the_same():
-    @cb.function
-    def slowly(x):
-        time.sleep(0.05)
-        return x
-
-    @cb.function
-    def three(*args):
-        return args
-
-    class Waits:
-        """An argument that takes until the future has ended."""
-
-        def __reduce__(self):
-            return int, (first.get(LIMIT),)
-
-    first = slowly(7)
-    assert three(first, Waits(), first).get(LIMIT) == (7, 7, 7)
-
-
-@pytest.mark.parametrize("wait_first", [False, True])
-def test_a_failed_future_as_argument_fails_the_call_with_its_exception(wait_first):
-    @cb.function
-    def fail(x):
-        time.sleep(0.05)
-        raise KeyError(x)
-
-    @cb.function
-    def use(x):
-        return x
-
-    bad = fail("gone")
-    if wait_first:
-        assert isinstance(bad.exception(LIMIT), KeyError)
-    with pytest.raises(KeyError, match="gone"):
-        use(use(bad)).get(LIMIT)
-
-
-def test_the_key_of_a_future_holds_its_value_for_anybody():
-    @cb.function
-    def make():
-        return [1, 2]
-
-    @cb.function
-    def total(xs):
-        return sum(xs)
-
-    future = make()
-    assert total(cb.ref(future.key)).get(LIMIT) == 3
-    assert future.obj_id == future.key
-    assert cb.get(future.key) == [1, 2]
-
-
-def test_whoever_has_the_value_of_a_future_finds_it_under_its_key():
-    @cb.function
-    def slowly(x):
-        time.sleep(0.01)
-        return x
-
-    for number in range(10):
-        future = slowly(number)
-        key = future.key  # asked for while the call runs
-        assert future.get(LIMIT) == number
-        assert cb.get(key) == number
-
-
-# ---------------------------------------------------------------- many calls
 
 
 def test_map_keeps_the_order_and_zips_several_iterables():
@@ -360,65 +250,3 @@ def test_timings_say_where_the_time_went():
     assert set(timings) == {"queued", "transfer", "run", "return", "total"}
     assert timings["total"] >= timings["run"] >= 0.1
     assert all(part >= 0 for part in timings.values())
-
-
-# ---------------------------------------------------------------- batching
-
-
-def test_waiting_requests_become_one_call_of_at_most_twenty():
-    @cb.function(batching=True)
-    def sized(xs, ys):
-        time.sleep(0.02)
-        return [(x, y, len(xs)) for x, y in zip(xs, ys, strict=True)]
-
-    results = cb.gather(sized.map(range(100), range(100, 200)), timeout=LIMIT)
-    assert [(x, y) for x, y, _ in results] == [(n, n + 100) for n in range(100)]
-    sizes = [size for _, _, size in results]
-    assert max(sizes) <= 20
-    assert max(sizes) > 1
-    assert sized(1, 2).get(LIMIT) == (1, 2, 1)
-
-
-def test_a_map_over_large_arrays_begins_before_all_of_them_are_encoded():
-    @cb.function
-    def note(cloudburst, array):
-        cloudburst.put("calls/large", 1, lattice="counter")
-        return array.nbytes
-
-    def arrays():
-        for number in range(3):
-            yield np.full(100_000, number)
-            eventually(lambda: cb.get("calls/large", 0) > number, LIMIT)  # noqa: B023
-
-    assert cb.gather(note.map(arrays()), timeout=LIMIT) == [800_000] * 3
-
-
-def test_a_batching_function_takes_single_requests_in_place_and_locally_too():
-    @cb.function(batching=True)
-    def add(cloudburst, xs, ys):
-        assert cloudburst.get("calls/nothing") is None
-        return [x + y for x, y in zip(xs, ys, strict=True)]
-
-    @cb.function(batching=True)
-    class Scale:
-        def __init__(self, factor=10):
-            self.factor = factor
-
-        def run(self, xs):
-            return [self.factor * x for x in xs]
-
-    @cb.function
-    def both(cloudburst, x):
-        return add(cloudburst, x, ys=1), Scale(x)
-
-    assert both(2).get(LIMIT) == both.local(2) == (3, 20)
-    assert (add.local(2, ys=1), Scale.local(2)) == (3, 20)
-
-
-def test_a_batch_that_returns_the_wrong_number_of_results_is_told_so():
-    @cb.function(batching=True)
-    def short(xs):
-        return xs[1:]
-
-    with pytest.raises(ValueError, match="one result per request"):
-        short(1).get(LIMIT)

@@ -1,0 +1,115 @@
+"""References and futures as arguments of a call."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+import cloudburst_nb as cb
+
+pytestmark = pytest.mark.usefixtures("client")
+
+LIMIT = 20.0
+
+
+def test_a_reference_becomes_the_value_of_its_key_by_position_and_by_name():
+    cb.put("calls/a", 1)
+    cb.put("calls/b", {2})
+
+    @cb.function
+    def pair(x, y, z=None):
+        return x, y, z
+
+    assert pair(cb.ref("calls/a"), 5, z=cb.ref("calls/b")).get(LIMIT) == (1, 5, {2})
+
+
+def test_a_call_waits_for_its_reference_and_holds_up_nobody():
+    @cb.function
+    def plus_one(x):
+        return x + 1
+
+    waiting = [plus_one(cb.ref("calls/later")) for _ in range(40)]
+    assert plus_one(1).get(LIMIT) == 2
+    assert cb.gather(plus_one.map(range(50)), timeout=LIMIT) == list(range(1, 51))
+    assert not any(future.done() for future in waiting)
+    cb.put("calls/later", 41)
+    assert cb.gather(waiting, timeout=LIMIT) == [42] * 40
+
+
+def test_futures_are_arguments_also_of_each_other():
+    @cb.function
+    def add(x, y=0):
+        return x + y
+
+    first = add(1, 2)
+    assert add(first, y=add(first, first)).get(LIMIT) == 9
+    done = add(5)
+    done.get(LIMIT)
+    assert add(done, done).get(LIMIT) == 10
+
+
+def test_a_future_that_ends_while_the_other_arguments_are_encoded_is_an_argument_all_the_same():
+    @cb.function
+    def slowly(x):
+        time.sleep(0.05)
+        return x
+
+    @cb.function
+    def three(*args):
+        return args
+
+    class Waits:
+        """An argument that takes until the future has ended."""
+
+        def __reduce__(self):
+            return int, (first.get(LIMIT),)
+
+    first = slowly(7)
+    assert three(first, Waits(), first).get(LIMIT) == (7, 7, 7)
+
+
+@pytest.mark.parametrize("wait_first", [False, True])
+def test_a_failed_future_as_argument_fails_the_call_with_its_exception(wait_first):
+    @cb.function
+    def fail(x):
+        time.sleep(0.05)
+        raise KeyError(x)
+
+    @cb.function
+    def use(x):
+        return x
+
+    bad = fail("gone")
+    if wait_first:
+        assert isinstance(bad.exception(LIMIT), KeyError)
+    with pytest.raises(KeyError, match="gone"):
+        use(use(bad)).get(LIMIT)
+
+
+def test_the_key_of_a_future_holds_its_value_for_anybody():
+    @cb.function
+    def make():
+        return [1, 2]
+
+    @cb.function
+    def total(xs):
+        return sum(xs)
+
+    future = make()
+    assert total(cb.ref(future.key)).get(LIMIT) == 3
+    assert future.obj_id == future.key
+    assert cb.get(future.key) == [1, 2]
+
+
+def test_whoever_has_the_value_of_a_future_finds_it_under_its_key():
+    @cb.function
+    def slowly(x):
+        time.sleep(0.01)
+        return x
+
+    for number in range(10):
+        future = slowly(number)
+        key = future.key  # asked for while the call runs
+        assert future.get(LIMIT) == number
+        assert cb.get(key) == number
