@@ -72,7 +72,7 @@ class Executors:
     def _run(self, place: str, effect: Execute) -> None:
         for task in effect.tasks:
             outcome = Outcome(encode(task.id.node), None, self.now, self.now + 0.5, f"{task.id.node} ")
-            if task.prompt:
+            if task.prompt_for:
                 self._todo.append((place, Gave(task, outcome)))
             self._todo.append((place, Ran([task], [outcome])))
 

@@ -232,7 +232,7 @@ def test_what_is_sent_at_once_is_what_would_be_sent_anyway(beginning, fails):
         bench = Bench()
         begin(bench)
         [task] = bench.core.running
-        assert task.prompt is prompt
+        assert bool(task.prompt_for) is prompt
         failure = Failure("user", "no") if fails else None
         outcome = Outcome(None if fails else encode(7), failure, 0.0, 0.0)
         given = bench.take(Gave(task, outcome)) if early and prompt else []

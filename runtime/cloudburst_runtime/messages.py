@@ -31,7 +31,7 @@ TAKEN = "Taken"
 """The kind of the failure with which the store refuses a put that is to be made ``once``."""
 
 
-PLACES_MIN = 32
+PLACES_MIN = 8
 """From so many nodes on, a header has `Header.places`."""
 
 

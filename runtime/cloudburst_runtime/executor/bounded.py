@@ -23,6 +23,8 @@ class BoundedDict(dict[K, V]):
     ['d', 'e']
     """
 
+    __slots__ = ("_entries_max", "_forgotten", "entries_min")
+
     def __init__(self, entries_min: int, forgotten: Callable[[list[K]], None] | None = None) -> None:
         super().__init__()
         self.entries_min = entries_min

@@ -233,11 +233,11 @@ class ExecutorCore:
 
         Where more tasks wait, the processor is better spent on those.
         """
-        return task.recipients[0] if task.prompt and not self.runner.queue else None
+        return task.prompt_for if task.prompt_for and not self.runner.queue.count else None
 
     def has_handed_on(self, task: Task) -> bool:
         """Whether another executor goes on with what this task gave, and no task waits here."""
-        return task.given is not None and bool(task.targets) and not self.runner.queue
+        return type(task.given) is Trigger and not self.runner.queue.count
 
     def dropped(self) -> list[FunctionKey]:
         """The functions that no call needs any more, each once: they may be unloaded."""

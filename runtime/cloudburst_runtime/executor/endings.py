@@ -18,6 +18,8 @@ from cloudburst_runtime.executor.outgoing import (
     Outputs,
     conclude,
     keepers,
+    last_result,
+    link_trigger,
     outputs,
     plain_result,
     sending,
@@ -30,7 +32,7 @@ from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import draft
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import Failure, Result
+from cloudburst_runtime.messages import Failure, Result, Trigger
 from cloudburst_runtime.trails import size_of
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
@@ -82,30 +84,35 @@ class Endings:
     # ------------------------------------------------------------ a value
 
     def give(self, task: Task, outcome: Outcome) -> Effects:
-        """What a `Task.prompt` one gives, before all else that its end takes."""
+        """What a task gives that is `Task.prompt_for` somebody, before all else that its end takes."""
         if task.cancelled:
             return []
         clock, floor = self._clock.last, joined(task.floor, self._operations.cache.floor)
+        peer, value = task.prompt_for, outcome.value
+        given: Result | Trigger
         if task.plain:
-            task.given = result = plain_result(task, outcome, self._name, clock, floor)
-            return [sending(task.id.client, result)]
-        if outcome.failure is not None or task.session is not None:
+            given = plain_result(task, outcome, self._name, clock, floor)
+        elif outcome.failure is not None or task.session is not None:
             return []
-        conclude(task, step_of(task, outcome, self._name, None))
-        sent = outputs(task, outcome.value, None, task.targets, clock, floor)
-        task.given = Finished(sent)
-        ((peer, message),) = sent
-        return [sending(peer, message)]
+        elif peer != task.header.client:
+            given = link_trigger(task, outcome, self._name, clock, floor)
+        else:
+            conclude(task, step_of(task, outcome, self._name, None))
+            given = last_result(task, value, None, clock, floor)
+        task.given = given
+        return [Send(peer, given) if value is None or value.shared is None else sending(peer, given)]
 
     def after_giving(self, task: Task, outcome: Outcome) -> None:
         """The rest of the end of a task that has given what it gave."""
-        assert task.given is not None
-        del self._tasks[task.id]
-        if not task.cancelled:
-            is_kept = self._is_kept(outcome.value, outcome.given)
-            if task.trail and self._has_long_trail(task) and task.targets:
-                is_kept = False
-            self._past.give({task.id: task.given if is_kept else DROPPED})
+        task_id, given = task.id, task.given
+        assert given is not None
+        del self._tasks[task_id]
+        if task.cancelled:
+            return
+        is_kept = self._is_kept(outcome.value, outcome.given)
+        if type(given) is Trigger and size_of(given.trail) > self._output_kept_bytes_max:
+            is_kept = False
+        self._past.finished[task_id] = given if is_kept else DROPPED
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
         """The common case, without detours: plain tasks give their client a result."""
@@ -214,16 +221,13 @@ class Endings:
         have it, or so much led to it that in a long chain the copies would add up."""
         if not targets:
             return False
-        if self._has_long_trail(task):
+        if task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max:
             return True
         assert task.known is not None
         nodes = task.known.plan.nodes  # an input of a MULTIEXEC task may have to follow it elsewhere
         return all(peer == self._name for peer, _ in sent) and all(
             nodes[each].invalid is None for each in targets
         )
-
-    def _has_long_trail(self, task: Task) -> bool:
-        return task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""

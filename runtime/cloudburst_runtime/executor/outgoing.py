@@ -51,12 +51,7 @@ def outputs(
 ) -> Outputs:
     """An outcome: an input for each target, or without targets the result of the call."""
     if not targets:
-        number, attempt = task.id.number, task.id.attempt
-        steps, session = [] if task.step is None else [task.step], _told(task.session)
-        result = Result(
-            number, attempt, value, steps, failure, clock, floor, session, task.published, None, task.trail
-        )
-        return [(task.id.client, result)]
+        return [(task.id.client, last_result(task, value, failure, clock, floor))]
     header = _onward(task.header, clock, floor, task.session)
     node, trail = task.id.node, _trail(task)
     sent = _produced(task, value, failure) if header.watched else []
@@ -64,6 +59,17 @@ def outputs(
         trigger = Trigger(header, node, target, value, trail, failure)
         sent.append((header.place(target), trigger))
     return sent
+
+
+def last_result(
+    task: Task, value: Value | None, failure: Failure | None, clock: Micros, floor: Vector
+) -> Result:
+    """The result of the call that ends with this task."""
+    number, attempt = task.id.number, task.id.attempt
+    steps, session = [] if task.step is None else [task.step], _told(task.session)
+    return Result(
+        number, attempt, value, steps, failure, clock, floor, session, task.published, None, task.trail
+    )
 
 
 def sending(peer: PeerName, message: Message) -> Send | Hand:
@@ -92,6 +98,37 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
         0, executor, task.ready_at, started, ended, printed, errors, None, intake, task.stamps, version, shown
     )
     return Result(number, 0, outcome.value, [step], outcome.failure, clock, floor)
+
+
+def link_trigger(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Trigger:
+    """What a task gives that is `Task.prompt_for` another executor: as of others, without detours."""
+    known, header, function, inputs = task.known, task.header, task.function, task.inputs
+    assert known is not None
+    assert function is not None
+    node = task.id.node
+    step = Step(
+        node,
+        executor,
+        task.ready_at,
+        outcome.started,
+        outcome.ended,
+        outcome.stdout,
+        outcome.stderr,
+        None,
+        _intake(task, outcome) if inputs or task.hits or task.misses or outcome.load_ms else None,
+        task.stamps,
+        function.version,
+        outcome.figures,
+    )
+    if len(inputs) == 1:
+        source = inputs[0].source
+        trail = grown(inputs[0].trail, step, source if known.links[source] else None)
+    else:
+        conclude(task, step)
+        trail = _trail(task)
+    if clock != header.clock or floor != header.floor:
+        header = _onward(header, clock, floor, None)
+    return Trigger(header, node, known.topology.succs[node][0], outcome.value, trail)
 
 
 def _produced(task: Task, value: Value | None, failure: Failure | None) -> Outputs:

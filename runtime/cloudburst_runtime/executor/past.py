@@ -8,6 +8,7 @@ the latest call of each client is remembered, so that a task before it *may be* 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import TypeAlias
 
 import msgspec
 
@@ -16,6 +17,9 @@ from cloudburst_runtime.executor.outgoing import Outputs
 from cloudburst_runtime.executor.tasks import Attempt, Away, Finished
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.messages import Cancel, Gone, Message, Moved, Result, Trigger
+
+Kept: TypeAlias = Finished | Result | Trigger
+"""What a task has sent; a single message stands for itself, as it says whom it is for."""
 
 DROPPED = Finished(None)
 """Of a task whose outputs are not kept."""
@@ -41,7 +45,7 @@ class Past:
     """
 
     def __init__(self, entries_min: int) -> None:
-        self.finished: BoundedDict[TaskId, Finished | Result] = BoundedDict(entries_min, self._forgotten)
+        self.finished: BoundedDict[TaskId, Kept] = BoundedDict(entries_min, self._forgotten)
         self.moved: BoundedDict[TaskId, Away] = BoundedDict(entries_min, self._forgotten)
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
@@ -135,9 +139,11 @@ class Past:
             self._evicted[client] = max(number, self._evicted.get(client, -1))
 
 
-def _again(task_id: TaskId, done: Finished | Result, asked: int) -> Outputs:
+def _again(task_id: TaskId, done: Kept, asked: int) -> Outputs:
     if isinstance(done, Result):
         return [(task_id.client, done)]
+    if isinstance(done, Trigger):
+        return [(done.header.place(done.target), _repeated(done, asked))]
     if done.outputs is None:
         return [(task_id.client, Gone(task_id.number, task_id.attempt, task_id.node))]
     return [(peer, _repeated(output, asked)) for peer, output in done.outputs]

@@ -7,7 +7,7 @@ else in order of readiness; and no operation costs more the more tasks there are
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain, filterfalse, islice
 from operator import attrgetter
 
@@ -20,20 +20,22 @@ class Queue:
     """A queue that tasks can leave from anywhere, once they are cancelled.
 
     Those stay where they are until they would be next, or are the greater part.
+
+    Attributes
+    ----------
+    count
+        Its length, for those who ask with each task: ``len`` is a call more.
     """
 
-    __slots__ = ("_begun", "_cancelled", "_fresh")
+    __slots__ = ("_begun", "_cancelled", "_fresh", "count")
 
     def __init__(self) -> None:
         self._begun: deque[Task] = deque()
         self._fresh: deque[Task] = deque()
-        self._cancelled = 0
+        self._cancelled = self.count = 0
 
     def __len__(self) -> int:
-        return len(self._begun) + len(self._fresh) - self._cancelled
-
-    def __bool__(self) -> bool:
-        return bool(self._begun or self._fresh)
+        return self.count
 
     def __iter__(self) -> Iterator[Task]:
         return filterfalse(_is_cancelled, chain(self._begun, self._fresh))
@@ -46,18 +48,22 @@ class Queue:
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
         (self._begun if task.inputs or task.unused or task.hops else self._fresh).append(task)
+        self.count += 1
 
-    def extend(self, tasks: Iterable[Task]) -> None:
+    def extend(self, tasks: list[Task]) -> None:
         """These are ready, and begin a call each."""
         self._fresh += tasks
+        self.count += len(tasks)
 
     def restore(self, tasks: list[Task]) -> None:
         """These were next, and have not run; they begin a call each."""
         self._fresh.extendleft(reversed(tasks))
+        self.count += len(tasks)
 
     def popleft(self) -> Task:
         """Take the one that is next."""
         task = (self._begun or self._fresh).popleft()
+        self.count -= 1
         if self._cancelled:
             self._pass_cancelled()
         return task
@@ -65,6 +71,7 @@ class Queue:
     def take(self, most: int, fits: Callable[[Task], bool], among: int | None = None) -> list[Task]:
         """Take the first of those that fit, up to so many; it looks at the first ``among`` alone."""
         taken = list(islice(filter(fits, islice(self, among)), most))
+        self.count -= len(taken)
         found = set(map(id, taken))
         for tasks in (self._begun, self._fresh):
             passed = []
@@ -82,6 +89,7 @@ class Queue:
     def leave(self, count: int) -> None:
         """So many tasks of the queue have just been cancelled: all that were since the last time."""
         self._cancelled += count
+        self.count -= count
         if 2 * self._cancelled > len(self._begun) + len(self._fresh):
             self._begun = deque(filterfalse(_is_cancelled, self._begun))
             self._fresh = deque(filterfalse(_is_cancelled, self._fresh))

@@ -18,7 +18,7 @@ from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import Outputs, probes_behind, sending
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import Task, goes_out, is_plain
+from cloudburst_runtime.executor.tasks import Task, is_plain, sole_recipient
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
@@ -134,7 +134,7 @@ class Reception:
             node,
             node.batching,
             True,
-            True,
+            client,
             function,
             now,
             clock,
@@ -146,8 +146,17 @@ class Reception:
         self._tasks[task_id] = task
         return task
 
-    def _begin_step(self, task_id: TaskId, header: Header, ready: Ready, now: Millis) -> Task:
-        """The task of a step of a DAG that needs nothing but what has just come: arguments, or one input."""
+    def _begin_step(
+        self, header: Header, number: int, args: Args | None, inputs: list[Trigger], now: Millis
+    ) -> Task | None:
+        """The task of a step of a DAG, if it is new here and needs nothing but what has just come: arguments,
+        or one input. Else None."""
+        ready = self._catalog.step(header.plan, number, len(inputs))
+        if ready is None or not is_plain(header):
+            return None
+        task_id = tuple.__new__(TaskId, (header.client, header.number, 0, number))
+        if task_id in self._tasks or self._past.reply(task_id) is not None:
+            return None
         clock, floor, known, node = header.clock, header.floor, ready.known, ready.node
         if clock > self._clock.last:
             self._clock.observe(clock)
@@ -155,34 +164,35 @@ class Reception:
             task_id,
             header,
             "queued",
-            None,
-            False,
+            args,
+            args is not None,
             known,
             node,
             node.batching,
             False,
-            goes_out(known, header, task_id.node, self._name),
+            sole_recipient(known, header, number, self._name),
             ready.function,
             now,
             clock,
             floor,
             floor,
+            {inputs[0].source: inputs[0]} if inputs else {},
+            {inputs[0].source: now} if inputs else {},
+            inputs,
         )
         return task
 
     def _begin(self, header: Header, node: int, args: Args, now: Millis) -> Effects:
         """The client's word to start a task, with its fixed arguments."""
+        task = None if args.refs else self._begin_step(header, node, args, [], now)
+        if task is not None:
+            return self._runner.start(task, now)
         task_id = header.task(node)
         task = self._tasks.get(task_id)
         if task is None:
             answer = self._answer(task_id, header, 0, now)
             if answer is not None:
                 return answer
-            ready = None if args.refs else self._catalog.step(header.plan, node, 0)
-            if ready is not None and is_plain(header):
-                task = self._begin_step(task_id, header, ready, now)
-                task.started, task.args = True, args
-                return self._runner.start(task, now)
             task = self._new_task(task_id, header)
         elif task.started:
             return []
@@ -192,20 +202,19 @@ class Reception:
 
     def on_trigger(self, message: Trigger, now: Millis) -> Effects:
         """A function of a DAG has run: here is what it gives to the next one."""
-        header = message.header
-        if is_lost(message.value):
+        header, value = message.header, message.value
+        if value is not None and value.shared is not None and is_lost(value):
             return [Send(header.client, Unknown(header.number, header.attempt, message.target))]
+        if message.failure is None and not (message.asked or header.fixed):
+            task = self._begin_step(header, message.target, None, [message], now)
+            if task is not None:
+                return self._runner.start(task, now)
         task_id = header.task(message.target)
         task = self._tasks.get(task_id)
         if task is None:
             answer = self._answer(task_id, header, message.asked, now)
             if answer is not None:
                 return answer + self._send_after(message, task_id)
-            ready = self._catalog.step(header.plan, message.target, 1)
-            if ready is not None and message.failure is None and is_plain(header) and not header.fixed:
-                task, source = self._begin_step(task_id, header, ready, now), message.source
-                task.triggers, task.arrived, task.inputs = {source: message}, {source: now}, [message]
-                return self._runner.start(task, now)
             task = self._new_task(task_id, header)
         if message.source in task.triggers:
             return []

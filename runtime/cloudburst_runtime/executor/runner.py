@@ -77,7 +77,7 @@ class Runner:
 
     def start(self, task: Task, now: Millis) -> Effects:
         """The same of one that is no MULTIEXEC task: mostly it runs at once."""
-        if self.running or self.queue:
+        if self.running or self.queue.count:
             return self.add(task, now)
         task.state = "running"
         self.since = now
@@ -90,15 +90,15 @@ class Runner:
             return []
         self.queue.extend(tasks)
         effects = [] if self.running else self.run_next(now)
-        return effects + self._load.waits(now) if self.queue else effects
+        return effects + self._load.waits(now) if self.queue.count else effects
 
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""
-        if not self.queue:
+        if not self.queue.count:
             return self._load.at_rest(now)
         task = self.queue.popleft()
         self.since = now
-        if self.queue and task.function is self._function and self._short_runs >= self._row_after:
+        if self.queue.count and task.function is self._function and self._short_runs >= self._row_after:
             row = self._row(task)
             if len(row) > 1:
                 self.running = row
@@ -120,7 +120,7 @@ class Runner:
             return row
         function, queue = first.function, self.queue
         most = min(self._row_max, int(self._row_ms * self._short_runs / max(self._spent_ms, 1e-6)))
-        while queue and len(row) < most:
+        while queue.count and len(row) < most:
             task = queue.first
             if task.function is not function or not task.plain or task.batching:
                 break

@@ -104,8 +104,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     """Whether its DAG or its function says that waiting requests become one call."""
     plain: bool = False
     """Whether it is all of a call without options (`is_plain`)."""
-    prompt: bool = False
-    """Whether what it gives, if it does, is sent before all else that its end takes (`Gave`)."""
+    prompt_for: PeerName = ""
+    """Who is sent what it gives, if it does, before all else that its end takes (`Gave`); empty: nobody."""
     function: FunctionSpec | None = None
     ready_at: Millis = 0.0
     clock: Micros = 0
@@ -113,9 +113,9 @@ class Task(msgspec.Struct, eq=False, gc=False):
     told: Vector = {}
     """The changes that whoever called it knew of: its floor, as long as it wrote nothing."""
     triggers: dict[int, Trigger] = _NO_ENTRIES
-    unused: list[Trigger] = _NO_ITEMS
     arrived: dict[int, Millis] = _NO_ENTRIES
     inputs: list[Trigger] = _NO_ITEMS
+    unused: list[Trigger] = _NO_ITEMS
     resolved: dict[int | str, AnyLattice] | None = None
     reading: int = 0
     trail: Trail | None = None
@@ -143,7 +143,7 @@ class Task(msgspec.Struct, eq=False, gc=False):
     """Of a call that is recorded: what user code has asked of its library."""
     built: Value | None = None
     """Of a call that is recorded: the instance that was built for it."""
-    given: Result | Finished | None = None
+    given: Result | Trigger | None = None
     """What has been sent of it already, while it still counts as running (`Gave`)."""
     hits: int = 0
     misses: int = 0
@@ -176,10 +176,13 @@ def is_plain(header: Header) -> bool:
     )
 
 
-def goes_out(known: Known, header: Header, node: int, executor: PeerName) -> bool:
-    """Whether what this node of a call without options gives is for one other process, and nothing else."""
+def sole_recipient(known: Known, header: Header, node: int, executor: PeerName) -> PeerName:
+    """Who gets what this node of a call without options gives, if that is one other process; else empty."""
+    if not known.links[node]:
+        return ""
     after = known.topology.succs[node]  # of a link: one at most
-    return known.links[node] and not (after and header.place(after[0]) == executor)
+    peer = header.place(after[0]) if after else header.client
+    return "" if peer == executor else peer
 
 
 class Outcome(Record, frozen=True):
@@ -224,7 +227,7 @@ class Away(NamedTuple):
 
 
 class Gave(Record, frozen=True):
-    """The sandbox has run a `Task.prompt` one, and `Ran` will follow: what others wait for is sent first."""
+    """The sandbox has run a task that is `Task.prompt_for` somebody, who hears first; `Ran` will follow."""
 
     task: Task
     outcome: Outcome

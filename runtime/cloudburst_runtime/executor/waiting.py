@@ -15,7 +15,7 @@ from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor.catalog import Catalog
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
-from cloudburst_runtime.executor.tasks import Known, Task, goes_out, is_plain
+from cloudburst_runtime.executor.tasks import Known, Task, is_plain, sole_recipient
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Failure, Pin
 
@@ -99,7 +99,8 @@ class Waiting:
             task.node = known.plan.nodes[task.id.node]
             task.batching = task.node.batching
             if is_plain(task.header):
-                task.plain, task.prompt = known.single, goes_out(known, task.header, task.id.node, self._name)
+                task.plain = known.single
+                task.prompt_for = sole_recipient(known, task.header, task.id.node, self._name)
         if not (task.started if known.single else _take_inputs(task, known)):
             failure = _nothing_valid(task, known)
             if failure is not None:

@@ -192,7 +192,7 @@ class ExecutorProcess:
             return
         outcomes = self.sandbox.run(tasks)
         task = tasks[0]
-        if len(tasks) == 1 and task.prompt:
+        if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.has_handed_on(task):
                 self._courtesy.step_aside()

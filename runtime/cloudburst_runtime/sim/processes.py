@@ -362,7 +362,7 @@ class ExecutorProcess(Process):
         if behind is not None:
             self._begin([behind])
         elif (ran := self._row.ran()) is not None:
-            if len(ran.tasks) > 1 or not ran.tasks[0].prompt:
+            if len(ran.tasks) > 1 or not ran.tasks[0].prompt_for:
                 self.take(ran)
                 return
             self.take(Gave(ran.tasks[0], ran.outcomes[0]))
