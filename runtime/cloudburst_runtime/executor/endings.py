@@ -109,10 +109,14 @@ class Endings:
         del self._tasks[task_id]
         if task.cancelled:
             return
-        is_kept = self._is_kept(outcome.value, outcome.given)
-        if type(given) is Trigger and size_of(given.trail) > self._output_kept_bytes_max:
-            is_kept = False
-        self._past.finished[task_id] = given if is_kept else DROPPED
+        value = outcome.value
+        has_long_trail = type(given) is Trigger and size_of(given.trail) > self._output_kept_bytes_max
+        if has_long_trail or not self._is_kept(value, outcome.given):
+            self._past.finish(task_id, None)
+        elif outcome.given is None and (value is None or value.shared is None):
+            self._past.keep_packed(task_id, given)
+        else:  # a value in shared memory is there only as long as somebody has it
+            self._past.finish(task_id, [(task.prompt_for, given)])
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
         """The common case, without detours: plain tasks give their client a result."""

@@ -17,9 +17,10 @@ from cloudburst_runtime.executor.outgoing import Outputs
 from cloudburst_runtime.executor.tasks import Attempt, Away, Finished
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.messages import Cancel, Gone, Message, Moved, Result, Trigger
+from cloudburst_runtime.wire import pack, unpack
 
-Kept: TypeAlias = Finished | Result | Trigger
-"""What a task has sent; a single message stands for itself, as it says whom it is for."""
+Kept: TypeAlias = Finished | Result | bytes
+"""What a task has sent. A single message says itself whom it is for, and may be packed."""
 
 DROPPED = Finished(None)
 """Of a task whose outputs are not kept."""
@@ -98,6 +99,14 @@ class Past:
         """A task ended; its outputs are None if they are too large to keep."""
         self.finished[task_id] = Finished(outputs)
 
+    def keep_packed(self, task_id: TaskId, sent: Result | Trigger) -> None:
+        """The same of a task that sent one message, with nothing in shared memory.
+
+        A message is a dozen objects or two. Kept as they are, the next ones are made in memory that the
+        processor's caches have lost, and to forget hundreds of them holds a call up for a millisecond.
+        """
+        self.finished[task_id] = pack(sent)
+
     def give(self, results: Mapping[TaskId, Result | Finished]) -> None:
         """The same of tasks that gave their client a result each, and nobody else anything; `DROPPED` stands
         for one that is too large."""
@@ -140,10 +149,12 @@ class Past:
 
 
 def _again(task_id: TaskId, done: Kept, asked: int) -> Outputs:
+    if isinstance(done, bytes):
+        sent = unpack(done)
+        peer = sent.header.place(sent.target) if isinstance(sent, Trigger) else task_id.client
+        return [(peer, _repeated(sent, asked))]
     if isinstance(done, Result):
         return [(task_id.client, done)]
-    if isinstance(done, Trigger):
-        return [(done.header.place(done.target), _repeated(done, asked))]
     if done.outputs is None:
         return [(task_id.client, Gone(task_id.number, task_id.attempt, task_id.node))]
     return [(peer, _repeated(output, asked)) for peer, output in done.outputs]
