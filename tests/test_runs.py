@@ -49,9 +49,9 @@ def test_it_is_told_after_a_pause_or_while_calls_go_on_once_a_period() -> None:
     counter.take(10_000.0)
     counter.note([("f", False, 1.0)], 10_010.0)
     assert counter.due == 10_010.0 + PAUSE_MS
-    counter.note([("f", True, 1.0)], 10_990.0)
+    assert not counter.note([("f", True, 1.0)], 10_990.0)
     assert counter.due == 10_000.0 + PERIOD_MS
-    counter.note([("g", False, 1.0)], 11_500.0)
+    assert counter.note([("g", False, 1.0)], 11_500.0)
     assert counter.due == 11_500.0
     told = counter.take(11_500.0)
     assert [(runs.name, runs.count, runs.failed) for runs in told] == [("f", 2, 1), ("g", 1, 0)]

@@ -90,6 +90,7 @@ class Counter:
     --------
     >>> counter = Counter()
     >>> counter.note([("f", False, 1.0)], now=5000.0)
+    True
     >>> counter.due, counter.take(5050.0)
     (5000.0, [Runs(name='f', count=1, failed=0, classes={89: 1})])
     """
@@ -100,18 +101,17 @@ class Counter:
         self._noted: dict[tuple[str, bool, int], int] = {}
         self._runs: dict[str, Runs] = {}
 
-    def note(self, runs: Iterable[tuple[str, bool, Millis]], now: Millis) -> None:
-        """Functions have run: which, whether it has failed, and for how long."""
+    def note(self, runs: Iterable[tuple[str, bool, Millis]], now: Millis) -> bool:
+        """Functions have run: which, whether it has failed, and for how long. Returns whether it is `due`."""
         noted = self._noted
         for name, failed, run_ms in runs:
             run = (name, failed, int(run_ms * UNITS))
             noted[run] = noted.get(run, 0) + 1
         if len(noted) >= NOTED_MAX:
             self._add_up()
-        due = now + PAUSE_MS
-        if due > self._told + PERIOD_MS:
-            due = max(self._told + PERIOD_MS, now)
-        self.due = due
+        due, latest = now + PAUSE_MS, self._told + PERIOD_MS
+        self.due = due if due <= latest else max(latest, now)
+        return now >= latest
 
     def take(self, now: Millis) -> list[Runs]:
         """What is to be told now."""

@@ -191,12 +191,16 @@ class ExecutorProcess:
             self._run_row(tasks)
             return
         outcomes = self.sandbox.run(tasks)
-        task = tasks[0]
+        task, loop = tasks[0], self.loop
         if len(tasks) == 1 and task.prompt_for:
-            self.loop.post(Gave(task, outcomes[0]))
-            if not task.plain and self.core.has_handed_on(task):
-                self._courtesy.step_aside()
-        self.loop.post(Ran(tasks, outcomes))
+            loop.post(Gave(task, outcomes[0]))
+        if not task.plain and self.core.has_handed_on(task):
+            loop.linger()  # the other one may have the next step for this one before it is back
+            self._courtesy.step_aside()
+            loop.post(Ran(tasks, outcomes))
+            loop.pick_up()
+        else:
+            loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
 
     def _run_row(self, tasks: list[Task]) -> None:
@@ -254,11 +258,12 @@ class ExecutorProcess:
                 runs.append(
                     (task.function.name, outcome.failure is not None, outcome.ended - outcome.started)
                 )
-        self.counter.note(runs, now)
-        self._tell_if_due(now)
-        began = outcomes[0].started if outcomes else now
-        if self.todo and now > min(self.loop.read_at + LOOK_MS, began + SILENT_MS):
-            self._look(now, began)
+        if self.counter.note(runs, now):
+            self._tell_if_due(now)
+        if self.todo:
+            began = outcomes[0].started if outcomes else now
+            if now > self.loop.read_at + LOOK_MS or now > began + SILENT_MS:
+                self._look(now, began)
 
     def _look(self, now: Millis, began: Millis) -> None:
         """Read before the next task begins.

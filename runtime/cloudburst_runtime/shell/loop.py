@@ -193,6 +193,25 @@ class Loop:
             self.hub.rouse(peer)
         self.settle()
 
+    def linger(self) -> None:
+        """This thread will `pick_up` or wait in a moment: who has a message until then need not ring."""
+        self.hub.linger()
+        if self._polling:  # another thread sleeps, and would not hear of what is left in memory
+            self.hub.wake()
+
+    def pick_up(self) -> None:
+        """Handle what was left in memory since `linger`, unless another thread reads; it is one look, without
+        a system call. Sockets and timers are for the next `wait` or `glance`."""
+        ready = self.hub.found()
+        if not ready or self._reader:
+            return
+        with self.lock:
+            for event in self.hub.collect(ready):
+                self.perform(self.core.handle(event, now_ms()))
+            if self._posted:
+                self._catch_up()
+        self.settle()
+
     def settle(self) -> None:
         """After a transition: have callbacks called, and an interrupt raised that came meanwhile."""
         if self.afterwards:

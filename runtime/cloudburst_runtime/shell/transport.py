@@ -382,6 +382,18 @@ class Hub:
         """What an eager `wait` would find within some microseconds; nothing: then wait."""
         return self._poller.catch()
 
+    def linger(self) -> None:
+        """Until the next `wait`, others may leave their messages in memory, where `found` finds them."""
+        own = self._poller.lines
+        if own.open is not own.near:
+            own.begin()
+
+    def found(self) -> list[tuple[int, int]]:
+        """What lies in memory now, as of `wait`; it takes no system call."""
+        ready: list[tuple[int, int]] = []
+        self._poller.lines.add_found(ready)
+        return ready
+
     @property
     def looks(self) -> bool:
         """Whether others may still put messages where only a `wait` or `catch` finds them."""

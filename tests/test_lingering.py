@@ -1,0 +1,74 @@
+"""What is left in memory for a process that has handed a step on, and is still awake."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cloudburst_runtime.effects import Received, Send
+from cloudburst_runtime.messages import Done, Hello
+from cloudburst_runtime.shell import lines
+from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.transport import Hub
+from tests.processes.watching import eventually
+from tests.test_loop import Echo, Say, pending
+
+pytestmark = pytest.mark.skipif(not lines.POSSIBLE, reason="no memory is shared for messages here")
+
+
+@pytest.fixture
+def ends(tmp_path: Path) -> Iterator[tuple[Loop, Hub]]:
+    """The loop of ``e1``, which has just said something to ``e2``; and that one's hub."""
+    peer = Hub(str(tmp_path), Hello("e2", "test"))
+    peer.listen()
+    loop = Loop(Echo(), Hub(str(tmp_path), Hello("e1", "test")), {})
+    loop.post(Say([Send("e2", Done(0))]))
+    assert pending(peer)[1:] == [Done(0)]
+    yield loop, peer
+    loop.close()
+    peer.close()
+
+
+def heard(loop: Loop) -> list[Any]:
+    assert isinstance(loop.core, Echo)
+    return [event.message for event in loop.core.events if isinstance(event, Received)]
+
+
+def test_it_is_picked_up_again_and_again_without_the_socket(ends: tuple[Loop, Hub]) -> None:
+    loop, peer = ends
+    for number in range(1, 4):
+        loop.linger()
+        peer.send("e1", Done(number))
+        loop.pick_up()
+        loop.pick_up()
+    assert heard(loop) == [Done(1), Done(2), Done(3)]
+    assert loop.hub.peers["e2"].read == 0
+
+
+def test_what_comes_later_is_found_in_its_order_by_the_next_wait(ends: tuple[Loop, Hub]) -> None:
+    loop, peer = ends
+    loop.linger()
+    loop.pick_up()
+    peer.send("e1", Done(1))
+    peer.send("e1", Done(2))
+    assert loop.wait(lambda: len(heard(loop)) == 2, now_ms() + 30_000, eager=False)
+    assert heard(loop) == [Done(1), Done(2)]
+    assert not peer.is_looked_at_by("e1"), "who may sleep is to be rung"
+
+
+def test_a_thread_that_sleeps_on_the_sockets_hears_of_it(ends: tuple[Loop, Hub]) -> None:
+    loop, peer = ends
+    reader = threading.Thread(target=loop.wait, args=[lambda: bool(heard(loop)), None, False])
+    reader.start()
+    eventually(lambda: loop._polling)
+    loop.linger()
+    peer.send("e1", Done(1))
+    loop.pick_up()
+    reader.join(30)
+    assert not reader.is_alive()
+    assert heard(loop) == [Done(1)]
