@@ -404,13 +404,13 @@ def test_a_look_in_vain_now_and_then_does_not_end_the_looking() -> None:
 def test_who_had_given_up_looks_again_at_once_if_that_said_nothing_of_the_next() -> None:
     machine = Machine()
     spin = machine.spin()
-    assert not spin.may_excuse
+    assert not spin.tries.may_excuse
     for _ in range(MISSES_MAX + 1):
         machine.looks = 0
         spin.wait(0)
-    assert spin.may_excuse
+    assert spin.tries.may_excuse
     assert machine.looks == 1
-    spin.excuse()
+    spin.tries.excuse()
     spin.wait(0)
     assert machine.looks > 10
 

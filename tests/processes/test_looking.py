@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import signal
+import time
 
 import pytest
 
@@ -100,9 +102,24 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
         same(0).get(timeout=60)
         monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
         monkeypatch.setattr(shell.core, "to_wake", lambda kind, target: "e1")
-        shell.hub.spin._tries._misses = 5
+        shell.hub.spin.tries._misses = 5
         shell.begin("function", "same")
-        assert shell.hub.spin._tries._misses == misses
+        assert shell.hub.spin.tries._misses == misses
+
+
+@pytest.mark.parametrize(("hops_much", "brief"), [(True, True), (True, False), (False, True)])
+def test_for_a_long_chain_of_such_they_never_do(alone, monkeypatch, hops_much, brief):
+    with cb.up(executors=1) as client:
+        shell, tries = client._shell, client._shell.hub.spin.tries
+        monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
+        monkeypatch.setattr(shell.core, "hops_much", lambda kind, target: hops_much)
+        monkeypatch.setattr(shell.core, "to_wake", lambda kind, target: "e1")
+        for _ in range(10 * spinning.EXCUSES_MAX):
+            tries.missed()
+            shell.begin("dag", "chain")
+        assert tries.has_missed != (hops_much and brief)
+        tries.missed()
+        assert tries.may_excuse == hops_much, "other calls have their excuses still"
 
 
 def steps_aside_so_far(*given):
@@ -119,3 +136,41 @@ def test_an_executor_steps_aside_for_the_next_one_of_a_dag(alone):
         assert [first().get(timeout=60) for _ in range(10)] == [0] * 10
         both = cb.dag("both", first >> second)
         eventually(lambda: both().get(timeout=60) > 0)
+
+
+def chain_on_one_processor(functions):
+    """So its executors take turns, and find their next steps in memory."""
+    pids = {cb.function(os.getpid, name="pid")().get(timeout=60) for _ in range(2)}
+    for pid in pids:
+        os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})
+    names = [cb.function(each, name=f"link{at}", retries=3).name for at, each in enumerate(functions)]
+    return cb.dag("chain", functions=names, edges=list(itertools.pairwise(names))), pids
+
+
+def test_chains_that_take_turns_are_right_also_after_a_kill(alone):
+    with cb.up(executors=(2, 2), policy="round-robin"):
+        chain, pids = chain_on_one_processor([lambda x: x + 1] * 20)
+        for number in range(300):
+            futures = [chain(number + more) for more in range(1 + number % 3)]
+            if number == 200:
+                os.kill(min(pids), signal.SIGKILL)
+            for more, future in enumerate(futures):
+                assert future.get(timeout=60) == number + more + 20
+                assert len(future.timings["nodes"]) == 20
+
+
+def test_a_late_step_of_such_a_chain_is_cancelled(alone):
+    def last(seconds):
+        if seconds:
+            print("asleep")
+            time.sleep(seconds)
+        return seconds
+
+    with cb.up(executors=(2, 2), policy="round-robin"):
+        chain, pids = chain_on_one_processor([*[lambda x: x] * 11, last])
+        for _ in range(3):
+            assert [chain(0).get(timeout=60) for _ in range(50)] == [0] * 50
+            future = chain(600)
+            eventually(lambda future=future: not future.done() and future.stdout)
+            future.cancel()
+        assert {cb.function(os.getpid, name="pid")().get(timeout=60) for _ in range(20)} <= pids

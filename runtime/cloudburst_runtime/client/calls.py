@@ -40,6 +40,10 @@ LeaseKey: TypeAlias = tuple[str, str, str | None, tuple[str, ...]]
 """(kind, target, continuation, keys referred to): what a lease was asked for, as in `Place`."""
 
 
+HOPS_MIN = 7
+"""A chain with so many hops is a long one (`Held.hops_much`)."""
+
+
 class Held(msgspec.Struct):
     """A lease in use, with what is looked up in its plan on every call."""
 
@@ -53,6 +57,8 @@ class Held(msgspec.Struct):
     """Nodes by function name; the first, if a continuation has it again."""
     executors: list[PeerName]
     """All that some node may run on."""
+    hops_much: bool
+    """It is a long chain, whose steps go from one executor to another."""
     differences: list[int] = []
     """By how much the loads of these were above the least when ``schedule`` was made, which is used again."""
     schedule: list[PeerName] = []
@@ -84,7 +90,10 @@ class Held(msgspec.Struct):
         executors = list(dict.fromkeys(name for places in lease.placement for name in places))
         simple = len(nodes) == 1
         nearest = lease.placement[0] if simple and lease.policy == "locality" else None
-        return cls(lease, Topology.of(lease.plan), simple, multiexec, names, executors, nearest=nearest)
+        topology = Topology.of(lease.plan)
+        is_apart = lease.policy != "locality" and len(executors) > 1
+        hops_much = is_apart and topology.depth[topology.sink] == len(nodes) - 1 >= HOPS_MIN
+        return cls(lease, topology, simple, multiexec, names, executors, hops_much, nearest=nearest)
 
 
 class OwnedCall(msgspec.Struct, eq=False, gc=False):

@@ -178,7 +178,9 @@ class ClientShell:
         """A number for a call that is being made; its executor wakes up while the arguments are encoded.
 
         If its functions took no time the last time, an answer may have been late only as processors slept:
-        that is no reason yet to stop looking, which would keep them asleep.
+        that is no reason yet to stop looking, which would keep them asleep. Nor is it ever, for a long chain
+        of such: as long as this processor is taken, the kernel puts its executors on one other, where they
+        stay, and where a hop takes half the time (`shell.courtesy`).
         """
         number, spin = self.new_number(), self.hub.spin
         if spin is None or (peer := self.core.to_wake(kind, target)) is None:
@@ -186,8 +188,10 @@ class ClientShell:
         is_free = not (self.closed_because or self.loop.amid())
         if spin.has_room and is_free and not self.hub.is_looked_at_by(peer):
             self.loop.rouse(peer)
-        if spin.may_excuse and self.core.was_brief(kind, target):
-            spin.excuse()
+        if spin.tries.has_missed:
+            is_no_loss = self.core.hops_much(kind, target)
+            if (is_no_loss or spin.tries.may_excuse) and self.core.was_brief(kind, target):
+                spin.tries.excuse(counts=not is_no_loss)
         return number
 
     def settled(self, value: Value) -> Value:
@@ -453,7 +457,7 @@ class ClientShell:
             self._submit_company()
 
     def _stay_connected(self, effect: Dispatched) -> None:
-        for peer in effect.schedule:
+        for peer in dict.fromkeys(effect.schedule):
             self.hub.connect(peer)
 
     def _warn(self, effect: Stuck) -> None:

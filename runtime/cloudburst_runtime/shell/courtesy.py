@@ -43,5 +43,5 @@ class Courtesy:
         now = self._clock()
         if now - began > BREAK_US_MAX:
             self._patience.lost(now - began, now)
-        else:
+        elif self._patience.has_lost:
             self._patience.found()

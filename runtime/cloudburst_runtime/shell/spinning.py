@@ -10,7 +10,7 @@ No wait looks for longer than `Config.spin_us`, which is about what it costs a p
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
 spin, and one that mostly looks in vain soon looks only now and then, or a little later if the functions that
-it waits for take no time (`Spin.excuse`).
+it waits for take no time (`Tries.excuse`).
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
 try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
@@ -85,6 +85,11 @@ POWER_S = 30.0
 class Patience:
     """Decides whether to count on a processor that others may want. Times are in microseconds.
 
+    Attributes
+    ----------
+    has_lost
+        Whether there is anything for `found` to make up for.
+
     Examples
     --------
     >>> patience = Patience()
@@ -96,12 +101,13 @@ class Patience:
     (False, True)
     """
 
-    __slots__ = ("_loss_us", "_rest_ms", "_rests_until")
+    __slots__ = ("_loss_us", "_rest_ms", "_rests_until", "has_lost")
 
     def __init__(self) -> None:
         self._loss_us = 0.0
         self._rest_ms = REST_MS_MIN
         self._rests_until = 0.0
+        self.has_lost = False
 
     def may_look(self, now: float) -> bool:
         """Whether the wait that begins now is to look first."""
@@ -111,9 +117,11 @@ class Patience:
         """A look was worth it."""
         self._loss_us = max(0.0, self._loss_us - GAIN_US)
         self._rest_ms = max(REST_MS_MIN, self._rest_ms * REST_SHARE)
+        self.has_lost = self._loss_us > 0.0 or self._rest_ms > REST_MS_MIN
 
     def lost(self, spent_us: float, now: float) -> None:
         """So long was lost, as others wanted the processor."""
+        self.has_lost = True
         self._loss_us += spent_us
         if self._loss_us > LOSS_US_MAX:
             self._loss_us = 0.0
@@ -156,13 +164,18 @@ class Tries:
             self._misses -= 1
 
     @property
+    def has_missed(self) -> bool:
+        """Whether looks were in vain of late."""
+        return self._misses > 0
+
+    @property
     def may_excuse(self) -> bool:
         """Whether there are looks in vain to `excuse`, and not too many were."""
         return self._misses > 0 and self._excuses > 0
 
-    def excuse(self) -> None:
-        """Those so far say nothing of the next."""
-        self._excuses -= 1
+    def excuse(self, counts: bool = True) -> None:
+        """Those so far say nothing of the next; ``counts``: it is one of the excuses that there are."""
+        self._excuses -= counts
         self._misses = self._skips = 0
         self._rests_until = 0.0
 
@@ -203,6 +216,8 @@ class Spin:
 
     Attributes
     ----------
+    tries
+        Decides whether a wait looks.
     has_room
         Whether the last look had its processor to itself while the answer was made. One that is there at once
         may have been made on this very processor.
@@ -222,7 +237,7 @@ class Spin:
         self._poll = poll
         self._limit_us = limit_us
         self._patience = Patience()
-        self._tries = Tries()
+        self.tries = Tries()
         self._allowed = allowed
         self._roaming = roaming
         self._stay = stay
@@ -234,15 +249,6 @@ class Spin:
         self._passing = self.has_room = False
         self._spent_us = 0.0
         self._found: tuple[float, int, float, float, float] | None = None
-
-    @property
-    def may_excuse(self) -> bool:
-        """Whether looks were in vain of late, and `excuse` has not been of no use too often."""
-        return self._tries.may_excuse
-
-    def excuse(self) -> None:
-        """Those say nothing of the next one."""
-        self._tries.excuse()
 
     def catch(self) -> list[Any]:
         """What comes within a look, if the last one was worth it and nobody else wanted this processor; else
@@ -264,7 +270,7 @@ class Spin:
             ready = poll(0)
             if ready or watch():
                 lines.add_found(ready)
-                self._tries.found()
+                self.tries.found()
                 self.has_room = spent_us > 0.0
                 return ready
             give_way()
@@ -302,7 +308,7 @@ class Spin:
             self._ask_at = now + POWER_S * 1e6
             self._answer = self._allowed()
         if self._answer and self._patience.may_look(now):
-            return self._tries.may_look(now)
+            return self.tries.may_look(now)
         self.has_room = False
         return False
 
@@ -344,9 +350,9 @@ class Spin:
             self._patience.lost(now - began - (0.0 if in_turn else given_us), now)
         elif found:
             self._patience.found()
-            self._tries.found()
+            self.tries.found()
         else:
-            self._tries.missed()
+            self.tries.missed()
         self._roaming.note(in_turn, now)
 
     def _sleep(self, timeout_s: float) -> list[Any]:
