@@ -11,7 +11,7 @@ import pytest
 
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.messages import Done, Hello
-from cloudburst_runtime.shell import lines
+from cloudburst_runtime.shell import lines, processors
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.transport import Hub
@@ -72,3 +72,18 @@ def test_a_thread_that_sleeps_on_the_sockets_hears_of_it(ends: tuple[Loop, Hub])
     reader.join(30)
     assert not reader.is_alive()
     assert heard(loop) == [Done(1)]
+
+
+@pytest.mark.parametrize(("there", "here", "waits"), [(0, 0, True), (1, 0, False), (-1, -1, False)])
+def test_a_peer_waits_for_the_processor_that_it_lingers_on_until_it_has_its_message(
+    ends: tuple[Loop, Hub], monkeypatch: pytest.MonkeyPatch, there: int, here: int, waits: bool
+) -> None:
+    loop, peer = ends
+    monkeypatch.setattr(processors, "here", lambda: there)
+    loop.linger()
+    monkeypatch.setattr(processors, "here", lambda: here)
+    assert not peer.waits_here("e1")
+    peer.send("e1", Done(1))
+    assert (peer.waits_here("e1"), peer.waits_here("nobody")) == (waits, False)
+    loop.pick_up()
+    assert not peer.waits_here("e1")

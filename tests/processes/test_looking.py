@@ -126,7 +126,7 @@ def steps_aside_so_far(*given):
     """How often this process has stepped aside since it was first asked, and what it was given."""
     if not hasattr(courtesy, "taken"):
         courtesy.taken = []
-        courtesy.Courtesy.step_aside = lambda self: courtesy.taken.append(1)
+        courtesy.Courtesy.step_aside = lambda self, peer: courtesy.taken.append(1)
     return sum(given) + len(courtesy.taken)
 
 
@@ -140,7 +140,8 @@ def test_an_executor_steps_aside_for_the_next_one_of_a_dag(alone):
 
 def chain_on_one_processor(functions):
     """So its executors take turns, and find their next steps in memory."""
-    pids = {cb.function(os.getpid, name="pid")().get(timeout=60) for _ in range(2)}
+    where, pids = cb.function(os.getpid, name="pid"), set()
+    eventually(lambda: pids.add(where().get(timeout=60)) or len(pids) == 2)
     for pid in pids:
         os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})
     names = [cb.function(each, name=f"link{at}", retries=3).name for at, each in enumerate(functions)]

@@ -235,9 +235,10 @@ class ExecutorCore:
         """
         return task.prompt_for if task.prompt_for and not self.runner.queue.count else None
 
-    def has_handed_on(self, task: Task) -> bool:
-        """Whether another executor goes on with what this task gave, and no task waits here."""
-        return type(task.given) is Trigger and not self.runner.queue.count
+    def hands_on(self, task: Task, outcome: Outcome) -> bool:
+        """Whether another executor will go on at once with this outcome, and no task waits here."""
+        is_link = task.prompt_for and task.prompt_for != task.header.client
+        return outcome.failure is None and not self.runner.queue.count if is_link else False
 
     def dropped(self) -> list[FunctionKey]:
         """The functions that no call needs any more, each once: they may be unloaded."""

@@ -125,7 +125,7 @@ class ExecutorProcess:
         self._rests_at: Millis | None = None
         self._shown = ("", "")
         self._usage = Usage()
-        self._courtesy = Courtesy()
+        self._courtesy = Courtesy(self.hub.waits_here)
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
@@ -192,15 +192,17 @@ class ExecutorProcess:
             return
         outcomes = self.sandbox.run(tasks)
         task, loop = tasks[0], self.loop
-        if len(tasks) == 1 and task.prompt_for:
-            loop.post(Gave(task, outcomes[0]))
-        if not task.plain and self.core.has_handed_on(task):
+        is_prompt = len(tasks) == 1 and task.prompt_for
+        hands_on = is_prompt and not task.plain and self.core.hands_on(task, outcomes[0])
+        if hands_on:
             loop.linger()  # the other one may have the next step for this one before it is back
-            self._courtesy.step_aside()
-            loop.post(Ran(tasks, outcomes))
+        if is_prompt:
+            loop.post(Gave(task, outcomes[0]))
+        if hands_on and not self.hub.found():  # else the kernel has let the other one go first
+            self._courtesy.step_aside(task.prompt_for)
+        loop.post(Ran(tasks, outcomes))
+        if hands_on:
             loop.pick_up()
-        else:
-            loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
 
     def _run_row(self, tasks: list[Task]) -> None:

@@ -35,8 +35,10 @@ POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
 
 SIZE, LOOKS, TAKEN, PIECE = 0, 8, 9, 16
 """Where things stand in one way's part, in words of eight bytes: the size of the piece of the stream that is
-there, whether somebody looks for one, how many bytes were taken out of the socket, and the piece. What the
-two ends write lies in different lines of their processors' caches."""
+there, whether somebody looks for one (and where), how many bytes were taken out of the socket, and the piece.
+What the two ends write lies in different lines of their processors' caches."""
+ANYWHERE = 1
+"""Somebody looks; who says on which processor, writes its number and two."""
 WORD = 8
 WAY_WORDS = 2048
 PIECE_BYTES_MAX = (WAY_WORDS - PIECE) * WORD
@@ -152,6 +154,10 @@ class Line:
         """Whether the other end looks for pieces."""
         return self.words[self._looks] != 0
 
+    def is_looked_at_from(self, processor: int) -> bool:
+        """Whether it has said that it does so on this processor."""
+        return self.words[self._looks] == processor + 2 != ANYWHERE
+
     @property
     def was_taken(self) -> bool:
         """Whether the other end has what was put there last."""
@@ -263,15 +269,15 @@ class Lines:
         self._places = tuple((line.words, line.into) for line in near) * (LOOKS_MAX // max(1, len(near)))
         self.near = near
 
-    def begin(self) -> None:
-        """From now on others need not ring."""
+    def begin(self, processor: int = -1) -> None:
+        """From now on others need not ring; they are told on which processor this runs, if that is known."""
         near = self.near
         with self._lock:  # not by `acquire`: an interrupt after that would leave it locked for good
             if self.open and self.open is not near:  # who has been told stays among them until `end`
                 near += tuple(line for line in self.open if line not in near)
             self.open = near
             for line in near:
-                line.words[line.into + LOOKS] = 1
+                line.words[line.into + LOOKS] = processor + 2
             self.open = near  # again, as a finalizer that waits may have called `end` meanwhile
 
     def watch(self) -> bool:

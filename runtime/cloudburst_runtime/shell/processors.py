@@ -23,7 +23,7 @@ def leave() -> None:
     """Have this thread go on on another processor than the one that it runs on."""
     with contextlib.suppress(OSError):  # some sandboxes let nobody choose
         processors = os.sched_getaffinity(0)
-        others = processors - {_here()}
+        others = processors - {here()}
         if others:
             _bind(processors, others)
     free()
@@ -33,9 +33,9 @@ def staying(poll: Callable[[float], list[Any]], timeout_s: float) -> list[Any]:
     """``poll(timeout_s)``, woken on the processor on which it fell asleep."""
     with contextlib.suppress(OSError):
         processors = os.sched_getaffinity(0)
-        here = _here()
-        if here in processors:
-            _bind(processors, {here})
+        own = here()
+        if own in processors:
+            _bind(processors, {own})
     try:
         return poll(timeout_s)
     finally:
@@ -58,7 +58,7 @@ def free() -> None:
         _bound.pop(thread, None)  # last, as an interrupt may come before
 
 
-def _here() -> int:
+def here() -> int:
     """The number of the processor that this thread runs on; -1 if nobody says."""
     return int(_getcpu()) if _getcpu is not None else -1
 

@@ -25,7 +25,7 @@ import msgspec
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.ids import PeerName, is_client
 from cloudburst_runtime.messages import Hello, Update
-from cloudburst_runtime.shell import lines
+from cloudburst_runtime.shell import lines, processors
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.poller import Poller
@@ -386,7 +386,14 @@ class Hub:
         """Until the next `wait`, others may leave their messages in memory, where `found` finds them."""
         own = self._poller.lines
         if own.open is not own.near:
-            own.begin()
+            own.begin(processors.here())
+
+    def waits_here(self, peer: PeerName) -> bool:
+        """Whether a peer has yet to take what was left for it, and began to `linger` on this very processor:
+        then it waits for that."""
+        connection = self.peers.get(peer)
+        line = None if connection is None else connection.line
+        return line is not None and not line.was_taken and line.is_looked_at_from(processors.here())
 
     def found(self) -> list[tuple[int, int]]:
         """What lies in memory now, as of `wait`; it takes no system call."""
