@@ -18,11 +18,12 @@ from cloudburst_runtime import messages
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import Circle
 from cloudburst_runtime.anna.store import StoreCore
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.lattices import LWW, AnyLattice, SetLattice
 from cloudburst_runtime.messages import Members, Put, Ring
-from cloudburst_runtime.values import canonical, encode
+from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 
 WRITERS = 200

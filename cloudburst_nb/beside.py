@@ -26,8 +26,8 @@ import types
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.errors import SerializationError
-from cloudburst_runtime.values import BY_VALUE
 
 from .capturing import Variable, is_marked, survey
 

@@ -20,7 +20,7 @@ import types
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from cloudburst_runtime import decorated, guards, values
+from cloudburst_runtime import by_value, decorated, guards
 
 GLOBAL_READS = ("LOAD_GLOBAL",)
 GLOBAL_WRITES = ("STORE_GLOBAL", "DELETE_GLOBAL")
@@ -91,7 +91,7 @@ def by_reference(part: object) -> bool:
 
 def beside(module_name: str) -> bool:
     """True if a module of that name, or a package that it is in, travels by value."""
-    names = values.BY_VALUE.names
+    names = by_value.BY_VALUE.names
     return module_name in names or any(
         module_name[:at] in names for at, letter in enumerate(module_name) if letter == "."
     )

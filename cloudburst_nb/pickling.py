@@ -16,7 +16,7 @@ import types
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime import inplace, values
+from cloudburst_runtime import by_value, inplace, values
 from cloudburst_runtime.errors import SerializationError
 
 from .capturing import Variable, walks
@@ -29,11 +29,11 @@ IPYTHONS_OPEN = "_modified_open"
 """What ``open`` is in a notebook: Python's, but for the files that the kernel needs."""
 
 
-class _Pickler(values.Pickler):
+class _Pickler(by_value.Pickler):
     """Code by value, with two kinds of objects that it leaves to pickle, or takes apart for ever."""
 
     def reducer_override(self, obj: Any) -> Any:
-        if isinstance(obj, types.ModuleType) and values.BY_VALUE.names.get(obj.__name__) is obj:
+        if isinstance(obj, types.ModuleType) and by_value.BY_VALUE.names.get(obj.__name__) is obj:
             return _reduce_module(obj)
         if isinstance(obj, types.FunctionType) and obj.__code__.co_name == IPYTHONS_OPEN:
             return inplace.identity, (open,)
@@ -82,7 +82,7 @@ def dump(value: object, buffers: list[pickle.PickleBuffer] | None = None) -> byt
     """The pickle of ``value``, by value where need be; large data goes to ``buffers``, if given."""
     file = io.BytesIO()
     collect = None if buffers is None else buffers.append
-    with values.BY_VALUE.registered():
+    with by_value.BY_VALUE.registered():
         _Pickler(file, 5, buffer_callback=collect).dump(value)
     return file.getvalue()
 
@@ -116,7 +116,7 @@ def modules_of(value: object) -> set[str]:
     {'collections'}
     """
     listing = _Listing()
-    with values.BY_VALUE.registered():
+    with by_value.BY_VALUE.registered():
         listing.dump(value)
     return listing.modules
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.transactions import record_key
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.client.calls import Answered, Store
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.session import ClientSession
@@ -19,7 +20,7 @@ from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import LWW, Atomic, MapLattice
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Delete, Failure, Put
-from cloudburst_runtime.values import canonical, decode, encode
+from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 
 

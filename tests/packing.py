@@ -16,7 +16,7 @@ import pytest
 from cloudburst_nb import beside, packaging
 from cloudburst_nb.expression import Composable
 from cloudburst_nb.packaging import pack
-from cloudburst_runtime import values
+from cloudburst_runtime import by_value
 from cloudburst_runtime.errors import SerializationError
 
 RUNTIME = Path(packaging.__file__).parent.parent / "runtime"
@@ -77,6 +77,6 @@ def refused(target: Any, **options: Any) -> str:
 
 def forget_modules() -> None:
     """Forget which modules travel by value, and what their files looked like."""
-    values.BY_VALUE.set([])
+    by_value.BY_VALUE.set([])
     beside._stamps.clear()
     beside._asked_for.clear()

@@ -277,7 +277,7 @@ def test_a_module_has_its_own_locks_and_context_in_each_process(project: Any, tm
     with names["guarded"].lock:
         payload = pack(names["f"]).spec.payload
     assert elsewhere(payload, "f()", away) == ("some", "some")
-    sent_on = "pickle.loads(__import__('cloudburst_runtime').values.dumps_by_value(f)).take()"
+    sent_on = "pickle.loads(__import__('cloudburst_runtime').by_value.dumps_by_value(f)).take()"
     pool = values.encode(names["guarded"].pool)
     assert elsewhere(pool.data, f"[__import__('cloudburst_runtime.values'), {sent_on}][1]", away) == "none"
 

@@ -7,7 +7,7 @@ import pickle
 import pytest
 
 from cloudburst_nb.pickling import dump
-from cloudburst_runtime import values
+from cloudburst_runtime import by_value
 from cloudburst_runtime.errors import SerializationError
 from tests.packing import cell
 
@@ -35,7 +35,7 @@ MADE = """
 def test_code_of_another_python_is_refused_by_name(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of the dataclass before its fields, which differ too."""
     made = cell(MADE)[name]
-    monkeypatch.setattr(values, "PYTHON", "3.1")
+    monkeypatch.setattr(by_value, "PYTHON", "3.1")
     stored = dump([made])
     with pytest.raises(
         SerializationError, match=rf"^'{name}' was defined in Python 3\.1, .*: define it again"
@@ -46,5 +46,5 @@ def test_code_of_another_python_is_refused_by_name(name: str, monkeypatch: pytes
 @pytest.mark.parametrize("name", ["Plain", "Colour"])
 def test_what_has_no_code_is_read(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     made = cell(MADE)[name]
-    monkeypatch.setattr(values, "PYTHON", "3.1")
+    monkeypatch.setattr(by_value, "PYTHON", "3.1")
     assert pickle.loads(dump([made])) == [made]

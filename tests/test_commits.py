@@ -10,12 +10,13 @@ import pytest
 from cloudburst_runtime.anna.durable import pack, unpack, version_place
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Cold, Stored
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW, Atomic, MapLattice, Max
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.shell.disks import Disk, open_state, publish_rest
-from cloudburst_runtime.values import canonical, decode, encode
+from cloudburst_runtime.values import decode, encode
 
 KEYS = ("a", "b", "large")
 RECORD = RECORDS_PREFIX + "c1.7"

@@ -14,7 +14,8 @@ import cloudpickle
 import pytest
 
 from cloudburst_runtime import definitions
-from cloudburst_runtime.values import BY_VALUE, decode, dumps_by_value, encode
+from cloudburst_runtime.by_value import BY_VALUE, dumps_by_value
+from cloudburst_runtime.values import decode, encode
 from tests.packing import MODEL, cell, elsewhere
 from tests.test_growth import bytecodes
 

@@ -19,6 +19,7 @@ import pytest
 
 from cloudburst_nb.beside import beside_modules
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.client.calls import OwnedCall, Resolve, SendNow, Submit
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.config import Config
@@ -44,7 +45,7 @@ from cloudburst_runtime.messages import (
     Put,
     Result,
 )
-from cloudburst_runtime.values import BY_VALUE, encode
+from cloudburst_runtime.values import encode
 from tests.scheduling import World, fn
 
 ROW = 64

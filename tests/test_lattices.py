@@ -12,6 +12,7 @@ from hypothesis import Phase, find, given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import lattices
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.errors import LatticeMismatch, SerializationError
 from cloudburst_runtime.lattices import (
     LWW,
@@ -39,7 +40,7 @@ from cloudburst_runtime.lattices.compound import newest
 from cloudburst_runtime.lattices.laws import check_all, exact
 from cloudburst_runtime.lattices.wrap import counts, delta, dotted, one_of, reveal
 from cloudburst_runtime.messages import Put
-from cloudburst_runtime.values import Value, canonical, encode
+from cloudburst_runtime.values import Value, encode
 from cloudburst_runtime.wire import pack, unpack
 
 naturals = st.integers(0, 5) | st.sampled_from([0.5, 1.0, 2.0, 3.0])

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from cloudburst_runtime.values import dumps_by_value
+from cloudburst_runtime.by_value import dumps_by_value
 
 
 def elsewhere(tmp_path: Path, value: object, expression: str) -> Any:
@@ -21,7 +21,7 @@ def elsewhere(tmp_path: Path, value: object, expression: str) -> Any:
     sent.write_bytes(dumps_by_value(value))
     program = f"""
 import pickle, msgspec
-from cloudburst_runtime.values import dumps_by_value
+from cloudburst_runtime.by_value import dumps_by_value
 data = open({str(sent)!r}, "rb").read()
 value, again = pickle.loads(data), pickle.loads(data)
 

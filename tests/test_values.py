@@ -22,22 +22,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.by_value import BY_VALUE, Pickler
+from cloudburst_runtime.canonical import canonical, from_canonical
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.streams import LONG_BYTES_MIN
 from cloudburst_runtime.values import (
-    BY_VALUE,
     OUT_OF_BAND_BYTES_MIN,
-    Pickler,
-    canonical,
     decode,
     decode_own,
     encode,
     encode_by_value,
     encode_numbers,
     explain,
-    from_canonical,
 )
 from cloudburst_runtime.wire import pack, unpack
 from tests.interrupted import at_each_point
@@ -170,7 +168,7 @@ def test_any_bytes_decode_or_are_refused(data: bytes) -> None:
 
 def test_canonical_bytes_do_not_depend_on_the_hash_seed() -> None:
     code = (
-        "from cloudburst_runtime.values import canonical;"
+        "from cloudburst_runtime.canonical import canonical;"
         "print(canonical(frozenset({'a', 'b', 'c', ('d', frozenset({'e', 'f'}))})).hex())"
     )
     path = ":".join(sys.path)

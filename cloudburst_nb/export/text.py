@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, global_names, raw_of
 from cloudburst_nb.pickling import dump
 from cloudburst_nb.reading import source_of
-from cloudburst_runtime.values import submodules
+from cloudburst_runtime.by_value import submodules
 
 LITERAL_CHARACTERS_MAX = 400
 FUTURE = "from __future__ import annotations\n\n"

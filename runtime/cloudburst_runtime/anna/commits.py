@@ -13,11 +13,11 @@ from cloudburst_runtime.anna.inherit import Read, whole
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Change, Cold, Stored
+from cloudburst_runtime.canonical import from_canonical
 from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.lattices import Atomic, MapLattice, below, join
 from cloudburst_runtime.lattices.atomic import is_record
-from cloudburst_runtime.values import from_canonical
 
 
 def committed(records: Records) -> list[str]:

@@ -8,11 +8,11 @@ calls in executors and the blocks of clients need it.
 
 from __future__ import annotations
 
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.lattices import LWW, Atomic, Causal, MapLattice
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import Due, Entry
-from cloudburst_runtime.values import canonical
 
 
 def order_of(entry: Entry) -> Order:

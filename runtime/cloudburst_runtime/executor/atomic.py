@@ -24,6 +24,7 @@ from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.transactions import dues, order_of, record_key
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.errors import StorageFull
 from cloudburst_runtime.executor.tasks import Task
@@ -32,7 +33,7 @@ from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, MapLattice
 from cloudburst_runtime.lattices.causal import NEVER
 from cloudburst_runtime.lattices.compound import takes_plain
 from cloudburst_runtime.messages import TAKEN, WAITS, Due, Entry, Failure, Session
-from cloudburst_runtime.values import Value, canonical
+from cloudburst_runtime.values import Value
 
 Effects = list[Any]
 Published: TypeAlias = Callable[[Value | Failure, int, Millis], Effects]

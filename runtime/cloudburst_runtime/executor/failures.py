@@ -10,10 +10,11 @@ import traceback
 from types import FunctionType, TracebackType
 from typing import Any
 
+from cloudburst_runtime.by_value import Pickler
 from cloudburst_runtime.errors import CloudburstError, ErrorKinds
 from cloudburst_runtime.executor.printed import sendable
 from cloudburst_runtime.messages import Failure
-from cloudburst_runtime.values import Pickler, Value
+from cloudburst_runtime.values import Value
 
 TRACEBACK_CHARACTERS_MAX = 100_000
 

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.anna.cache import CacheCore
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.atomic import RECORD_KEPT_MS, Publishing
 from cloudburst_runtime.ids import NODE, Millis
@@ -21,7 +22,6 @@ from cloudburst_runtime.lattices import Atomic, MapLattice, below
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX, is_record
 from cloudburst_runtime.lattices.compound import takes_plain
 from cloudburst_runtime.messages import Entry, Failure, Keys
-from cloudburst_runtime.values import canonical
 
 Effects = list[Any]
 

@@ -16,7 +16,7 @@ from importlib.util import spec_from_file_location
 from types import ModuleType
 from typing import Any
 
-from cloudburst_runtime.values import Pickler
+from cloudburst_runtime.by_value import Pickler
 
 REDUCTION = "multiprocessing.reduction"
 

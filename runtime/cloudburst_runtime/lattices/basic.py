@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any, ClassVar, Self, TypeAlias
 
+from cloudburst_runtime.canonical import from_canonical
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.values import Value, from_canonical
+from cloudburst_runtime.values import Value
 
 from .base import Lattice
 

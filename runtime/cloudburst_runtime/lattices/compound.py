@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
+from cloudburst_runtime.canonical import from_canonical
 from cloudburst_runtime.errors import LatticeMismatch, SerializationError
 from cloudburst_runtime.ids import Micros
-from cloudburst_runtime.values import from_canonical
 
 from .atomic import Atomic
 from .base import LIFTS, Lattice
@@ -84,7 +84,7 @@ def by_key(lattice: MapLattice) -> dict[Any, AnyLattice]:
 
     Examples
     --------
-    >>> from cloudburst_runtime.values import canonical
+    >>> from cloudburst_runtime.canonical import canonical
     >>> by_key(MapLattice({canonical(1): Counter({"c1": (2, 0)}), canonical(True): Counter({"c1": (3, 1)})}))
     {1: Counter(totals={'c1': (5, 1)})}
     """

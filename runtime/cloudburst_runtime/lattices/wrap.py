@@ -17,6 +17,7 @@ from typing import Any, TypeAlias, cast
 import msgspec
 
 from cloudburst_runtime import values
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
@@ -37,7 +38,7 @@ from cloudburst_runtime.lattices.compound import FAMILIES, MapLattice, Mixed, by
 from cloudburst_runtime.lattices.counters import Counter, Grow, VectorClock
 from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.values import Value, canonical, encode
+from cloudburst_runtime.values import Value, encode
 
 DEPTH_MAX = 16
 INTEGER_MAX = 2**63 - 1

@@ -1,0 +1,247 @@
+"""Pickling code by value: functions and classes that another process could not import.
+
+Law: what is defined in ``__main__``, or in a module that lies beside the notebook (`BY_VALUE`), travels with
+its code; all else by name. This is cloudpickle, and what it leaves out. `values` decides when it is needed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import copyreg
+import enum
+import io
+import pickle
+import sys
+import threading
+import types
+from collections.abc import Callable, Iterable, Iterator, Set
+from functools import partial
+from typing import Any
+
+import cloudpickle
+import msgspec
+from cloudpickle.cloudpickle import (
+    _PICKLE_BY_VALUE_MODULES,
+    _class_setstate,
+    _find_imported_submodules,
+    _function_setstate,
+)
+
+from . import annotated, bytecode, decorated, definitions, guards, inplace, structs, tensors
+from .config import PYTHON
+from .makeup import Unsteady, travels_by_name
+
+Collect = Callable[[pickle.PickleBuffer], Any]
+
+MAIN = b"__main__"
+STRUCT = type(msgspec.Struct)
+"""The class of classes that `structs` takes apart."""
+
+
+class ByValueModules:
+    """The modules that travel by value, because they lie beside the notebook and change with it."""
+
+    def __init__(self) -> None:
+        self.names: dict[str, types.ModuleType] = {}
+        self.tops: list[str] = []
+        """Those that are in no package which travels by value, too."""
+        self.marks: tuple[bytes, ...] = (MAIN,)
+        self._lock = threading.RLock()  # in Python 3.14 an interrupt may leave it taken
+        self._users: set[object] = set()
+        self._taken: Set[str] = frozenset()
+        self._registered: Set[str] = frozenset()
+        """All that cloudpickle took by value the last time, with what users have told it themselves."""
+
+    def set(self, modules: Iterable[types.ModuleType]) -> None:
+        """Replace the modules that travel by value."""
+        self.names = {module.__name__: module for module in modules}
+        # What lies in a package that is there too has its name within its own.
+        self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
+        self.marks = (MAIN, *(name.encode() for name in self.tops))
+
+    @contextlib.contextmanager
+    def registered(self) -> Iterator[None]:
+        """Within this block, in which several threads may be, cloudpickle takes these modules by value."""
+        user = object()
+        try:
+            with self._lock:
+                self._users.add(user)
+                self._register()
+            yield
+        finally:
+            self._users.discard(user)
+            with self._lock:
+                if not self._users:
+                    _PICKLE_BY_VALUE_MODULES.difference_update(self._taken)
+                    self._taken = frozenset()
+
+    def _register(self) -> None:
+        """All at once: there may be hundreds, for each value."""
+        registry = _PICKLE_BY_VALUE_MODULES
+        more = (self.names.keys() & sys.modules.keys()) - registry
+        self._taken |= more
+        registry |= more
+        if registry != self._registered:
+            definitions.forget()  # they name what was imported then
+            self._registered = frozenset(registry)
+
+
+BY_VALUE = ByValueModules()
+
+
+class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    """cloudpickle, keeping the file that code came from (since 3.1.3 it leaves that out), structs, what
+    classes are annotated with, what `functools` makes, and what exceptions say."""
+
+    dispatch_table = cloudpickle.Pickler.dispatch_table.new_child(
+        annotated.REDUCERS | decorated.REDUCERS | guards.REDUCERS
+    )
+
+    def reducer_override(self, obj: Any) -> Any:
+        if type(obj) is types.CodeType:
+            _, parts = self.dispatch_table[types.CodeType](obj)
+            return bytecode.code, (obj.co_name, PYTHON, obj.co_filename, *parts)
+        reduced = super().reducer_override(obj)
+        if reduced is NotImplemented:
+            if isinstance(obj, BaseException):
+                return _as_raised(obj)
+            return tensors.reduced(obj) if tensors.is_one(obj) else reduced
+        if isinstance(obj, STRUCT):
+            return structs.reduced(obj)
+        if type(reduced) is tuple and len(reduced) == 6 and reduced[5] is _class_setstate:
+            inplace.leaves(obj)
+            if "__slots__" in vars(obj) and not issubclass(obj, tuple | enum.Enum):
+                reduced[1][3]["__slots__"] = obj.__slots__  # without them objects get a `__dict__` there
+            for name in annotated.LEFT_OUT:
+                reduced[2][0].pop(name, None)
+            reduced[2][0]["__annotations__"] = annotated.annotations_of(obj)
+            make, parts, state, *_ = reduced
+            parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
+            return bytecode.empty_class, parts, state, None, None, inplace.fill_class
+        if type(reduced) is tuple and len(reduced) == 6 and reduced[5] is _function_setstate:
+            reduced[2][1]["_cloudpickle_submodules"] = submodules(obj)
+        return reduced
+
+    def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
+        if decorated.is_dispatcher(function):
+            return decorated.dispatcher(function)
+        return super()._dynamic_function_reduce(annotated.sayable(function))
+
+
+class ValuePickler(Pickler):
+    """The same for values, which are many: classes go as their `definitions`, and of the objects of a class
+    the first alone is looked at.
+
+    Other code may share functions and variables with those classes. So once there was some, classes go along
+    with it; and where it comes after a definition, or those are too long, `Unsteady` is raised.
+    """
+
+    def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
+        self.dispatch_table = {}  # one that is a dict is looked into without Python
+        for reducers in reversed(Pickler.dispatch_table.maps):
+            self.dispatch_table.update(reducers)
+        super().__init__(file, 5, buffer_callback=collect)
+        self._own = own
+        self._ordinary: set[type] = set()
+        self._has_code = False
+        self._defined_bytes = 0
+
+    @classmethod
+    def dumps(cls, value: object, collect: Collect | None = None, own: type | None = None) -> bytes:
+        """The pickle of a value; ``own``: it is the definition of this class."""
+        file = io.BytesIO()
+        cls(file, collect, own).dump(value)
+        return file.getvalue()
+
+    def reducer_override(self, obj: Any) -> Any:
+        kind = type(obj)
+        if kind in self._ordinary:
+            return NotImplemented
+        if not issubclass(kind, (type, types.FunctionType)):
+            reduced = super().reducer_override(obj)
+            if reduced is NotImplemented:
+                self._ordinary.add(kind)
+            return reduced
+        if obj is definitions.defined:
+            return NotImplemented
+        if not (self._has_code or obj is self._own or travels_by_name(obj)):
+            if isinstance(obj, type) and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
+                self._defined_bytes += len(data)
+                if self._defined_bytes > definitions.BYTES_MAX:
+                    raise Unsteady
+                return definitions.defined, (data,)
+            self._meet_code(obj)
+        return super().reducer_override(obj)
+
+    def _meet_code(self, code: Any) -> None:
+        """A function or class goes by value here and now."""
+        if self._own is not None and not isinstance(code, type):
+            return  # it is a part of this definition
+        if self._own is not None or self._defined_bytes:
+            raise Unsteady
+        self._has_code = True
+
+
+def submodules(function: types.FunctionType) -> list[types.ModuleType]:
+    """The modules in packages that a function names, and that importing the package does not bring.
+
+    cloudpickle does not look into functions and comprehensions within the function.
+
+    Examples
+    --------
+    >>> import concurrent.futures
+    >>> [module.__name__ for module in submodules(lambda: [concurrent.futures.wait(x) for x in ()])]
+    ['concurrent.futures']
+    """
+    packages = [value for _, value in captured(function) if isinstance(value, types.ModuleType)]
+    found: dict[str, types.ModuleType] = {}
+    codes = [function.__code__] if packages else []
+    for code in codes:  # which grows
+        codes += [constant for constant in code.co_consts if isinstance(constant, types.CodeType)]
+        found.update((module.__name__, module) for module in _find_imported_submodules(code, packages))
+    return list(found.values())
+
+
+def _as_raised(error: BaseException) -> Any:
+    """Python would call ``__init__`` again, with the ``args`` that it has made of its own arguments.
+
+    A class that says itself how it is pickled is asked.
+    """
+    cls = type(error)
+    says = cls in copyreg.dispatch_table or any(
+        type(getattr(cls, name)) is types.FunctionType
+        for name in ("__reduce__", "__reduce_ex__", "__setstate__")
+    )
+    if says or type(cls.__init__) is not types.FunctionType:
+        return NotImplemented
+    reduced: Any = error.__reduce__()
+    kept = object.__getstate__(error)
+    slots = kept[1] if type(kept) is tuple else {}
+    attributes = {**(reduced[2] if len(reduced) > 2 else {}), **slots}
+    return inplace.raised, reduced[:2], attributes, None, None, inplace.complete
+
+
+def dumps_by_value(value: object, collect: Collect | None = None) -> bytes:
+    """The pickle of a value, its code by value where need be; large buffers go to ``collect``, if given."""
+    file = io.BytesIO()
+    Pickler(file, 5, buffer_callback=collect).dump(value)
+    return file.getvalue()
+
+
+def captured(function: types.FunctionType) -> Iterator[tuple[str, object]]:
+    """The variables that a function carries along: (name, value) of its closure and its globals."""
+    cells = zip(function.__code__.co_freevars, function.__closure__ or (), strict=False)
+    for name, cell in cells:
+        with contextlib.suppress(ValueError):  # an empty cell
+            yield name, cell.cell_contents
+    for name in _global_names(function.__code__):
+        if name in function.__globals__:
+            yield name, function.__globals__[name]
+
+
+def _global_names(code: types.CodeType) -> Iterator[str]:
+    seen: dict[str, None] = dict.fromkeys(code.co_names)
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            seen.update(dict.fromkeys(_global_names(constant)))
+    yield from seen

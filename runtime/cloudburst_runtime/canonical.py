@@ -1,0 +1,110 @@
+"""Canonical bytes, for what a lattice compares: the elements of a set, the keys of a map.
+
+Law: equal values of the supported types give equal bytes, in every process and under every hash seed, which
+no pickle promises.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import msgspec
+
+from .errors import SerializationError
+from .values import type_name
+
+_canonical_encoder = msgspec.msgpack.Encoder()
+_canonical_decoder = msgspec.msgpack.Decoder()
+
+
+def canonical(value: object) -> bytes:
+    """Bytes that are equal exactly if the values are equal and of one type, in every process.
+
+    Parameters
+    ----------
+    value
+        None, a bool, int, float, str or bytes, a NumPy scalar (taken as the Python number it holds), or
+        a tuple or frozenset of these.
+
+    Raises
+    ------
+    SerializationError
+        For any other type.
+
+    Notes
+    -----
+    ``0.0`` and ``-0.0`` are one value, and so are all nans; ``1``, ``1.0`` and ``True`` are three.
+    A map that has more than one of them is read as Python would have it, with one key (`compound.by_key`).
+
+    Examples
+    --------
+    >>> from_canonical(canonical(("digit", 3)))
+    ('digit', 3)
+    """
+    try:
+        return _canonical_encoder.encode(_tagged(value))
+    except UnicodeEncodeError as error:
+        raise SerializationError(
+            f"a string that a lattice compares must be valid Unicode: {value!r:.80}"
+        ) from error
+    except RecursionError as error:
+        raise SerializationError("a value that a lattice compares is nested too deeply") from error
+
+
+def from_canonical(data: bytes) -> Any:
+    """The value of `canonical` bytes.
+
+    Raises
+    ------
+    SerializationError
+        If they are none.
+    """
+    try:
+        return _untagged(_canonical_decoder.decode(data))
+    except (msgspec.MsgspecError, ValueError, TypeError, RecursionError) as error:
+        raise SerializationError(f"not the canonical bytes of a value: {data!r:.80}") from error
+
+
+def _tagged(value: object) -> Any:
+    if value is None or isinstance(value, bool):
+        return value
+    if isinstance(value, int):
+        return int(value) if -(2**63) <= value < 2**63 else ["i", hex(value)]
+    if isinstance(value, float):
+        return float(value) + 0.0 if value == value else math.nan  # one zero, one nan
+    if isinstance(value, str):
+        return str.__str__(value)  # a subclass may print itself otherwise
+    if isinstance(value, bytes):
+        return bytes(value)
+    if isinstance(value, tuple):
+        return ["t", *(_tagged(part) for part in value)]
+    if isinstance(value, frozenset):
+        return ["s", *sorted(canonical(part) for part in value)]
+    return _tagged(_scalar(value))
+
+
+def _scalar(value: object) -> object:
+    """The Python number that a NumPy scalar holds."""
+    if hasattr(value, "item") and getattr(value, "shape", None) == ():
+        held: object = value.item()
+        dates = getattr(getattr(value, "dtype", None), "kind", "") in "mM"  # some hold a bare int
+        if type(held) is not type(value) and not dates:  # a longdouble holds itself
+            return held
+    raise SerializationError(
+        f"a lattice compares None, bool, int, float, str, bytes, tuples and frozensets of these; "
+        f"{type_name(value)} is none of them (lattice='lww' stores any picklable value as a whole)"
+    )
+
+
+def _untagged(tagged: Any) -> Any:
+    if tagged is None or isinstance(tagged, bool | int | float | str | bytes):
+        return tagged
+    kind, *parts = tagged
+    if kind == "i":
+        return int(parts[0], 16)
+    if kind == "t":
+        return tuple(_untagged(part) for part in parts)
+    if kind == "s":
+        return frozenset(from_canonical(part) for part in parts)
+    raise ValueError(kind)
