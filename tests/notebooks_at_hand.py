@@ -58,3 +58,8 @@ def start(*arguments: str | Path, **options: Any) -> subprocess.Popen[str]:
 
 def tagged(source: str, tag: str) -> Any:
     return new_code_cell(source, metadata={"tags": [tag]})
+
+
+def parts(folder: Path) -> list[str]:
+    """What was left of files that were being written."""
+    return [name for name in os.listdir(folder) if name.endswith(".part")]

@@ -547,3 +547,17 @@ def test_any_number_of_seconds_will_do():
         cb.put("errors/for-long", 1, timeout=timeout)
     assert cb.dag("for-long", one)(timeout=np.float32(LIMIT)).get(LIMIT) == 1
     assert not cb.wait([cb.function(lambda: time.sleep(0.1), name="a-while")()], -math.inf).done
+
+
+def test_a_result_whose_class_is_not_here_is_said(client):
+    @cb.function
+    def foreign():
+        import types
+
+        module = types.ModuleType("only_there")
+        sys.modules["only_there"] = module
+        exec("class Thing: pass", module.__dict__)
+        return module.Thing()
+
+    with pytest.raises(SerializationError, match="only_there"):
+        foreign().get(timeout=60)

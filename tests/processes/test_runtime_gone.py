@@ -1,0 +1,146 @@
+"""What a client is told of a runtime that has ended, or cannot start."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import time
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb.errors import RuntimeUnavailable
+from tests.processes.watching import (
+    directory_of,
+    eventually,
+    nothing_left,
+    runtime,
+    supervisor_of,
+)
+
+LIMIT = 20.0
+
+
+def test_a_runtime_that_ends_only_the_connection_is_not_said_to_be_gone() -> None:
+    client = cb.up(executors=1)
+    client.put("k", 1)
+    hub = client._shell.hub
+    hub.send_on(hub.peers["node"], b"\x03\x00\x00\x00abc")
+    with pytest.raises(
+        RuntimeUnavailable, match=r"the runtime at unix:.* has ended the connection.*cb\.connect"
+    ):
+        eventually(lambda: client.get("k") != 1)
+    assert cb.connect(client.address).get("k") == 1
+    client.down()
+
+
+def test_a_call_after_down_says_what_to_do(alone):
+    @cb.function
+    def one():
+        return 1
+
+    client = cb.up(executors=1)
+    assert one().get(LIMIT) == 1
+    waiting = one.map([])
+    pending = cb.function(lambda x: x, name="pending")(cb.ref("failures/absent"))
+    cb.down()
+    assert waiting == []
+    with pytest.raises(RuntimeUnavailable, match=r"taken down.*cb.up\(\)"):
+        pending.get(LIMIT)
+    for attempt in (
+        one,
+        lambda: cb.put("k", 1),
+        lambda: cb.get("k"),
+        cb.functions,
+        cb.status,
+        client.status,
+        lambda: client.put("k", 1),
+        lambda: cb.dag("d", one),
+    ):
+        with pytest.raises(RuntimeUnavailable, match=r"cb\.up\(\)"):
+            attempt()
+    assert client.closed
+    assert not cb.running()
+    cb.down()
+    with cb.up(executors=1):
+        assert one().get(LIMIT) == 1
+
+
+@pytest.mark.parametrize("victim", ["node", "supervisor"])
+def test_the_death_of_the_runtime_fails_every_call_and_says_what_to_do(alone, victim):
+    with runtime(executors_min=2) as client:
+
+        @cb.function
+        def sleepy():
+            time.sleep(60)
+
+        @cb.function
+        def one():
+            return 1
+
+        assert one().get(LIMIT) == 1
+        running, waiting = sleepy(), one(cb.ref("failures/absent"))
+        supervisor = supervisor_of(directory_of(client))
+        os.kill(supervisor if victim == "supervisor" else _node_of(supervisor), signal.SIGKILL)
+        for future in (running, waiting):
+            with pytest.raises(
+                RuntimeUnavailable, match=rf"the runtime at {client.address} is gone.*cb\.up\(\)"
+            ):
+                future.get(LIMIT)
+        with pytest.raises(RuntimeUnavailable, match=r"cb\.up\(\)"):
+            one().get(LIMIT)
+        with pytest.raises(RuntimeUnavailable, match=r"cb\.up\(\)"):
+            cb.put("k", 1)
+
+
+def test_after_its_death_a_new_runtime_starts_when_asked_for(alone):
+    @cb.function
+    def one():
+        return 1
+
+    client = cb.up(executors=1)
+    assert one().get(LIMIT) == 1
+    os.kill(supervisor_of(directory_of(client)), signal.SIGKILL)
+    with pytest.raises(RuntimeUnavailable, match=r"cb\.up\(\)"):
+        eventually(lambda: one().get(LIMIT) == 0)
+    assert not cb.running()
+    again = cb.up(executors=2)
+    assert again is not client
+    assert one().get(LIMIT) == 1
+    eventually(lambda: nothing_left(directory_of(client)))
+
+
+def test_a_memory_limit_that_leaves_no_room_is_told(alone):
+    with pytest.raises(ValueError, match="memory_limit is how many bytes"):
+        cb.up(executors=1, memory_limit=100)
+    with cb.up(executors=1, memory_limit=128 * 1024 * 1024):
+        assert cb.function(lambda: 1, name="one")().get(LIMIT) == 1
+
+
+def test_executors_that_cannot_start_are_told_with_their_reason(alone):
+    with runtime(executors_min=1, executor_memory_bytes=2_000_000):
+        one = cb.function(lambda: 1, name="one")
+        with pytest.raises(RuntimeUnavailable, match=r"end before they are ready.*status 70"):
+            one().get(LIMIT)
+
+
+def _node_of(supervisor):
+    """The supervisor's first child."""
+    with open(f"/proc/{supervisor}/task/{supervisor}/children") as file:
+        return int(file.read().split()[0])
+
+
+def test_a_runtime_that_cannot_start_says_why(alone, monkeypatch):
+    monkeypatch.setattr(sys, "executable", "/bin/false")
+    with pytest.raises(RuntimeUnavailable, match="did not start"):
+        cb.up(executors=1)
+    monkeypatch.undo()
+
+
+def test_a_preload_that_fails_is_told_and_does_not_keep_the_runtime_from_starting(alone):
+    with pytest.warns(UserWarning, match="not installed: no_such_module, no_such.one$") as warned:
+        client = cb.up(executors=1, preload=["json", "no_such_module", "no_such.one"])
+    assert warned[0].filename == __file__
+    with client:
+        assert cb.function(lambda: 2, name="two")().get(LIMIT) == 2
