@@ -146,8 +146,10 @@ WHY = {
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. The kernel wakes the next executor on the other core or on "
     "the same one. On the other, the wake-up alone takes most of the goal (the table on what the machine "
-    "leaves). On the same, where plain Python stays, it waits for all that the one before does for a step, "
-    "also for what is kept for a repetition and counted. " + AWAKE,
+    "leaves). On the same, where plain Python stays and most long chains do, nobody is woken: a hop is all "
+    "that an executor does for a step, also what is kept for a repetition and counted, and its share of "
+    "waking the client at the end. That is Python at work, up to twice as long while other machines use the "
+    "same core of the host. " + AWAKE,
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
     "cores that three processes share; each call has a future, a header and retries of its own",
     "shared counter": "it is a call that writes: the stages of a no-op, and within **run** a write "

@@ -64,3 +64,5 @@ def test_an_executor_hands_on_if_the_next_step_is_all_there_is_to_do(
     [task] = bench.core.running
     outcome = Outcome(None if failure else encode(1), failure, 0.0, 0.0)
     assert bench.core.hands_on(task, outcome) == handed_on
+    task.cancelled = True
+    assert not bench.core.hands_on(task, outcome)

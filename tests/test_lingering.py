@@ -87,3 +87,13 @@ def test_a_peer_waits_for_the_processor_that_it_lingers_on_until_it_has_its_mess
     assert (peer.waits_here("e1"), peer.waits_here("nobody")) == (waits, False)
     loop.pick_up()
     assert not peer.waits_here("e1")
+
+
+def test_nothing_is_picked_up_while_another_thread_reads(ends: tuple[Loop, Hub]) -> None:
+    """That one may wait for just this message."""
+    loop, peer = ends
+    loop.linger()
+    peer.send("e1", Done(1))
+    loop._reader = 1
+    loop.pick_up()
+    assert heard(loop) == []

@@ -14,7 +14,7 @@ from cloudburst_runtime.effects import Hand
 from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran
 from cloudburst_runtime.messages import Args, Call, Handover, Header, Pin, Probe, Step, Trigger
 from cloudburst_runtime.shared import Shared
-from cloudburst_runtime.trails import steps_of, trail_of
+from cloudburst_runtime.trails import size_of, steps_of, trail_of
 from cloudburst_runtime.values import Value, decode, encode
 from tests.test_executor_core import FUNCTIONS, Bench, executed, messages, one, plan
 
@@ -76,7 +76,7 @@ outcomes = st.builds(
     stderr=st.text("cd", max_size=2),
     invalid=st.just(False),
     decode_ms=st.sampled_from([0.0, 0.5]),
-    figures=st.sampled_from([None, [b"png"]]),
+    figures=st.sampled_from([None, [b"png"], [bytes(300_000)]]),
     load_ms=st.sampled_from([0.0, 300.0]),
 )
 
@@ -121,7 +121,8 @@ def test_what_lies_in_shared_memory_is_kept_as_it_is() -> None:
     assert again.message.value is value
 
 
-def test_after_a_long_trail_the_next_step_is_asked() -> None:
-    bench = begun([fed(header_of())], output_kept_bytes_max=50)
+@pytest.mark.parametrize(("room", "sent"), [(-1, Probe), (0, Trigger)])
+def test_after_a_long_trail_the_next_step_is_asked(room: int, sent: type) -> None:
+    bench = begun([fed(header_of())], output_kept_bytes_max=size_of(BEFORE) + room)
     ended(bench, Outcome(encode(7), None, 3.0, 4.0))
-    assert one(bench.tell("c1", Probe(header_of(), 1, 0, 2)), Probe)[0] == "e3"
+    assert one(bench.tell("c1", Probe(header_of(), 1, 0, 2)), sent)[0] == "e3"

@@ -10,7 +10,7 @@ import time
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_runtime.shell import courtesy, processors, spinning
+from cloudburst_runtime.shell import courtesy, lines, processors, spinning, transport
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.skipif(not processors.to_spare(), reason="nobody looks on one core or on a battery")
@@ -108,7 +108,9 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
 
 
 @pytest.mark.parametrize(("hops_much", "brief"), [(True, True), (True, False), (False, True)])
-def test_for_a_long_chain_of_such_they_never_do(alone, monkeypatch, hops_much, brief):
+def test_a_client_never_stops_looking_for_a_long_chain_of_brief_functions(
+    alone, monkeypatch, hops_much, brief
+):
     with cb.up(executors=1) as client:
         shell, tries = client._shell, client._shell.hub.spin.tries
         monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
@@ -148,6 +150,21 @@ def chain_on_one_processor(functions):
     return cb.dag("chain", functions=names, edges=list(itertools.pairwise(names))), pids
 
 
+def picked_up_so_far(*given):
+    """How often this process has found a message in memory since it was first asked, and what it is given."""
+    if not hasattr(transport, "picked"):
+        take, transport.picked = transport.Connection.take, []
+        transport.Connection.take = lambda self: transport.picked.append(1) or take(self)
+    return sum(given) + len(transport.picked)
+
+
+@pytest.mark.skipif(not lines.POSSIBLE, reason="no memory is shared for messages here")
+def test_executors_that_take_turns_find_their_steps_in_memory(alone):
+    with cb.up(executors=(2, 2), policy="round-robin"):
+        chain, _ = chain_on_one_processor([picked_up_so_far] * 6)
+        eventually(lambda: chain().get(timeout=60) > 0)
+
+
 def test_chains_that_take_turns_are_right_also_after_a_kill(alone):
     with cb.up(executors=(2, 2), policy="round-robin"):
         chain, pids = chain_on_one_processor([lambda x: x + 1] * 20)
@@ -174,4 +191,6 @@ def test_a_late_step_of_such_a_chain_is_cancelled(alone):
             future = chain(600)
             eventually(lambda future=future: not future.done() and future.stdout)
             future.cancel()
+            with pytest.raises(cb.errors.CallCancelled):
+                future.get(timeout=60)
         assert {cb.function(os.getpid, name="pid")().get(timeout=60) for _ in range(20)} <= pids

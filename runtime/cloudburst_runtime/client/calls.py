@@ -41,7 +41,8 @@ LeaseKey: TypeAlias = tuple[str, str, str | None, tuple[str, ...]]
 
 
 HOPS_MIN = 7
-"""A chain with so many hops is a long one (`Held.hops_much`)."""
+"""A chain with so many hops is a long one (`Held.hops_much`). Of four, a look in vain cost as much as it
+gained."""
 
 
 class Held(msgspec.Struct):
@@ -92,7 +93,8 @@ class Held(msgspec.Struct):
         nearest = lease.placement[0] if simple and lease.policy == "locality" else None
         topology = Topology.of(lease.plan)
         is_apart = lease.policy != "locality" and len(executors) > 1
-        hops_much = is_apart and topology.depth[topology.sink] == len(nodes) - 1 >= HOPS_MIN
+        is_chain = topology.depth[topology.sink] == len(nodes) - 1
+        hops_much = is_apart and is_chain and len(nodes) > HOPS_MIN
         return cls(lease, topology, simple, multiexec, names, executors, hops_much, nearest=nearest)
 
 

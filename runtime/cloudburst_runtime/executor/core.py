@@ -237,8 +237,9 @@ class ExecutorCore:
 
     def hands_on(self, task: Task, outcome: Outcome) -> bool:
         """Whether another executor will go on at once with this outcome, and no task waits here."""
-        is_link = task.prompt_for and task.prompt_for != task.header.client
-        return outcome.failure is None and not self.runner.queue.count if is_link else False
+        if not task.prompt_for or task.prompt_for == task.header.client:
+            return False
+        return outcome.failure is None and not (task.cancelled or self.runner.queue.count)
 
     def dropped(self) -> list[FunctionKey]:
         """The functions that no call needs any more, each once: they may be unloaded."""

@@ -100,7 +100,7 @@ class Endings:
             conclude(task, step_of(task, outcome, self._name, None))
             given = last_result(task, value, None, clock, floor)
         task.given = given
-        return [Send(peer, given) if value is None or value.shared is None else sending(peer, given)]
+        return [sending(peer, given)]
 
     def after_giving(self, task: Task, outcome: Outcome) -> None:
         """The rest of the end of a task that has given what it gave."""
@@ -110,8 +110,7 @@ class Endings:
         if task.cancelled:
             return
         value = outcome.value
-        has_long_trail = type(given) is Trigger and size_of(given.trail) > self._output_kept_bytes_max
-        if has_long_trail or not self._is_kept(value, outcome.given):
+        if (type(given) is Trigger and self._has_long_trail(task)) or not self._is_kept(value, outcome.given):
             self._past.finish(task_id, None)
         elif outcome.given is None and (value is None or value.shared is None):
             self._past.keep_packed(task_id, given)
@@ -225,13 +224,16 @@ class Endings:
         have it, or so much led to it that in a long chain the copies would add up."""
         if not targets:
             return False
-        if task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max:
+        if self._has_long_trail(task):
             return True
         assert task.known is not None
         nodes = task.known.plan.nodes  # an input of a MULTIEXEC task may have to follow it elsewhere
         return all(peer == self._name for peer, _ in sent) and all(
             nodes[each].invalid is None for each in targets
         )
+
+    def _has_long_trail(self, task: Task) -> bool:
+        return task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""

@@ -102,33 +102,17 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
 
 def link_trigger(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Trigger:
     """What a task gives that is `Task.prompt_for` another executor: as of others, without detours."""
-    known, header, function, inputs = task.known, task.header, task.function, task.inputs
+    known, header, inputs = task.known, task.header, task.inputs
     assert known is not None
-    assert function is not None
-    node = task.id.node
-    step = Step(
-        node,
-        executor,
-        task.ready_at,
-        outcome.started,
-        outcome.ended,
-        outcome.stdout,
-        outcome.stderr,
-        None,
-        _intake(task, outcome) if inputs or task.hits or task.misses or outcome.load_ms else None,
-        task.stamps,
-        function.version,
-        outcome.figures,
-    )
-    if len(inputs) == 1:
-        source = inputs[0].source
+    step = step_of(task, outcome, executor, None)
+    if len(inputs) == 1:  # `conclude` and `_trail` in one
+        source, task.trail = inputs[0].source, inputs[0].trail
         trail = grown(inputs[0].trail, step, source if known.links[source] else None)
     else:
         conclude(task, step)
         trail = _trail(task)
-    if clock != header.clock or floor != header.floor:
-        header = _onward(header, clock, floor, None)
-    return Trigger(header, node, known.topology.succs[node][0], outcome.value, trail)
+    target = known.topology.succs[step.node][0]
+    return Trigger(_onward(header, clock, floor, None), step.node, target, outcome.value, trail)
 
 
 def _produced(task: Task, value: Value | None, failure: Failure | None) -> Outputs:

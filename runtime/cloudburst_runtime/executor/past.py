@@ -100,7 +100,7 @@ class Past:
         self.finished[task_id] = Finished(outputs)
 
     def keep_packed(self, task_id: TaskId, sent: Result | Trigger) -> None:
-        """The same of a task that sent one message, with nothing in shared memory.
+        """A task ended that sent one message, with nothing in shared memory.
 
         A message is a dozen objects or two. Kept as they are, the next ones are made in memory that the
         processor's caches have lost, and to forget hundreds of them holds a call up for a millisecond.
@@ -108,8 +108,8 @@ class Past:
         self.finished[task_id] = pack(sent)
 
     def give(self, results: Mapping[TaskId, Result | Finished]) -> None:
-        """The same of tasks that gave their client a result each, and nobody else anything; `DROPPED` stands
-        for one that is too large."""
+        """Tasks ended that gave their client a result each, and nobody else anything; `DROPPED` stands for
+        one that is too large. They are not packed: the results of a row have yet to be sent."""
         self.finished.update(results)
 
     def move(self, task_id: TaskId, away: Away) -> Moved:

@@ -147,14 +147,14 @@ class Reception:
         return task
 
     def _begin_step(
-        self, header: Header, number: int, args: Args | None, inputs: list[Trigger], now: Millis
+        self, header: Header, index: int, args: Args | None, inputs: list[Trigger], now: Millis
     ) -> Task | None:
         """The task of a step of a DAG, if it is new here and needs nothing but what has just come: arguments,
-        or one input. Else None."""
-        ready = self._catalog.step(header.plan, number, len(inputs))
+        or one input. Else None. ``index``: of its node."""
+        ready = self._catalog.step(header.plan, index, len(inputs))
         if ready is None or not is_plain(header):
             return None
-        task_id = tuple.__new__(TaskId, (header.client, header.number, 0, number))
+        task_id = tuple.__new__(TaskId, (header.client, header.number, 0, index))
         if task_id in self._tasks or self._past.reply(task_id) is not None:
             return None
         clock, floor, known, node = header.clock, header.floor, ready.known, ready.node
@@ -170,7 +170,7 @@ class Reception:
             node,
             node.batching,
             False,
-            sole_recipient(known, header, number, self._name),
+            sole_recipient(known, header, index, self._name),
             ready.function,
             now,
             clock,
@@ -202,9 +202,10 @@ class Reception:
 
     def on_trigger(self, message: Trigger, now: Millis) -> Effects:
         """A function of a DAG has run: here is what it gives to the next one."""
-        header, value = message.header, message.value
-        if value is not None and value.shared is not None and is_lost(value):
+        header = message.header
+        if is_lost(message.value):
             return [Send(header.client, Unknown(header.number, header.attempt, message.target))]
+        # one that is sent again may be of a task that was done and forgotten: `_answer` knows
         if message.failure is None and not (message.asked or header.fixed):
             task = self._begin_step(header, message.target, None, [message], now)
             if task is not None:

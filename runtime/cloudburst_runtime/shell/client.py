@@ -188,10 +188,13 @@ class ClientShell:
         is_free = not (self.closed_because or self.loop.amid())
         if spin.has_room and is_free and not self.hub.is_looked_at_by(peer):
             self.loop.rouse(peer)
-        if spin.tries.has_missed:
-            is_no_loss = self.core.hops_much(kind, target)
-            if (is_no_loss or spin.tries.may_excuse) and self.core.was_brief(kind, target):
-                spin.tries.excuse(counts=not is_no_loss)
+        tries, core = spin.tries, self.core
+        if not tries.has_missed:
+            return number
+        if core.hops_much(kind, target) and core.was_brief(kind, target):
+            tries.forget()
+        elif tries.may_excuse and core.was_brief(kind, target):
+            tries.excuse()
         return number
 
     def settled(self, value: Value) -> Value:

@@ -61,5 +61,5 @@ class Courtesy:
                 break
         if now - began > BREAK_US_MAX:
             self._patience.lost(now - began, now)
-        elif self._patience.has_lost:
+        else:
             self._patience.found()

@@ -191,19 +191,25 @@ class ExecutorProcess:
             self._run_row(tasks)
             return
         outcomes = self.sandbox.run(tasks)
-        task, loop = tasks[0], self.loop
-        is_prompt = len(tasks) == 1 and task.prompt_for
-        hands_on = is_prompt and not task.plain and self.core.hands_on(task, outcomes[0])
-        if hands_on:
-            loop.linger()  # the other one may have the next step for this one before it is back
-        if is_prompt:
-            loop.post(Gave(task, outcomes[0]))
-        if hands_on and not self.hub.found():  # else the kernel has let the other one go first
-            self._courtesy.step_aside(task.prompt_for)
-        loop.post(Ran(tasks, outcomes))
-        if hands_on:
-            loop.pick_up()
+        task = tasks[0]
+        if len(tasks) > 1 or not task.prompt_for:
+            self.loop.post(Ran(tasks, outcomes))
+        elif task.plain or not self.core.hands_on(task, outcomes[0]):
+            self.loop.post(Gave(task, outcomes[0]))
+            self.loop.post(Ran(tasks, outcomes))
+        else:
+            self._hand_on(task, Ran(tasks, outcomes))
         self._count(tasks, outcomes)
+
+    def _hand_on(self, task: Task, ran: Ran) -> None:
+        """End a step that another executor goes on with; that may have the next one for this in a moment."""
+        loop = self.loop
+        loop.linger()
+        loop.post(Gave(task, ran.outcomes[0]))
+        if not self.hub.in_memory():  # else there is more to do, as when the kernel let the other go first
+            self._courtesy.step_aside(task.prompt_for)
+        loop.post(ran)
+        loop.pick_up()
 
     def _run_row(self, tasks: list[Task]) -> None:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""

@@ -4,7 +4,8 @@ Law: a connection's bytes arrive in the order in which they were sent, each once
 
 A message through a socket takes system calls at both ends, and each of them microseconds. So a process that
 looks for messages before it sleeps (`spinning`) also looks at memory that it shares with the peer, and
-whoever has a small message for it puts it there. Back and forth that takes 2 µs instead of 17.
+whoever has a small message for it puts it there. Back and forth that takes 2 µs instead of 17. An executor
+that has handed a step on says the same until it has nothing to do, and looks just once (`Loop.linger`).
 
 Who stops looking says so, and then looks once more; who has put something there looks afterwards whether
 somebody still looks, and *rings* if not: an empty message through the socket. So one of the two notices, as
@@ -37,8 +38,8 @@ SIZE, LOOKS, TAKEN, PIECE = 0, 8, 9, 16
 """Where things stand in one way's part, in words of eight bytes: the size of the piece of the stream that is
 there, whether somebody looks for one (and where), how many bytes were taken out of the socket, and the piece.
 What the two ends write lies in different lines of their processors' caches."""
-ANYWHERE = 1
-"""Somebody looks; who says on which processor, writes its number and two."""
+ON_PROCESSOR = 2
+"""Who looks writes this plus the number of its processor; that is -1 if it does not say."""
 WORD = 8
 WAY_WORDS = 2048
 PIECE_BYTES_MAX = (WAY_WORDS - PIECE) * WORD
@@ -156,7 +157,7 @@ class Line:
 
     def is_looked_at_from(self, processor: int) -> bool:
         """Whether it has said that it does so on this processor."""
-        return self.words[self._looks] == processor + 2 != ANYWHERE
+        return processor >= 0 and self.words[self._looks] == ON_PROCESSOR + processor
 
     @property
     def was_taken(self) -> bool:
@@ -277,7 +278,7 @@ class Lines:
                 near += tuple(line for line in self.open if line not in near)
             self.open = near
             for line in near:
-                line.words[line.into + LOOKS] = processor + 2
+                line.words[line.into + LOOKS] = ON_PROCESSOR + processor
             self.open = near  # again, as a finalizer that waits may have called `end` meanwhile
 
     def watch(self) -> bool:

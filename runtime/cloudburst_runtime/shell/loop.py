@@ -8,7 +8,7 @@ Two locks: the *role* is held by the one thread that polls; the *lock* guards co
 while an event is handled, never while waiting. The background thread takes the role when the foreground
 has been away for `AWAY_MS`, gives it back as soon as a foreground thread waits, or has glanced in vain
 `REFUSED_MAX` times, and sleeps for good while nothing happens: an idle process has no wake-ups but its
-timers'.
+timers'. What lies in shared memory already may be picked up without the role, as that is no poll.
 
 An interrupt (SIGINT) must not cut a core's transition in two: `interrupts` has it wait until that is over.
 
@@ -201,15 +201,13 @@ class Loop:
 
     def pick_up(self) -> None:
         """Handle what was left in memory since `linger`, unless another thread reads; it is one look, without
-        a system call. Sockets and timers are for the next `wait` or `glance`."""
-        ready = self.hub.found()
+        a system call. The sockets are for the next `wait` or `glance`."""
+        ready = self.hub.in_memory()
         if not ready or self._reader:
             return
-        with self.lock:
-            for event in self.hub.collect(ready):
-                self.perform(self.core.handle(event, now_ms()))
-            if self._posted:
-                self._catch_up()
+        with self.lock:  # should a reader have come meanwhile, one of the two finds nothing
+            if not self.closed:
+                self._handle(ready, now_ms())
         self.settle()
 
     def settle(self) -> None:
@@ -321,30 +319,34 @@ class Loop:
         with self.lock:
             if self.closed:
                 return
-            now = self.read_at = now_ms()
-            events = self.hub.collect(ready)
-            if self._together is not None:
-                effects = self._together(events, now) if events else []
-                if HOLDING.ended:
-                    HOLDING.settle()
-                self.perform(effects)
-            else:
-                several = len(events) > 1
-                for event in events:
-                    effects = self.core.handle(event, now)
-                    if HOLDING.ended:  # whom this tells of a new value is to find the old one's memory free
-                        HOLDING.settle()
-                    self.perform(effects)
-                    if several:
-                        now = now_ms()
-            if self._timers and self._timers[0][0] <= now:
-                self._fire_timers()
-            if HOLDING.ended:
-                HOLDING.settle()
-            if self._posted:
-                self._catch_up()
+            self.read_at = now_ms()
+            self._handle(ready, self.read_at)
         if self.afterwards:
             self._nudge.set()
+
+    def _handle(self, ready: list[tuple[int, int]], now: float) -> None:
+        """Read what is ready, and handle that and the timers that are due; the lock is held."""
+        events = self.hub.collect(ready)
+        if self._together is not None:
+            effects = self._together(events, now) if events else []
+            if HOLDING.ended:
+                HOLDING.settle()
+            self.perform(effects)
+        else:
+            several = len(events) > 1
+            for event in events:
+                effects = self.core.handle(event, now)
+                if HOLDING.ended:  # whom this tells of a new value is to find the old one's memory free
+                    HOLDING.settle()
+                self.perform(effects)
+                if several:
+                    now = now_ms()
+        if self._timers and self._timers[0][0] <= now:
+            self._fire_timers()
+        if HOLDING.ended:
+            HOLDING.settle()
+        if self._posted:
+            self._catch_up()
 
     # ------------------------------------------------------------ waiting in the foreground
 

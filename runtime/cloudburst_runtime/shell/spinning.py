@@ -10,7 +10,8 @@ No wait looks for longer than `Config.spin_us`, which is about what it costs a p
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
 spin, and one that mostly looks in vain soon looks only now and then, or a little later if the functions that
-it waits for take no time (`Tries.excuse`).
+it waits for take no time (`Tries.excuse`). For a long chain of such it looks each time, as that keeps the
+chain on one processor (`ClientShell.begin`).
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
 try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
@@ -85,11 +86,6 @@ POWER_S = 30.0
 class Patience:
     """Decides whether to count on a processor that others may want. Times are in microseconds.
 
-    Attributes
-    ----------
-    has_lost
-        Whether there is anything for `found` to make up for.
-
     Examples
     --------
     >>> patience = Patience()
@@ -101,13 +97,12 @@ class Patience:
     (False, True)
     """
 
-    __slots__ = ("_loss_us", "_rest_ms", "_rests_until", "has_lost")
+    __slots__ = ("_loss_us", "_rest_ms", "_rests_until")
 
     def __init__(self) -> None:
         self._loss_us = 0.0
         self._rest_ms = REST_MS_MIN
         self._rests_until = 0.0
-        self.has_lost = False
 
     def may_look(self, now: float) -> bool:
         """Whether the wait that begins now is to look first."""
@@ -117,11 +112,9 @@ class Patience:
         """A look was worth it."""
         self._loss_us = max(0.0, self._loss_us - GAIN_US)
         self._rest_ms = max(REST_MS_MIN, self._rest_ms * REST_SHARE)
-        self.has_lost = self._loss_us > 0.0 or self._rest_ms > REST_MS_MIN
 
     def lost(self, spent_us: float, now: float) -> None:
         """So long was lost, as others wanted the processor."""
-        self.has_lost = True
         self._loss_us += spent_us
         if self._loss_us > LOSS_US_MAX:
             self._loss_us = 0.0
@@ -173,9 +166,13 @@ class Tries:
         """Whether there are looks in vain to `excuse`, and not too many were."""
         return self._misses > 0 and self._excuses > 0
 
-    def excuse(self, counts: bool = True) -> None:
-        """Those so far say nothing of the next; ``counts``: it is one of the excuses that there are."""
-        self._excuses -= counts
+    def excuse(self) -> None:
+        """The same as `forget`, of which there are only so many."""
+        self._excuses -= 1
+        self.forget()
+
+    def forget(self) -> None:
+        """Those so far say nothing of the next."""
         self._misses = self._skips = 0
         self._rests_until = 0.0
 

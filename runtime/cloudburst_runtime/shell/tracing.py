@@ -232,8 +232,8 @@ class ExecutorTrace(_Traced):
 
     def __init__(self, process: ExecutorProcess) -> None:
         super().__init__(process.core, process.hub)
-        self._run, self._find = process.sandbox.run, process.hub.found
-        process.hub.found = self._found  # type: ignore[method-assign]
+        self._run, self._find = process.sandbox.run, process.hub.in_memory
+        process.hub.in_memory = self._found  # type: ignore[method-assign]
         process.sandbox.run = self._ran  # type: ignore[method-assign]
         process.loop.core = self
 

@@ -4,7 +4,8 @@ Law: this file moves messages and knows nothing of what they mean, but for `Hell
 can do without its value. A peer is a name, and the name is a socket in the runtime's directory, which only
 the user can enter; besides, the kernel is asked for the uid of whoever connects.
 
-A `Hub` is one process's end of all its connections. It is not thread-safe: the loop's lock guards it.
+A `Hub` is one process's end of all its connections. It is not thread-safe: the loop's lock guards it,
+but for `wait`, `catch` and what only looks at shared memory (`linger`, `waits_here`, `in_memory`).
 Sending never blocks: what the kernel does not take stays in the connection's buffer until it does. What is
 sent to a peer that cannot be connected to (a client listens nowhere) waits for that peer to connect.
 """
@@ -373,7 +374,7 @@ class Hub:
 
     def wait(self, timeout_ms: float | None, eager: bool = False) -> list[tuple[int, int]]:
         """Block until something is ready; an ``eager`` wait spins before it sleeps, if `spin_for` allows it.
-        The only call that may be made without the loop's lock."""
+        It may be called without the loop's lock."""
         if self._handing:
             timeout_ms = HANDED_MS if timeout_ms is None else min(timeout_ms, HANDED_MS)
         return self._poller.poll(timeout_ms, eager)
@@ -383,19 +384,19 @@ class Hub:
         return self._poller.catch()
 
     def linger(self) -> None:
-        """Until the next `wait`, others may leave their messages in memory, where `found` finds them."""
+        """Until the next `wait`, others may leave their messages in memory, where `in_memory` finds them."""
         own = self._poller.lines
         if own.open is not own.near:
             own.begin(processors.here())
 
     def waits_here(self, peer: PeerName) -> bool:
         """Whether a peer has yet to take what was left for it, and began to `linger` on this very processor:
-        then it waits for that."""
+        mostly it waits for that, then. One that spins for work never says where."""
         connection = self.peers.get(peer)
         line = None if connection is None else connection.line
         return line is not None and not line.was_taken and line.is_looked_at_from(processors.here())
 
-    def found(self) -> list[tuple[int, int]]:
+    def in_memory(self) -> list[tuple[int, int]]:
         """What lies in memory now, as of `wait`; it takes no system call."""
         ready: list[tuple[int, int]] = []
         self._poller.lines.add_found(ready)
