@@ -14,6 +14,7 @@ from cloudburst_runtime.messages import Done, Hello
 from cloudburst_runtime.shell import lines, processors
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.spinning import MISSES_MAX
 from cloudburst_runtime.shell.transport import Hub
 from tests.processes.watching import eventually
 from tests.test_loop import Echo, Say, pending
@@ -97,3 +98,20 @@ def test_nothing_is_picked_up_while_another_thread_reads(ends: tuple[Loop, Hub])
     loop._reader = 1
     loop.pick_up()
     assert heard(loop) == []
+
+
+@pytest.mark.parametrize(("eager", "timeout_ms"), [(False, None), (True, None), (True, 0.01)])
+def test_with_what_was_left_long_ago_comes_what_followed_it_through_the_socket(
+    ends: tuple[Loop, Hub], eager: bool, timeout_ms: float | None
+) -> None:
+    """Such as the cancel of a call, while user code ran: else the call would begin all the same."""
+    loop, peer = ends
+    loop.hub.spin_for(80.0)
+    assert loop.hub.spin is not None
+    for _ in range(MISSES_MAX):
+        loop.hub.spin.tries.missed()
+    loop.linger()
+    peer.send("e1", Done(1))
+    peer.send("e1", Done(2))
+    events = loop.hub.collect(loop.hub.wait(timeout_ms, eager))
+    assert [event.message for event in events] == [Done(1), Done(2)]

@@ -72,7 +72,7 @@ class Poller:
         if eager and self._spin is not None:
             return self._spin.wait(-1 if timeout_ms is None else timeout_ms / 1000)
         if self.lines.open and (ready := self.lines.end()):
-            return ready
+            return ready + self.poll(0)  # it may have lain there for long, and its cancel in the socket
         if self._epoll is not None:
             return self._epoll.poll(-1 if timeout_ms is None else timeout_ms / 1000)
         poll = threads.new_poll()

@@ -287,7 +287,8 @@ class Spin:
             self._found = None
         spent_us, self._spent_us = self._spent_us, 0.0
         if 0 < timeout_s * 1e6 < self._limit_us:
-            return self._lines.end() or self._poll(timeout_s)
+            ready = self._lines.end()
+            return ready + self._poll(0 if ready else timeout_s)
         now = self._clock()
         looks = self._may_look(now)
         if looks:
@@ -297,7 +298,7 @@ class Spin:
         else:
             self._passing = False
             if self._lines.open and (ready := self._lines.end()):  # a look that another wait is amid
-                return ready
+                return ready + self._poll(0)
         return self._sleep(timeout_s) if looks and not self._roaming.turns else self._poll(timeout_s)
 
     def _may_look(self, now: float) -> bool:
