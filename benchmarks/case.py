@@ -50,6 +50,8 @@ class Case:
         For cases that are one point of a curve.
     options
         Of this project's contender; with others than usual it runs in a station that only these cases use.
+    peer_options
+        The same of peers.
     rounds
         How often, if not as often as others.
     crowded
@@ -70,6 +72,7 @@ class Case:
     series: str = ""
     size: int = 0
     options: dict[str, Any] = field(default_factory=dict)
+    peer_options: dict[str, Any] = field(default_factory=dict)
     rounds: int = 0
     crowded: bool = False
 
@@ -84,8 +87,8 @@ class Effort:
         Under three minutes in all.
     rounds, count, seconds
         Repetitions; the most samples in a block, and about how long one may take.
-    row_seconds
-        A contender that has taken so long over a case is not asked for another round of it.
+    row_seconds, rounds_min
+        A contender that has taken so long over a case gets no further round, once it has had so many.
     lives
         How often start-up is repeated; ``idle_seconds`` is how long each is watched at rest.
     calm_seconds
@@ -100,6 +103,7 @@ class Effort:
     lives: int
     idle_seconds: float
     calm_seconds: float = 0.0
+    rounds_min: int = 1
 
     @property
     def more_rounds(self) -> int:
@@ -118,6 +122,7 @@ FULL = Effort(
     lives=3,
     idle_seconds=3.0,
     calm_seconds=300.0,
+    rounds_min=3,
 )
 
 CASES: list[Callable[[Effort], list[Case]]] = []

@@ -12,7 +12,7 @@ import importlib.metadata
 import importlib.util
 from typing import ClassVar
 
-from benchmarks.measure import Probe
+from benchmarks.measure import Probe, for_each_more
 
 CONTENDERS = {
     "machine": "benchmarks.machine:Machine",
@@ -30,6 +30,11 @@ PEERS = tuple(name for name in CONTENDERS if name not in ("machine", "bare", "cl
 
 class Contender:
     """The protocol: every measurement is a method that returns a probe, or None where there is no such thing.
+
+    Parameters
+    ----------
+    workers
+        How many to start, where there are such.
 
     Attributes
     ----------
@@ -50,8 +55,11 @@ class Contender:
     settle_seconds: ClassVar[float] = 0.02
     life: ClassVar[str] = ""
 
+    def __init__(self, workers: int = 2) -> None:
+        self.workers = workers
+
     def start(self) -> None:
-        """Begin: two workers where there are workers."""
+        """Begin."""
 
     def attach(self, address: str) -> None:
         """Instead of `start`: use what another process has started."""
@@ -79,6 +87,16 @@ class Contender:
     def chain(self, length: int) -> Probe | None:
         """So many increments, each of the one before."""
         return None
+
+    def long_chain(self, length: int) -> Probe | None:
+        """The same; the time for one of them."""
+        chain = self.chain(length)
+        return chain and (lambda count, seconds: [sample / length for sample in chain(count, seconds)])
+
+    def further_hop(self, short: int, long: int) -> Probe | None:
+        """What a longer chain takes more, for each link."""
+        less, more = self.chain(short), self.chain(long)
+        return less and more and for_each_more(less, more, long - short)
 
     def fan(self, width: int) -> Probe | None:
         """So many increments at once, and the sum of what they return."""

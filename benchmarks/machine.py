@@ -91,7 +91,7 @@ for child in children:
         """A message through so many processes, one after the other, and back."""
         return pinned(self._ring(hops, cores), cores)
 
-    def further_hop(self, short: int, long: int, cores: str) -> Probe:
+    def further_process(self, short: int, long: int, cores: str) -> Probe:
         """What a longer ring takes more, for each process."""
         return pinned(for_each_more(self._ring(short, cores), self._ring(long, cores), long - short), cores)
 

@@ -17,7 +17,7 @@ from typing import Any, ClassVar
 from benchmarks import dags, large_put, pauses, stores, work
 from benchmarks.clients import close_all, shared
 from benchmarks.contender import Contender
-from benchmarks.measure import Probe, all_but, for_each_more, timed
+from benchmarks.measure import Probe, all_but, timed
 from benchmarks.writers import Writers
 
 Call = Callable[[], Any]
@@ -208,10 +208,6 @@ cb.down()
         edges = list(itertools.pairwise(names))
         dag = self.cb.dag(f"chain{length}", functions=names, edges=edges)
         return lambda: dag(1)
-
-    def further_hop(self, short: int, long: int) -> Probe:
-        """What a longer chain takes more, for each link."""
-        return for_each_more(self.chain(short), self.chain(long), long - short)
 
     def fan(self, width: int) -> Probe:
         call = self.fanning(width)
@@ -442,11 +438,6 @@ cb.down()
         names = [self._function(f"link{index}", work.increment).name for index in range(length)]
         edges = list(itertools.pairwise(names))
         return timed(lambda: self.cb.dag("defined", functions=names, edges=edges), each=length)
-
-    def long_chain(self, length: int) -> Probe:
-        """A call of a chain of so many nodes; the time for one node."""
-        chain = self.chain(length)
-        return lambda count, seconds: [sample / length for sample in chain(count, seconds)]
 
 
 def _stages_of(call: Call, count: int, seconds: float) -> list[dict[str, float]]:

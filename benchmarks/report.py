@@ -14,10 +14,11 @@ from typing import Any
 
 from benchmarks import digest, latency_page, runs
 from benchmarks.cases.growth import GROUP as GROWTH
+from benchmarks.cases.growth import PEERS_FLIGHT_MAX
 from benchmarks.cases.levels import GROUP as LEVELS
 from benchmarks.cases.stages import GROUP as STAGES
 from benchmarks.chosen import ours
-from benchmarks.table import HEADINGS, cells, figure_text, ratio_text, title
+from benchmarks.table import HEADINGS, cells, ratio_text, title
 
 PICTURE = "images/benchmarks.png"
 
@@ -63,9 +64,12 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
 """
 
 GROWTH_NOTE = """\
-This project alone. **× first** compares with the first line; where a limit was measured at the same time, the
-machine's drift is divided out by it.
+The figures are this project's. **× first** compares with the first line; where a limit was measured at the
+same time, the machine's drift is divided out by it. Peers take part where they have such a thing: none
+registers functions or DAGs, and only Redis has keys. They are asked for {flight:,} calls in flight at most.
 """
+
+GROWTH_HEADINGS = ("size", "p50", "p95", "p99", "rounds", "× limit", "× first", "best peer", "× best peer")
 
 LEVELS_NOTE = """\
 As in the Cloudburst paper's evaluation: DAGs of two to four functions, three or so on average; each reads
@@ -152,11 +156,12 @@ def tables(group: str, cases: list[dict[str, Any]]) -> Iterator[str]:
 def growth(cases: list[dict[str, Any]]) -> Iterator[str]:
     """A table for each curve, each point as a multiple of the first one."""
     yield f"## {GROWTH}\n"
-    yield GROWTH_NOTE
+    yield GROWTH_NOTE.format(flight=PEERS_FLIGHT_MAX)
     for series in dict.fromkeys(case["series"] for case in cases):
         yield f"### {series}\n"
         points = [case for case in cases if case["series"] == series]
-        yield from _markdown(("size", "p50", "p99", "× limit", "× first"), list(_points(points)))
+        columns = len(GROWTH_HEADINGS) if any(case["best_peer"] for case in points) else -2
+        yield from _markdown(GROWTH_HEADINGS[:columns], [row[:columns] for row in _points(points)])
         for case in points:
             for note in case["notes"].values():
                 yield f"{case['size']:,}: {_cell(note)}\n"
@@ -167,16 +172,17 @@ def _points(cases: list[dict[str, Any]]) -> Iterator[list[str]]:
     for case in cases:
         row = ours(case)
         if row is None:
-            yield [f"{case['size']:,}", "", "", "", ""]
+            yield [f"{case['size']:,}", *[""] * (len(GROWTH_HEADINGS) - 1)]
             continue
         cost = drift_free(row)
         first = cost if first is None else first
         yield [
             f"{case['size']:,}",
-            figure_text(row["p50"], case["unit"]),
-            figure_text(row["p99"], case["unit"]),
+            *cells(row, case["unit"])[1:5],
             ratio_text(row["to_limit"]),
             f"{cost / first:.2f}" if first else "",
+            case["best_peer"],
+            ratio_text(row["to_best_peer"]),
         ]
 
 

@@ -77,7 +77,7 @@ def entries(case: Case, peers: Iterable[str]) -> list[Entry]:
         rows.append(Entry(BARE, contender_class(BARE).label, BARE, case.probe, case.args, {}))
     ours = [Entry(OURS, contender_class(OURS).label, "ours", case.probe, case.args, case.options)]
     others = [
-        Entry(name, contender_class(name).label, "peer", case.probe, case.args, {})
+        Entry(name, contender_class(name).label, "peer", case.probe, case.args, case.peer_options)
         for name in (peers if case.peers else ())
     ]
     for row in case.rows:
@@ -157,9 +157,15 @@ class Bench:
         with self._awake([row.entry for row in taken] if case.crowded else []):
             for _ in range(case.rounds or self._effort.rounds):
                 for row in taken:
-                    if not row.over and (row.seconds < self._effort.row_seconds or row.entry.probe == LIFE):
+                    if not row.over and self._has_time_for(row):
                         self._take(row, notes, case.crowded)
         return describe(case, [(row.entry, row.rounds) for row in taken if not row.over], notes)
+
+    def _has_time_for(self, row: _Taken) -> bool:
+        effort = self._effort
+        return (
+            row.seconds < effort.row_seconds or len(row.rounds) < effort.rounds_min or row.entry.probe == LIFE
+        )
 
     def _take(self, row: _Taken, notes: dict[str, str], crowded: bool) -> None:
         if crowded:
@@ -220,7 +226,7 @@ class Bench:
             try:
                 self._sources[key] = self._open(entry)
             except StationError as error:
-                if entry.contender in self.peers:
+                if entry.contender in self.peers and not entry.options:  # else it may start as usual
                     self.peers[entry.contender]["skipped"] = f"it did not start: {error}"
                 raise
         return self._sources[key]

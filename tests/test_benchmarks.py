@@ -141,6 +141,16 @@ def test_growth_is_measured_from_small_to_large() -> None:
     assert all(each == sorted(each) for each in sizes.values())
 
 
+def test_peers_grow_with_this_project_where_they_have_such_a_thing() -> None:
+    asked = {
+        case.name: [entry.options for entry in run.entries(case, ["futures"]) if entry.role == "peer"]
+        for case in chosen(FULL, "Growth")
+    }
+    assert asked["executors: 16"] == [{"workers": 16}]
+    assert asked["DAG nodes: a call, per node: 1,000"] == asked["calls in flight, per call: 1,000"] == [{}]
+    assert asked["registered functions: 10"] == []
+
+
 def test_only_what_was_asked_for_is_chosen() -> None:
     assert [case.name for case in chosen(QUICK, "no-op c")] == ["no-op call"]
     assert parser().parse_args([]).json == "out/bench.json"
@@ -260,21 +270,28 @@ def test_figures_have_their_units(value: float, unit: str, text: str) -> None:
 # ---------------------------------------------------------------- the page
 
 
-def grown(size: int, p50: float, limit: float) -> dict[str, Any]:
+def grown(size: int, p50: float, limit: float, *peers: float) -> dict[str, Any]:
     case = Case("Growth", f"keys: {size}", series="keys", size=size)
-    return run.describe(case, [(entry("limit", "limit"), [[limit]]), (entry("ours", "us"), [[p50]])], {})
+    rows = [(entry("limit", "limit"), [[limit]] * 3), (entry("ours", "us"), [[0.9 * p50], [p50], [2 * p50]])]
+    return run.describe(case, rows + [(entry("peer", "them"), [[peer]] * 3) for peer in peers], {})
 
 
 def test_growth_is_told_without_the_machines_drift() -> None:
     page = report.page(result_of(grown(1_000, 10e-6, 5e-6), grown(10_000, 30e-6, 10e-6)))
-    assert "| 1,000 | 10.0 µs | 10.0 µs | 2.00 | 1.00 |" in page
-    assert "| 10,000 | 30.0 µs | 30.0 µs | 3.00 | 1.50 |" in page
+    assert "| 1,000 | 10.0 µs | 20.0 µs | 20.0 µs | 9.00 µs … 20.0 µs | 2.00 | 1.00 |\n" in page
+    assert "| 10,000 | 30.0 µs | 60.0 µs | 60.0 µs | 27.0 µs … 60.0 µs | 3.00 | 1.50 |\n" in page
+
+
+def test_growth_has_the_best_peer_where_there_is_one() -> None:
+    page = report.page(result_of(grown(1_000, 10e-6, 5e-6, 40e-6), grown(10_000, 30e-6, 10e-6)))
+    assert "| 2.00 | 1.00 | them | 0.25 |\n" in page
+    assert "| 3.00 | 1.50 |  |  |\n" in page
 
 
 def test_a_point_that_failed_has_its_note_in_the_page() -> None:
     failed = run.describe(Case("Growth", "x", series="keys", size=7), [], {"us": "no answer"})
     page = report.page(result_of(grown(1, 1e-6, 1e-6), failed))
-    assert "| 7 |  |  |  |  |" in page
+    assert "| 7 |  |  |  |  |  |  |\n" in page
     assert "7: no answer" in page
 
 
@@ -327,7 +344,7 @@ def test_limits_answer_and_give_the_cores_back(cores: str) -> None:
     made = machine.Machine()
     try:
         probes = [made.ring(3, cores), made.scatter(10, cores), made.flood(2_500, cores)]
-        probes += [made.further_hop(2, 4, cores), made.around_sum(8_000, cores)]
+        probes += [made.further_process(2, 4, cores), made.around_sum(8_000, cores)]
         assert [len(probe(3, 60.0)) for probe in probes] == [3] * 5
     finally:
         made.stop()
@@ -443,13 +460,16 @@ def test_others_are_awake_only_while_a_crowd_is_what_is_measured(
     assert not Watched.awake
 
 
-@pytest.mark.parametrize(("took", "rounds"), [(0.0, TINY.rounds), (TINY.row_seconds, 1)])
+@pytest.mark.parametrize(
+    ("took", "rounds_min", "rounds"),
+    [(0.0, 1, TINY.rounds), (TINY.row_seconds, 1, 1), (TINY.row_seconds, 2, 2)],
+)
 def test_what_is_made_ready_for_a_block_leaves_no_fewer_rounds(
-    took: float, rounds: int, monkeypatch: pytest.MonkeyPatch
+    took: float, rounds_min: int, rounds: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Watched.seen.clear()
     monkeypatch.setattr(Watched, "took", took)
-    bench = run.Bench(TINY, [], lambda _: None)
+    bench = run.Bench(dataclasses.replace(TINY, rounds_min=rounds_min), [], lambda _: None)
     monkeypatch.setattr(bench, "_open", lambda _: Watched(0))
     bench.run([Case("g", "n", "noop")])
     assert len(Watched.seen) == rounds

@@ -135,7 +135,7 @@ def test_the_page_says_what_looks_of_each_length_gain_and_cost() -> None:
 
 def test_the_page_says_what_the_machine_leaves_of_goals_that_are_times() -> None:
     [hop] = chosen(FULL, "Compositions: each further hop")
-    rows = zip(run.entries(hop, PEERS), (30, 9, 10, 76), strict=True)
+    rows = zip(run.entries(hop, ["futures"]), (30, 9, 10, 76, 300), strict=True)
     page = latency_page.page(result_of(*STAGED, run.describe(hop, [(e, [[us * US]]) for e, us in rows], {})))
     assert "| | on two cores | on one | plain Python | cloudburst-nb |" in page
     assert "| each further hop | 30.0 µs | 9.00 µs | 10.0 µs | 76.0 µs |\n\n" in page

@@ -11,6 +11,7 @@ HOPS = (2, 20)
 HOP = "each further hop"
 WIDTH = 10
 APART = {"policy": "round-robin"}
+COMPILED = "Ray, compiled graph"
 ON_TWO = "cloudburst-nb, on two executors in turn"
 
 
@@ -23,7 +24,7 @@ def chains(effort: Effort) -> list[Case]:
         "square_increment",
         rows=(
             Row("cloudburst", "square_increment", label=ON_TWO, options=APART),
-            Row("ray", "compiled_square_increment", label="Ray, compiled graph"),
+            Row("ray", "compiled_square_increment", label=COMPILED),
         ),
         rounds=effort.more_rounds,
         **messages_limit("ring", 2),
@@ -33,11 +34,11 @@ def chains(effort: Effort) -> list[Case]:
         HOP,
         "further_hop",
         HOPS,
-        peers=False,
+        peers=not effort.quick,
         bare=True,
         options=APART,
         rounds=effort.more_rounds,
-        **messages_limit("further_hop", *HOPS),
+        **messages_limit("further_process", *HOPS),
     )
     return [composed, *[_chain(length) for length in LENGTHS], hop, _fan(effort)]
 
@@ -50,7 +51,7 @@ def _chain(length: int) -> Case:
         (length,),
         rows=(
             Row("cloudburst", "chain", (length,), ON_TWO, APART),
-            Row("ray", "compiled_chain", (length,), "Ray, compiled graph"),
+            Row("ray", "compiled_chain", (length,), COMPILED),
         ),
         series="chain length",
         size=length,
@@ -60,4 +61,5 @@ def _chain(length: int) -> Case:
 
 def _fan(effort: Effort) -> Case:
     name, limit = f"{WIDTH} at once and their sum", messages_limit("scatter", WIDTH)
-    return Case(GROUP, name, "fan", (WIDTH,), rounds=effort.more_rounds, **limit)
+    compiled = Row("ray", "compiled_fan", (WIDTH,), COMPILED)
+    return Case(GROUP, name, "fan", (WIDTH,), rows=(compiled,), rounds=effort.more_rounds, **limit)

@@ -1,10 +1,12 @@
-"""How cost grows with what there is: this project alone, in runtimes of their own."""
+"""How cost grows with what there is: this project in runtimes of their own, and in a whole run the peers that
+have such a thing."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from benchmarks.case import Case, Effort, cases_of, messages_limit
+from benchmarks.cases.chains import APART
 
 GROUP = "Growth"
 FUNCTIONS, FUNCTIONS_QUICK = (1, 10, 100, 1_000, 10_000), (1, 100, 1_000)
@@ -12,6 +14,8 @@ KEYS, KEYS_QUICK = (1_000, 10_000, 100_000, 1_000_000), (1_000, 10_000)
 NODES, NODES_QUICK = (1, 10, 100, 1_000), (1, 10, 100)
 EXECUTORS, EXECUTORS_QUICK = (1, 2, 4, 8, 16), (1, 4, 16)
 FLIGHT, FLIGHT_QUICK = (1, 10, 100, 1_000, 10_000, 100_000), (1, 10, 100, 1_000, 10_000)
+PEERS_FLIGHT_MAX = 1_000
+"""With all of them, some peers would take minutes for one sample."""
 
 
 @cases_of
@@ -27,15 +31,16 @@ def functions(effort: Effort) -> list[Case]:
 def keys(effort: Effort) -> list[Case]:
     """A call, a read and the memory among more and more keys."""
     sizes = KEYS_QUICK if effort.quick else KEYS
-    return [case for size in sizes for case in _among_keys(size, effort.more_rounds)]
+    return [case for size in sizes for case in _among_keys(size, effort)]
 
 
-def _among_keys(size: int, rounds: int) -> list[Case]:
+def _among_keys(size: int, effort: Effort) -> list[Case]:
+    rounds, peers = effort.more_rounds, not effort.quick
     memory = _point("keys: memory for each", "bytes_per_key", size, unit="B", rounds=1)
     return [
         _alone(memory, {"only_for": "keys"}),
         _alone(_point("keys: a call", "noop_among_keys", size, rounds=rounds), {"only_for": "keys"}),
-        _alone(_point("keys: a get", "get_among_keys", size, rounds=rounds), {"only_for": "keys"}),
+        _alone(_point("keys: a get", "get_among_keys", size, peers, rounds=rounds), {"only_for": "keys"}),
     ]
 
 
@@ -44,15 +49,29 @@ def nodes(effort: Effort) -> list[Case]:
     """DAGs of more and more nodes: to define, and to call."""
     sizes = NODES_QUICK if effort.quick else NODES
     points = [_point("DAG nodes: definition, per node", "define", size, each="node") for size in sizes]
-    points += [_point("DAG nodes: a call, per node", "long_chain", size, each="node") for size in sizes]
-    return [_alone(point, {"only_for": "nodes"}) for point in points]
+    points += [
+        _point("DAG nodes: a call, per node", "long_chain", size, not effort.quick, each="node")
+        for size in sizes
+    ]
+    apart = [
+        _point("DAG nodes: on two executors in turn, per node", "long_chain", size, each="node")
+        for size in sizes
+    ]
+    return [
+        *(_alone(point, {"only_for": "nodes"}) for point in points),
+        *(_alone(point, {"only_for": "nodes", **APART}) for point in (() if effort.quick else apart)),
+    ]
 
 
 @cases_of
 def executors(effort: Effort) -> list[Case]:
     """More and more executors."""
     sizes = EXECUTORS_QUICK if effort.quick else EXECUTORS
-    return [_alone(_point("executors", "noop", size, args=()), {"executors": size}) for size in sizes]
+    points = [
+        _point("executors", "noop", size, not effort.quick, args=(), peer_options={"workers": size})
+        for size in sizes
+    ]
+    return [_alone(point, {"executors": point.size}) for point in points]
 
 
 @cases_of
@@ -60,15 +79,20 @@ def flight(effort: Effort) -> list[Case]:
     """More and more calls that have no result yet."""
     sizes = FLIGHT_QUICK if effort.quick else FLIGHT
     name, rounds = "calls in flight, per call", effort.more_rounds
-    points = [_point(name, "burst", size, each="call", rounds=rounds) for size in sizes]
+    points = [
+        _point(name, "burst", size, not effort.quick and size <= PEERS_FLIGHT_MAX, each="call", rounds=rounds)
+        for size in sizes
+    ]
     return [_alone(point, {"only_for": "calls in flight"}) for point in points]
 
 
-def _point(series: str, probe: str, size: int, args: tuple[Any, ...] | None = None, **more: Any) -> Case:
+def _point(
+    series: str, probe: str, size: int, peers: bool = False, args: tuple[Any, ...] | None = None, **more: Any
+) -> Case:
     limit = {} if more.get("unit") == "B" else messages_limit("ping_pong")
     given = (size,) if args is None else args
     name = f"{series}: {size:,}"
-    return Case(GROUP, name, probe, given, peers=False, series=series, size=size, **limit, **more)
+    return Case(GROUP, name, probe, given, peers=peers, series=series, size=size, **limit, **more)
 
 
 def _alone(case: Case, options: dict[str, Any]) -> Case:

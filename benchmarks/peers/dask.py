@@ -37,7 +37,7 @@ import time
 start = time.time()
 import distributed
 imported = time.time()
-cluster = distributed.LocalCluster(2, threads_per_worker=1, processes=True, dashboard_address=None)
+cluster = distributed.LocalCluster(n_workers=2, threads_per_worker=1, processes=True, dashboard_address=None)
 client = distributed.Client(cluster, direct_to_workers=True)
 from benchmarks.work import same
 client.submit(same, 1).result()
@@ -46,17 +46,18 @@ client.close()
 cluster.close()
 """
 
-    def __init__(self) -> None:
+    def __init__(self, workers: int = 2) -> None:
+        super().__init__(workers)
         self._stations: list[Any] = []
 
     def start(self) -> None:
         import distributed
 
         self.cluster = distributed.LocalCluster(
-            2, threads_per_worker=1, processes=True, dashboard_address=None
+            n_workers=self.workers, threads_per_worker=1, processes=True, dashboard_address=None
         )
         self.client = distributed.Client(self.cluster, direct_to_workers=True)
-        self.client.wait_for_workers(2)
+        self.client.wait_for_workers(self.workers)
         self.client.submit(work.same, 1, pure=False).result()
 
     def attach(self, address: str) -> None:

@@ -6,7 +6,7 @@ import multiprocessing
 from concurrent.futures import ProcessPoolExecutor
 from typing import ClassVar
 
-from benchmarks.peers.pools import WORKERS, Pool
+from benchmarks.peers.pools import Pool
 
 
 class Futures(Pool):
@@ -30,5 +30,5 @@ pool.shutdown()
 """
 
     def start(self) -> None:
-        self.pool = ProcessPoolExecutor(WORKERS, multiprocessing.get_context("fork"))
+        self.pool = ProcessPoolExecutor(self.workers, multiprocessing.get_context("fork"))
         self.warm()

@@ -51,13 +51,14 @@ client.close()
 cluster.stop_cluster_sync()
 """
 
-    def __init__(self) -> None:
+    def __init__(self, workers: int = 2) -> None:
+        super().__init__(workers)
         self._stations: list[Any] = []
 
     def start(self) -> None:
         import ipyparallel
 
-        self.cluster = ipyparallel.Cluster(n=2, log_level=40)
+        self.cluster = ipyparallel.Cluster(n=self.workers, log_level=40)
         self.client = self.cluster.start_and_connect_sync(activate=False)
         self._views()
         self.client[:].apply_sync(work.same, 1)
@@ -69,7 +70,7 @@ cluster.stop_cluster_sync()
         self._views()
 
     def _views(self) -> None:
-        self.engines = [self.client[0], self.client[1]]
+        self.engines = [self.client[index] for index in range(self.workers)]
 
     def address(self) -> str:
         """The file that its clients read."""

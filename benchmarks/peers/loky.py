@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from benchmarks import work
 from benchmarks.measure import Probe, timed
-from benchmarks.peers.pools import WORKERS, Pool
+from benchmarks.peers.pools import Pool
 
 
 class Loky(Pool):
@@ -33,7 +33,7 @@ pool.shutdown()
     def start(self) -> None:
         import loky
 
-        self.pool = loky.get_reusable_executor(max_workers=WORKERS, timeout=None)
+        self.pool = loky.get_reusable_executor(max_workers=self.workers, timeout=None)
         self.warm()
 
     def noop_with_dataclass(self) -> Probe:

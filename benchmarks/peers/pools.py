@@ -12,7 +12,6 @@ from benchmarks import work
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
 
-WORKERS = 2
 CHUNKS_PER_WORKER = 4
 
 
@@ -23,7 +22,7 @@ class Pool(Contender):
 
     def warm(self) -> None:
         """One call on each worker, so that both are there."""
-        for future in [self.pool.submit(work.same, index) for index in range(4 * WORKERS)]:
+        for future in [self.pool.submit(work.same, index) for index in range(4 * self.workers)]:
             future.result()
 
     def stop(self) -> None:
@@ -67,7 +66,7 @@ class Pool(Contender):
         return timed(once, expect=list(range(count)), each=count)
 
     def mapped(self, count: int) -> Probe:
-        chunk = max(1, count // (WORKERS * CHUNKS_PER_WORKER))
+        chunk = max(1, count // (self.workers * CHUNKS_PER_WORKER))
         return timed(
             lambda: list(self.pool.map(work.same, range(count), chunksize=chunk)),
             expect=list(range(count)),

@@ -83,13 +83,16 @@ say(start, imported)
 ray.shutdown()
 """
 
-    def __init__(self) -> None:
+    def __init__(self, workers: int = 2) -> None:
+        super().__init__(workers)
         self._stations: list[Any] = []
 
     def start(self) -> None:
-        self._init(num_cpus=2, include_dashboard=False)
+        self._init(num_cpus=self.workers, include_dashboard=False)
         kind = self.ray.remote(Worker)
-        self.actors = [kind.options(name=f"worker{index}", num_cpus=1).remote() for index in range(2)]
+        self.actors = [
+            kind.options(name=f"worker{index}", num_cpus=1).remote() for index in range(self.workers)
+        ]
         self.ray.get([actor.same.remote(1) for actor in self.actors])
 
     def attach(self, address: str) -> None:
@@ -137,7 +140,7 @@ ray.shutdown()
 
     def compiled_noop(self) -> Probe:
         """A no-op as a compiled graph."""
-        return self._compiled(lambda given: self.actors[0].same.bind(given), 1, 1)
+        return self._compiled(lambda given: self.actors[0].same.bind(given), (1,), 1)
 
     def compiled_chain(self, length: int) -> Probe:
         """A chain as a compiled graph."""
@@ -147,14 +150,23 @@ ray.shutdown()
                 value = self.actors[index % 2].increment.bind(value)
             return value
 
-        return self._compiled(build, 1, 1 + length)
+        return self._compiled(build, (1,), 1 + length)
 
     def compiled_square_increment(self) -> Probe:
         """``square(increment(x))`` as a compiled graph."""
         first, second = self.actors
-        return self._compiled(lambda given: second.square.bind(first.increment.bind(given)), 1, 4)
+        return self._compiled(lambda given: second.square.bind(first.increment.bind(given)), (1,), 4)
 
-    def _compiled(self, build: Any, argument: int, expected: int) -> Probe:
+    def compiled_fan(self, width: int) -> Probe:
+        """Increments and their sum as a compiled graph."""
+
+        def build(given: Any) -> Any:
+            parts = [self.actors[index % 2].increment.bind(given[index]) for index in range(width)]
+            return self.actors[0].add.bind(*parts)
+
+        return self._compiled(build, tuple(range(width)), sum(range(1, width + 1)))
+
+    def _compiled(self, build: Any, args: tuple[int, ...], expected: int) -> Probe:
         """Compiled for each block and torn down after it: a compiled graph occupies its actors."""
         from ray.dag import InputNode
 
@@ -162,8 +174,8 @@ ray.shutdown()
             with InputNode() as given:
                 graph = build(given).experimental_compile()
             try:
-                check(self.ray.get(graph.execute(argument)), expected)
-                return timed(lambda: self.ray.get(graph.execute(argument)))(count, seconds)
+                check(self.ray.get(graph.execute(*args)), expected)
+                return timed(lambda: self.ray.get(graph.execute(*args)))(count, seconds)
             finally:
                 graph.teardown()
 
