@@ -68,7 +68,7 @@ def ended(bench: Bench, outcome: Outcome, early: bool = True) -> list[Any]:
 
 outcomes = st.builds(
     Outcome,
-    value=st.sampled_from([encode(7), encode(numpy.arange(500)).copied(), encode(bytes(100_000))]),
+    value=st.sampled_from([encode(7), encode(numpy.arange(1000)).copied(), encode(bytes(100_000))]),
     failure=st.none(),
     started=st.just(3.0),
     ended=st.just(4.0),
@@ -102,14 +102,15 @@ def test_the_short_way_sends_and_repeats_what_the_long_one_does(
 
 
 @pytest.mark.parametrize("asked", [0, 3])
-def test_a_step_runs_once_however_often_its_input_comes(asked: int) -> None:
+@pytest.mark.parametrize("length", [5, 1000])
+def test_a_step_runs_once_however_often_its_input_comes(asked: int, length: int) -> None:
     bench, again = begun([fed(header_of())]), replace(fed(header_of()), asked=asked)
     assert bench.tell("e2", again) == []
-    ended(bench, Outcome(encode(numpy.arange(500)).copied(), None, 3.0, 4.0))
+    ended(bench, Outcome(encode(numpy.arange(length)).copied(), None, 3.0, 4.0))
     effects = bench.tell("e2", again)
     peer, trigger = one(effects, Trigger)
     assert (peer, trigger.asked, executed(effects)) == ("e3", asked or 1, [])
-    assert decode(trigger.value).tolist() == list(range(500))
+    assert decode(trigger.value).tolist() == list(range(length))
 
 
 def test_what_lies_in_shared_memory_is_kept_as_it_is() -> None:

@@ -1,7 +1,8 @@
 """Trails: the steps that led to a task, which ride along the triggers until the client reads them.
 
 Law: pure. What a chain has done is one piece of bytes, its *stretch*, however long it is: a step is added at
-its end, and nobody on the way unpacks it. So a step of a long chain costs what one of a short chain does.
+its end, and nobody on the way unpacks it. So a step of a long chain costs what one of a short chain does,
+and the copying of those bytes where it goes to another executor: some 90 for each step before it.
 
 A `Trail` has its stretches by the node that each ends with. Where branches meet, each stretch counts once.
 """

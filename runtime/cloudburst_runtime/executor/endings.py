@@ -39,6 +39,9 @@ from cloudburst_runtime.vectors import joined
 
 Effects = list[Any]
 
+PACKED_BYTES_MAX = 4_096
+"""A message with a larger value or trail is kept as it is: to copy that takes longer than packing saves."""
+
 
 class Endings:
     """How the tasks of one executor end.
@@ -109,12 +112,13 @@ class Endings:
         del self._tasks[task_id]
         if task.cancelled:
             return
-        value = outcome.value
-        if (type(given) is Trigger and self._has_long_trail(task)) or not self._is_kept(value, outcome.given):
+        value, led_bytes = outcome.value, size_of(task.trail) if task.trail else 0
+        has_long_trail = led_bytes > self._output_kept_bytes_max and type(given) is Trigger
+        if has_long_trail or not self._is_kept(value, outcome.given):
             self._past.finish(task_id, None)
-        elif outcome.given is None and (value is None or value.shared is None):
+        elif outcome.given is None and led_bytes <= PACKED_BYTES_MAX and _is_bare(value):
             self._past.keep_packed(task_id, given)
-        else:  # a value in shared memory is there only as long as somebody has it
+        else:
             self._past.finish(task_id, [(task.prompt_for, given)])
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
@@ -224,16 +228,13 @@ class Endings:
         have it, or so much led to it that in a long chain the copies would add up."""
         if not targets:
             return False
-        if self._has_long_trail(task):
+        if task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max:
             return True
         assert task.known is not None
         nodes = task.known.plan.nodes  # an input of a MULTIEXEC task may have to follow it elsewhere
         return all(peer == self._name for peer, _ in sent) and all(
             nodes[each].invalid is None for each in targets
         )
-
-    def _has_long_trail(self, task: Task) -> bool:
-        return task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""
@@ -243,3 +244,10 @@ class Endings:
         if value is None or (not value.buffers and value.shared is None):
             return value is None or len(value.data) <= limit
         return value.nbytes <= limit and not value.is_live
+
+
+def _is_bare(value: Value | None) -> bool:
+    """Whether it is a short pickle and no more. (Shared memory stays only while somebody has it.)"""
+    return value is None or (
+        not value.buffers and value.shared is None and len(value.data) <= PACKED_BYTES_MAX
+    )
