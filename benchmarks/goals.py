@@ -160,6 +160,7 @@ GOALS = (
     Goal(
         "memory at rest, two executors, besides the client", median("memory, besides the client"), 60e6, "B"
     ),
+    Goal("memory at rest, two executors, in all", median("memory, with the client"), 60e6, "B"),
     Goal("processor at rest", median("processor at rest"), 0.002, "core"),
     Goal("a call among more functions, to the first", growth("registered functions"), 1.3),
     Goal("a call among more keys, to the first", growth("keys: a call"), 1.3),
