@@ -77,8 +77,8 @@ result carries anyway; the place for them is one byte otherwise.
 *Plain Python* is the same work by processes that do nothing else
 ([`benchmarks/bare.py`](../benchmarks/bare.py)): they unpickle a function's name and its arguments, call it,
 and pickle what it returns. What lies above that is ours, and what lies between it and the limit the
-interpreter's. Memory is judged without the client, which is the user's own process, and that for each key
-where there are most; [the benchmarks](benchmarks.md) have the other figures.
+interpreter's. Memory is judged with and without the client, which is the user's own process, and that for
+each key where there are most; [the benchmarks](benchmarks.md) have the other figures.
 
 {goals}
 {machines}"""

@@ -73,7 +73,7 @@ class Known(Record, frozen=True):
 class Task(msgspec.Struct, eq=False, gc=False):
     """One node of one attempt of a call, from the first message about it to its outcome. It is in no
     reference cycle; there may be many, so the garbage collector does not look at them. The `reception`
-    gives its fields by position, up to ``inputs``: by name it would take twice as long.
+    gives its fields by position, up to ``inputs``: by name it would take longer.
 
     Attributes
     ----------
