@@ -25,7 +25,7 @@ import numpy
 
 from benchmarks import work
 from benchmarks.forks import Forks
-from benchmarks.measure import Probe, all_but, for_each_more, timed
+from benchmarks.measure import Probe, all_but, timed
 from cloudburst_runtime.config import SPIN_US
 
 READ_BYTES = 65_536
@@ -130,8 +130,7 @@ class Bare(Forks):
         """On two workers in turn."""
         return self._in_turn(["increment"] * length, 1 + length)
 
-    def further_hop(self, short: int, long: int) -> Probe:
-        return for_each_more(self.chain(short), self.chain(long), long - short)
+    further_hop = Forks.further_hop  # it takes part in the cases whose probes it names itself
 
     def _in_turn(self, names: list[str], expected: int) -> Probe:
         here, first = self._line()

@@ -205,7 +205,7 @@ class LoadWatch:
         self._last_busy = now
         if self._retiring and not self._tasks:
             return [Leave()]
-        effects = self._free_again() if self._pressed else []
+        effects = self._free_again()
         if self._said_doing:
             effects += self._say_doing("")
         due = now + self._config.executor_idle_ms

@@ -131,8 +131,6 @@ def assign(
         if len(placement) == 1:
             return [least(placement[0], load)]
         return _assign_locally(lease, topology, load)
-    if lease.policy == "round-robin" and all(placement):  # as `pick`, without a call for each node
-        return [candidates[place % len(candidates)] for place, candidates in enumerate(placement, turn)]
     return [
         pick(candidates, load, lease.policy, uniform, turn + node)
         for node, candidates in enumerate(placement)

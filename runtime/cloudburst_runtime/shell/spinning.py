@@ -164,7 +164,7 @@ class Tries:
     @property
     def may_excuse(self) -> bool:
         """Whether there are looks in vain to `excuse`, and not too many were."""
-        return self._misses > 0 and self._excuses > 0
+        return self.has_missed and self._excuses > 0
 
     def excuse(self) -> None:
         """The same as `forget`, of which there are only so many."""
