@@ -191,7 +191,7 @@ WHY = {
     "that of lww": "the slowest DAGs are those that have to fetch a version which fits what they have read",
     "down": "each process of the runtime is told to end, and waited for",
     "memory at rest": "it is four interpreters and the client's, with what the supervisor has imported for "
-    "its executors: NumPy, above all, so that a function need not wait for it",
+    "its executors",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "more keys": "a call touches no key; the time differs with which processes share a core",
     "small key": "it is the key, its value, its version and their entries in the store's tables",

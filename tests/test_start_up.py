@@ -13,7 +13,7 @@ for name in zygote.SHARED:
     importlib.import_module(name)
 shared = set(sys.modules)
 own = {}
-for name, modules in (("node", ["cloudburst_runtime.shell.node"]), ("executor", zygote.PRELOADED)):
+for name, modules in (("node", ["cloudburst_runtime.shell.node"]), ("executor", [zygote.EXECUTORS])):
     read, write = os.pipe()
     if os.fork() == 0:
         for each in modules:
@@ -37,7 +37,6 @@ def parting() -> dict[str, list[str]]:
 def test_what_node_and_executors_both_need_is_imported_before_they_part() -> None:
     own = parting()
     assert "cloudburst_runtime.scheduler.core" in own["node"]
-    assert "numpy" in own["executor"]
     assert "cloudburst_runtime.executor.core" in own["executor"]
     assert not set(own["node"]) & set(own["executor"])
 
