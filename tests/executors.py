@@ -27,8 +27,8 @@ class Executors:
     ----------
     told
         What its client was sent.
-    sent
-        How many messages there were.
+    sent, largest
+        How many messages there were, and how many bytes the largest one between executors had.
     """
 
     def __init__(self, edges: Edges, schedule: list[str], **config: Any) -> None:
@@ -42,7 +42,7 @@ class Executors:
         fed = {target for _, target in edges}
         self.sources = [number for number in numbers if number not in fed]
         self.now = 0.0
-        self.sent = 0
+        self.sent = self.largest = 0
         self.told: list[Message] = []
         self._todo: deque[tuple[str, Any]] = deque()
 
@@ -78,8 +78,10 @@ class Executors:
 
     def _send(self, place: str, effect: Send) -> None:
         self.sent += 1
-        message = unpack(pack(effect.message))
+        packed = pack(effect.message)
+        message = unpack(packed)
         if effect.peer in self.cores:
+            self.largest = max(self.largest, len(packed))
             self._todo.append((effect.peer, Received(place, message)))
         elif effect.peer == "c1":
             self.told.append(message)

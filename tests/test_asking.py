@@ -53,7 +53,7 @@ def test_a_question_goes_to_the_end_of_a_long_chain_on_one_executor() -> None:
     executors = Executors([(node, node + 1) for node in range(length - 1)], ["e1"] * length, **KEPT)
     executors.call()
     executors.probe(2)
-    assert len(executors.told) == 2
+    assert sum(isinstance(message, Result) for message in executors.told) == 2
 
 
 def test_what_was_answered_takes_little_memory() -> None:

@@ -3,6 +3,7 @@
 import pytest
 
 from cloudburst_runtime.ids import TaskId
+from cloudburst_runtime.messages import Arrival, Intake, Result, Step
 from cloudburst_runtime.sim import checkers
 from cloudburst_runtime.sim.history import Access, Act, History, term
 from cloudburst_runtime.sim.processes import Execution
@@ -374,9 +375,17 @@ def test_a_task_that_ran_twice():
     only(checkers.once([*good, Execution("e3", task, -1)]), "c1.1.0.0", "e1", "e3")
 
 
+FED = Step(1, "e1", 2.0, 2.0, 3.0, intake=Intake(0.0, [Arrival(0, 5, 2.0)]))
+
+
+def test_a_result_has_the_steps_that_fed_its_steps():
+    assert checkers.steps([Result(1, 0, None, [Step(0, "e2", 1.0, 1.0, 2.0), FED])]) == []
+    only(checkers.steps([Result(7, 0, None, [FED])]), "call 7", "[0]")
+
+
 def test_all_checkers_are_asked(story):
     story.begin("c1", Act("get", "k0"))
     story.did("c1", Act("count", "n0"), 5)
     task = TaskId("c1", 1, 0, 0)
-    found = checkers.check(story.history, [Execution("e1", task, -1)] * 2)
-    assert [violation.split(":")[0] for violation in found] == ["ends", "counters", "once"]
+    found = checkers.check(story.history, [Execution("e1", task, -1)] * 2, [Result(1, 0, None, [FED])])
+    assert [violation.split(":")[0] for violation in found] == ["ends", "counters", "once", "steps"]

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.effects import Hand
 from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran
-from cloudburst_runtime.messages import Args, Call, Handover, Header, Pin, Probe, Step, Trigger
+from cloudburst_runtime.messages import Args, Call, Handover, Header, Leg, Pin, Probe, Step, Trigger
 from cloudburst_runtime.shared import Shared
-from cloudburst_runtime.trails import size_of, steps_of, trail_of
+from cloudburst_runtime.trails import steps_of, trail_of
 from cloudburst_runtime.values import Value, decode, encode
 from tests.test_executor_core import FUNCTIONS, Bench, executed, messages, one, plan
 
@@ -62,7 +62,7 @@ def ended(bench: Bench, outcome: Outcome, early: bool = True) -> list[Any]:
     """The effects of the end of what runs; ``early``: by the short way."""
     [task] = bench.core.running
     effects = bench.take(Gave(task, outcome)) if early else []
-    assert len(effects) == early
+    assert sum(type(effect.message) is Trigger for effect in effects) == early
     return [*effects, *bench.take(Ran([task], [outcome]))]
 
 
@@ -95,10 +95,10 @@ def test_the_short_way_sends_and_repeats_what_the_long_one_does(
         bench.core.clock.observe(1000 * is_later)
         if has_written:
             task.floor = {"node": 9}
-        first = messages(ended(bench, outcome, early), Trigger)
+        first = [each for each in messages(ended(bench, outcome, early)) if type(each[1]) in (Trigger, Leg)]
         sent.append((first, messages(bench.tell("c1", Probe(task.header, task.id.node, 0, 2)))))
     assert sent[0] == sent[1]
-    assert [step.node for step in steps_of(sent[1][0][0][1].trail)] == list(range(task.id.node + 1))
+    assert [step.node for step in steps_of(sent[1][0][-1][1].trail)] == list(range(task.id.node + 1))
 
 
 @pytest.mark.parametrize("asked", [0, 3])
@@ -120,10 +120,3 @@ def test_what_lies_in_shared_memory_is_kept_as_it_is() -> None:
     [again] = bench.tell("c1", Probe(header_of(), 1, 0, 2))
     assert (type(sent), type(again), again.peer) == (Hand, Hand, "e3")
     assert again.message.value is value
-
-
-@pytest.mark.parametrize(("room", "sent"), [(-1, Probe), (0, Trigger)])
-def test_after_a_long_trail_the_next_step_is_asked(room: int, sent: type) -> None:
-    bench = begun([fed(header_of())], output_kept_bytes_max=size_of(BEFORE) + room)
-    ended(bench, Outcome(encode(7), None, 3.0, 4.0))
-    assert one(bench.tell("c1", Probe(header_of(), 1, 0, 2)), sent)[0] == "e3"

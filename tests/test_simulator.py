@@ -41,7 +41,7 @@ SHOWN_BY = {
     "block-late": 31,
     "cache-overlooks-gap": 10,
     "client-reads-the-old": 38,
-    "gossip-on-any-base": 192,
+    "gossip-on-any-base": 267,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 42,
     "snapshot-reverted": 61321,
@@ -59,6 +59,7 @@ REGRESSIONS = (
     15,  # a process that died amid its effects
     26,  # the same, for a task that waits for inputs
     30,  # a handover back that was lost
+    38,  # a handover that an input had overtaken took the steps that led to that input
     40,  # an executor with a waiting task never said Idle again
     94,  # a repeated trigger ran a task that had been handed over
     124,  # the same on a network without faults

@@ -2,24 +2,52 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
+from operator import attrgetter
+from typing import Any
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import trails
-from cloudburst_runtime.messages import PLACES_MIN, Header, Result, Step, Trail
+from cloudburst_runtime.client.legs import Legs
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.messages import PLACES_MIN, Header, Leg, Message, Result, Step, Trail
 from cloudburst_runtime.trails import steps_of
 from cloudburst_runtime.wire import pack
 from tests.executors import NAMES, Edges, Executors
 
 
-def run(edges: Edges, schedule: list[str]) -> Result:
-    """Call a DAG, and return what its client gets."""
-    executors = Executors(edges, schedule)
+def run(edges: Edges, schedule: list[str], **config: Any) -> list[Message]:
+    """Call a DAG, and return what its client is sent."""
+    executors = Executors(edges, schedule, **config)
     executors.call()
-    [result] = executors.told
-    assert isinstance(result, Result)
-    return result
+    return executors.told
+
+
+def heard(told: Sequence[Message]) -> list[Step]:
+    """The steps of the one result that a client makes of these."""
+    legs, whole = Legs(), []
+    for message in told:
+        result = legs.take(message.node, message.trail or {}) if isinstance(message, Leg) else message
+        if isinstance(result, Result) and (result.trail is None or legs.complete(result)):
+            whole.append(steps_of(result.trail or {}, result.steps))
+    [steps] = whole
+    return steps
+
+
+def chain(length: int) -> Edges:
+    return [(node, node + 1) for node in range(length - 1)]
+
+
+def ladder(length: int) -> Edges:
+    """Forks and joins in turn; ``length`` is one more than a multiple of three."""
+    return [(at + a, at + b) for at in range(0, length - 1, 3) for a, b in ((0, 1), (0, 2), (1, 3), (2, 3))]
+
+
+def in_turn(length: int, names: Sequence[str] = NAMES[:2]) -> list[str]:
+    return [names[node % len(names)] for node in range(length)]
 
 
 @st.composite
@@ -39,8 +67,7 @@ def test_the_client_hears_of_each_step_once_and_of_none_before_those_that_fed_it
     dag: tuple[Edges, list[str]],
 ) -> None:
     edges, schedule = dag
-    result = run(edges, schedule)
-    steps = steps_of(result.trail or {}, result.steps)
+    steps = heard(run(edges, schedule))
     nodes = [step.node for step in steps]
     assert sorted(nodes) == list(range(len(schedule)))
     assert [schedule[node] for node in nodes] == [step.executor for step in steps]
@@ -48,9 +75,17 @@ def test_the_client_hears_of_each_step_once_and_of_none_before_those_that_fed_it
     assert all(nodes.index(source) < nodes.index(target) for source, target in edges)
 
 
-def test_what_a_long_chain_did_is_one_piece_that_nobody_opens_on_the_way(
-    monkeypatch: pytest.MonkeyPatch,
+@given(dags(), st.integers(0, 400), st.data())
+@settings(deadline=None)
+def test_it_hears_the_same_wherever_the_trail_is_cut_and_in_whatever_order_its_legs_come(
+    dag: tuple[Edges, list[str]], limit: int, data: st.DataObject
 ) -> None:
+    told = data.draw(st.permutations(run(*dag, trail_bytes_max=limit)))
+    said = attrgetter("node", "executor", "stdout")
+    assert list(map(said, heard(told))) == list(map(said, heard(run(*dag))))
+
+
+def test_nobody_on_the_way_opens_what_a_long_chain_did(monkeypatch: pytest.MonkeyPatch) -> None:
     length = 300
 
     def opened(packed: bytes) -> list[Step]:
@@ -58,25 +93,30 @@ def test_what_a_long_chain_did_is_one_piece_that_nobody_opens_on_the_way(
 
     with monkeypatch.context() as patched:
         patched.setattr(trails, "_unpack", opened)
-        places = [NAMES[node % 2] for node in range(length)]
-        result = run([(node, node + 1) for node in range(length - 1)], places)
-    assert result.trail is not None
-    assert list(result.trail) == [length - 2]
-    assert [step.node for step in steps_of(result.trail, result.steps)] == list(range(length))
+        told = run(chain(length), in_turn(length))
+    assert [step.node for step in heard(told)] == list(range(length))
+
+
+@pytest.mark.parametrize("shape", [chain, ladder])
+def test_the_messages_of_a_large_dag_have_a_bounded_trail(shape: Callable[[int], Edges]) -> None:
+    length = 1_501
+    executors = Executors(shape(length), in_turn(length))
+    executors.call()
+    assert executors.largest < 2 * Config().trail_bytes_max + length, "and a byte for each node's place"
+    assert sum(len(pack(message)) for message in executors.told) < 300 * length
+    assert sorted(step.node for step in heard(executors.told)) == list(range(length))
 
 
 @pytest.mark.parametrize("names", [("e1",), ("e1", "e2")])
 def test_of_a_long_chain_no_executor_keeps_the_square(names: tuple[str, ...]) -> None:
     length = 1_500
-    executors = Executors(
-        [(node, node + 1) for node in range(length - 1)], [names[node % len(names)] for node in range(length)]
-    )
+    executors = Executors(chain(length), in_turn(length, names))
     executors.call()
     kept = executors.cores["e1"].past.finished.values()
     sent = [output for done in kept for _, output in getattr(done, "outputs", None) or ()]
     assert sum(len(pack(output)) for output in sent) < 20_000_000
     executors.probe(2)
-    first, again = executors.told
+    first, again = (message for message in executors.told if isinstance(message, Result))
     assert first == again
 
 

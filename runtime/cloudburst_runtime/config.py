@@ -119,6 +119,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """Finished tasks whose outcome an executor keeps, to answer a repeated request."""
     output_kept_bytes_max: int = 65_536
     """An outcome larger than this is not kept."""
+    trail_bytes_max: int = 4_096
+    """The steps that led to a task go on with its triggers up to this size; more go to the client."""
     printed_bytes_max: int = 1_048_576
     """What is kept of one call's stdout, and of its stderr."""
     cache_bytes_max: int = 256 * 1024 * 1024

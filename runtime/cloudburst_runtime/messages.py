@@ -225,7 +225,7 @@ class Step(Wire):
 
 Trail: TypeAlias = dict[int, tuple[int, bytes]]
 """The steps that led to a task (`trails`), in stretches: by the last node of each, how many there are, and
-their bytes."""
+their bytes. A negative key marks a `Leg`."""
 
 
 class Fix(Wire):
@@ -1372,6 +1372,27 @@ class Produced(Wire, tag=71):
     failure: Failure | None = None
 
 
+class Leg(Wire, tag=91):
+    """Executor → client: all steps up to this node's, which its triggers go on without (`trails`).
+
+    No ``trail``: it was asked for again, and is no longer kept.
+    """
+
+    number: int
+    attempt: int
+    node: int
+    trail: Trail | None
+
+
+class AskLeg(Wire, tag=92):
+    """Client → executor: the result has come, and this node's `Leg` has not."""
+
+    client: PeerName
+    number: int
+    attempt: int
+    node: int
+
+
 class Mail(Wire, tag=68):
     """A direct message between functions, to the task whose id is ``to``."""
 
@@ -1683,6 +1704,8 @@ Message: TypeAlias = (
     | Running
     | Handover
     | Produced
+    | Leg
+    | AskLeg
     | Mail
     | Recall
     | Recalled

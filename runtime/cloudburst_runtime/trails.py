@@ -1,15 +1,17 @@
 """Trails: the steps that led to a task, which ride along the triggers until the client reads them.
 
-Law: pure. What a chain has done is one piece of bytes, its *stretch*, however long it is: a step is added at
-its end, and nobody on the way unpacks it. So a step of a long chain costs what one of a short chain does,
-and the copying of those bytes where it goes to another executor: some 90 for each step before it.
+Law: pure. What a chain has done is one piece of bytes, its *stretch*: a step is added at its end, and nobody
+on the way unpacks it. A `Trail` has its stretches by the node that each ends with. Where branches meet, each
+stretch counts once.
 
-A `Trail` has its stretches by the node that each ends with. Where branches meet, each stretch counts once.
+Each hop copies its trail, some 90 bytes for each step. So one that has grown long goes to the client as a
+*leg*, and the next one begins with a mark in its place: an empty stretch under ``~node``, for the node that
+has sent it. Thus the last step of a large DAG costs what the first one does.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 import msgspec
 
@@ -25,6 +27,9 @@ class _Head(Wire):
 _pack = msgspec.msgpack.Encoder().encode
 _unpack = msgspec.msgpack.Decoder(list[Step]).decode
 _unpack_heads = msgspec.msgpack.Decoder(list[_Head]).decode
+
+STRETCH_BYTES = 16
+"""What a stretch takes in a message besides its steps, at most."""
 
 _LIST = b"\xdd"
 """MessagePack's longest kind of list says its length in the four bytes that follow."""
@@ -61,6 +66,37 @@ def trail_of(steps: Iterable[Step]) -> Trail:
     return {step.node: (1, _pack(step)) for step in steps}
 
 
+def after_leg(node: int) -> Trail:
+    """What goes on from a node that has sent its trail to the client."""
+    return {~node: (0, b"")}
+
+
+def legs_of(trail: Trail) -> list[int]:
+    """The nodes whose legs it has marks of."""
+    return [~key for key in trail if key < 0]
+
+
+def with_legs(trail: Trail, legs: Mapping[int, Trail]) -> Trail:
+    """The trail as it would be had it never been cut: with each leg where its first mark is.
+
+    Examples
+    --------
+    >>> first, second = Step(0, "e1", 1.0, 1.0, 2.0), Step(1, "e2", 2.0, 2.0, 3.0)
+    >>> whole = with_legs(grown(after_leg(0), second, behind=0), {0: grown({}, first)})
+    >>> [step.node for step in steps_of(whole)]
+    [0, 1]
+    """
+    whole: Trail = {}
+    unused, left = dict(legs), list(reversed(trail.items()))
+    while left:  # there may be more legs in a row than calls may be nested
+        key, stretch = left.pop()
+        if key >= 0:
+            whole[key] = stretch
+        elif ~key in unused:
+            left += reversed(unused.pop(~key).items())
+    return whole
+
+
 def steps_of(trail: Trail, last: Iterable[Step] = ()) -> list[Step]:
     """Its steps, and those that came ``last``: each node's once, as it was in the end."""
     steps = {step.node: step for step in _unpack(_as_list(trail))}
@@ -76,8 +112,8 @@ def nodes_of(trail: Trail) -> set[int]:
 
 
 def size_of(trail: Trail) -> int:
-    """How many bytes its steps have."""
-    size = 0
+    """How many bytes it has, about; marks count too, for a join may bring thousands."""
+    size = STRETCH_BYTES * len(trail)
     for _, packed in trail.values():
         size += len(packed)
     return size

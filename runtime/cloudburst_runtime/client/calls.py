@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 import msgspec
 
+from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.warmth import Warmth
 from cloudburst_runtime.effects import Record
@@ -144,6 +145,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Its arguments as they were, while it is sent as one task (`fusing`).
     behind
         The steps that led to the pinned results, if these are what an earlier attempt gave.
+    legs
+        What has come of the present attempt's trail ahead of the result, if anything.
     plan
         What it runs, whatever is registered later. None until that is known, and of a plain call that was
         sent at once: then its lease says it.
@@ -199,6 +202,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     relays: tuple[PeerName, ...] = ()
     arrived: tuple[Result, ...] = ()
     numbers: Mapping[str, Numbers] = _NOTHING
+    legs: Legs | None = None
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""
@@ -211,6 +215,11 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         if self.plan is not None:
             return plan_key(self.plan)
         return (self.kind, self.target, self.continuation, self.refs)
+
+    @property
+    def awaits_legs(self) -> bool:
+        """Whether its result has come, and waits for legs."""
+        return self.legs is not None and self.legs.result is not None
 
     def needs(self, executor: PeerName) -> bool:
         """Whether the attempt that is under way cannot do without this executor."""

@@ -44,6 +44,7 @@ from cloudburst_runtime.client.calls import (
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
+from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.recovery import LOST_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
@@ -61,6 +62,7 @@ from cloudburst_runtime.messages import (
     Gone,
     Inline,
     Kept,
+    Leg,
     Moved,
     Placed,
     Produced,
@@ -72,7 +74,7 @@ from cloudburst_runtime.messages import (
     Standstill,
     Unknown,
 )
-from cloudburst_runtime.trails import steps_of, trail_of
+from cloudburst_runtime.trails import legs_of, steps_of, trail_of
 from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.values import is_lost
 from cloudburst_runtime.vectors import Vector, joined
@@ -145,6 +147,7 @@ class ClientCore:
             Running: self.recovery.on_running,
             Kept: self.recovery.on_kept,
             Astray: self.recovery.on_astray,
+            Leg: self._on_leg,
             Produced: self._on_produced,
             Standstill: lambda message, now: [Stuck(message)],
         }
@@ -348,6 +351,10 @@ class ClientCore:
         if value is not None and value.shared is not None and is_lost(value):
             return self.recovery.result_lost(call, now)
         if message.trail is not None:
+            if legs_of(message.trail):
+                call.legs = call.legs or Legs()
+                if not call.legs.complete(message):
+                    return []
             message.steps, message.trail = steps_of(message.trail, message.steps), None
         if held.fusing is not None:
             held.fusing.note(message)
@@ -370,6 +377,16 @@ class ClientCore:
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header)
         return self._after(effects, message, now) if self.blocked or self.leases.drains else effects
+
+    def _on_leg(self, message: Leg, now: Millis) -> Effects:
+        call = self.calls.get(message.number)
+        if call is None or message.attempt != call.attempt:
+            return []
+        legs = call.legs = call.legs or Legs()
+        if message.trail is None:
+            return self.recovery.leg_lost(call, now) if message.node in legs.awaited else []
+        result = legs.take(message.node, message.trail)
+        return [] if result is None else self._on_result(result, now)
 
     def _hear(self, floor: Vector) -> None:
         """A call has seen these changes, which are to be found by all that follows."""

@@ -19,6 +19,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
+    AskLeg,
     Astray,
     Call,
     Cancel,
@@ -218,7 +219,7 @@ class Recovery:
         """Run the call as another attempt; ``begun``: as in `Dispatcher.give_up`."""
         effects = self._dispatcher.give_up(call, now, begun)
         call.attempt += 1
-        call.moved, call.relays, call.ahead = {}, (), 0
+        call.moved, call.relays, call.ahead, call.legs = {}, (), 0, None
         if call.plan is None:
             assert call.held is not None
             call.plan = call.held.lease.plan
@@ -261,14 +262,14 @@ class Recovery:
     def on_gone(self, message: Gone, now: Millis) -> Effects:
         """A task has ended, and what it gave is lost."""
         found = self._under_way(message)
-        if found is None:
+        if found is None or found[0].awaits_legs:
             return []
         return self._try_again(found[0], "the result did not arrive and is no longer kept", False, now)
 
     def on_unknown(self, message: Unknown, now: Millis) -> Effects:
         """The `Call` was lost on its way: send it again. If it was what brings inputs, start again."""
         found = self._under_way(message)
-        if found is None:
+        if found is None or found[0].awaits_legs:
             return []
         call, header = found
         assert call.held is not None
@@ -281,11 +282,17 @@ class Recovery:
         """A result lay in the memory of an executor that has ended since, or that cannot be reached."""
         return self._try_again(call, "the shared memory with the result was lost", False, now)
 
+    def leg_lost(self, call: OwnedCall, now: Millis) -> Effects:
+        """A result lacks what some of its steps did."""
+        return self._try_again(call, "a part of the result did not arrive and is no longer kept", False, now)
+
     def on_running(self, message: Running, now: Millis) -> Effects:
         """A task runs, or waits for long."""
         call = self._calls.get(message.number)
         if call is None or message.attempt != call.attempt:
             return self._unwanted(message)
+        if call.legs is not None:
+            message.done = sorted(call.legs.done().union(message.done))
         return [Observed(call.number, message)] if message.done or not message.waits else []
 
     def on_kept(self, message: Kept, now: Millis) -> Effects:
@@ -335,8 +342,13 @@ class Recovery:
 def _probes_of(call: OwnedCall, header: Header) -> Effects:
     """To the tasks that got a `Call` and to those that moved; their executors ask after what these feed.
 
-    The pinned inputs are simply sent again: whoever has them takes no notice.
+    The pinned inputs are simply sent again: whoever has them takes no notice. Once the result is there, only
+    the legs that it lacks are asked for.
     """
+    if call.awaits_legs:
+        assert call.legs is not None
+        attempt = header.client, header.number, header.attempt
+        return [Send(header.place(node), AskLeg(*attempt, node)) for node in call.legs.awaited]
     assert call.held is not None
     if call.pinned:
         sends = starts(call, header, call.held)

@@ -75,6 +75,7 @@ from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.executor.witness import witness
 from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName, TaskId, is_store
 from cloudburst_runtime.messages import (
+    AskLeg,
     Call,
     Calls,
     Cancel,
@@ -142,7 +143,7 @@ class ExecutorCore:
         self.cache = self.operations.cache
         self.catalog = Catalog(config, name)
         self.endings = Endings(
-            config.output_kept_bytes_max,
+            config,
             name,
             clock,
             self.tasks,
@@ -185,6 +186,7 @@ class ExecutorCore:
             Handover: self.reception.on_handover,
             Cancel: self._on_cancel,
             Probe: self.reception.on_probe,
+            AskLeg: self.endings.on_ask_leg,
             Mail: self.operations.on_mail,
             Recall: snapshots.holder.on_recall,
             Recalled: snapshots.on_recalled,

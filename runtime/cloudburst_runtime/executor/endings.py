@@ -4,6 +4,8 @@ Law: a task ends once. What it gives is kept for a repetition, and goes out afte
 store by then: what it wrote under an output key, or at ``atomic`` all that its call wrote. With the call's
 last step, nothing is kept for the attempt any more, here and elsewhere.
 
+A trail that has grown long goes to the client, after the triggers, which go on without it.
+
 A failure ends the whole call, unless each of the steps that follow can do without this input.
 """
 
@@ -12,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import (
@@ -32,15 +35,15 @@ from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import draft
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import Failure, Result, Trigger
-from cloudburst_runtime.trails import size_of
+from cloudburst_runtime.messages import AskLeg, Failure, Leg, Result, Trigger
+from cloudburst_runtime.trails import after_leg, size_of
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
 
 Effects = list[Any]
 
 PACKED_BYTES_MAX = 4_096
-"""A message with a larger value or trail is kept as it is: to copy that takes longer than packing saves."""
+"""A message with a larger value is kept as it is: to copy that takes longer than packing saves."""
 
 
 class Endings:
@@ -48,8 +51,8 @@ class Endings:
 
     Parameters
     ----------
-    output_kept_bytes_max
-        What a larger value gave is not kept for a repetition.
+    config
+        For ``output_kept_bytes_max`` and ``trail_bytes_max``.
     name, clock
         As of the executor's core.
     tasks
@@ -64,7 +67,7 @@ class Endings:
 
     def __init__(
         self,
-        output_kept_bytes_max: int,
+        config: Config,
         name: PeerName,
         clock: HybridClock,
         tasks: dict[TaskId, Task],
@@ -74,7 +77,8 @@ class Endings:
         deliver: Callable[[Outputs, Millis], Effects],
         next_input: Callable[[Task, Millis], Effects],
     ) -> None:
-        self._output_kept_bytes_max = output_kept_bytes_max
+        self._output_kept_bytes_max = config.output_kept_bytes_max
+        self._trail_bytes_max = config.trail_bytes_max
         self._name = name
         self._clock = clock
         self._tasks = tasks
@@ -98,7 +102,8 @@ class Endings:
         elif outcome.failure is not None or task.session is not None:
             return []
         elif peer != task.header.client:
-            given = link_trigger(task, outcome, self._name, clock, floor)
+            given = task.given = link_trigger(task, outcome, self._name, clock, floor)
+            return [sending(peer, given), *self._cut_trail(task, [given])]
         else:
             conclude(task, step_of(task, outcome, self._name, None))
             given = last_result(task, value, None, clock, floor)
@@ -112,11 +117,10 @@ class Endings:
         del self._tasks[task_id]
         if task.cancelled:
             return
-        value, led_bytes = outcome.value, size_of(task.trail) if task.trail else 0
-        has_long_trail = led_bytes > self._output_kept_bytes_max and type(given) is Trigger
-        if has_long_trail or not self._is_kept(value, outcome.given):
+        value = outcome.value
+        if not self._is_kept(value, outcome.given):
             self._past.finish(task_id, None)
-        elif outcome.given is None and led_bytes <= PACKED_BYTES_MAX and _is_bare(value):
+        elif outcome.given is None and _is_bare(value):
             self._past.keep_packed(task_id, given)
         else:
             self._past.finish(task_id, [(task.prompt_for, given)])
@@ -215,21 +219,39 @@ class Endings:
             self._operations.snapshots.hand_on(task)
         floor = joined(task.floor, self._operations.cache.floor)
         sent = outputs(task, value, failure, targets, self._clock.last, floor)
+        leg = self._cut_trail(task, [each for _, each in sent if type(each) is Trigger]) if targets else []
         is_kept = self._is_kept(value) and not self._is_with_others(task, targets, sent)
         self._past.finish(task.id, sent if is_kept else None)
-        effects = self._deliver(sent, now)
+        effects = self._deliver(sent, now) + leg
         kept_by = [] if targets else keepers(task)
         if kept_by:  # nothing is to be kept for the attempt any more, here and elsewhere
             effects += self._releases.add(task.id[:3], kept_by, now)
         return [*effects, *self._operations.snapshots.watch(now)]
 
+    def _cut_trail(self, task: Task, triggers: list[Trigger]) -> Effects:
+        """If the trail of a task's triggers is long, they go on without it; returns what sends it instead."""
+        trail = triggers[0].trail
+        size = size_of(trail)
+        if size <= self._trail_bytes_max:
+            return []
+        client, number, attempt, node = task.id
+        for trigger in triggers:
+            trigger.trail = after_leg(node)
+        if size <= self._output_kept_bytes_max:
+            self._past.legs[task.id] = trail
+        return [Send(client, Leg(number, attempt, node, trail))]
+
+    def on_ask_leg(self, message: AskLeg, now: Millis) -> Effects:
+        """A client lacks a leg. If that is still on its way, this answer comes behind it."""
+        client, number, attempt, node = message.client, message.number, message.attempt, message.node
+        trail = self._past.legs.get(TaskId(client, number, attempt, node))
+        return [Send(client, Leg(number, attempt, node, trail))]
+
     def _is_with_others(self, task: Task, targets: tuple[int, ...], sent: Outputs) -> bool:
         """Whether to leave it to the tasks that this one feeds to say what became of it: they are here, and
-        have it, or so much led to it that in a long chain the copies would add up."""
+        have it."""
         if not targets:
             return False
-        if task.trail is not None and size_of(task.trail) > self._output_kept_bytes_max:
-            return True
         assert task.known is not None
         nodes = task.known.plan.nodes  # an input of a MULTIEXEC task may have to follow it elsewhere
         return all(peer == self._name for peer, _ in sent) and all(

@@ -16,7 +16,7 @@ from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.outgoing import Outputs
 from cloudburst_runtime.executor.tasks import Attempt, Away, Finished
 from cloudburst_runtime.ids import PeerName, TaskId
-from cloudburst_runtime.messages import Cancel, Gone, Message, Moved, Result, Trigger
+from cloudburst_runtime.messages import Cancel, Gone, Message, Moved, Result, Trail, Trigger
 from cloudburst_runtime.wire import pack, unpack
 
 Kept: TypeAlias = Finished | Result | bytes
@@ -48,6 +48,8 @@ class Past:
     def __init__(self, entries_min: int) -> None:
         self.finished: BoundedDict[TaskId, Kept] = BoundedDict(entries_min, self._forgotten)
         self.moved: BoundedDict[TaskId, Away] = BoundedDict(entries_min, self._forgotten)
+        self.legs: BoundedDict[TaskId, Trail] = BoundedDict(entries_min)
+        """What tasks have sent their clients of the steps up to them."""
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min)

@@ -33,6 +33,7 @@ from cloudburst_runtime.messages import (
     Triggers,
     Unknown,
 )
+from cloudburst_runtime.trails import merged
 from cloudburst_runtime.values import is_lost
 from cloudburst_runtime.vectors import joined
 
@@ -254,7 +255,7 @@ class Reception:
         task.started = True
         task.args = message.args
         task.hops = message.hops
-        task.trail = message.trail
+        task.trail = merged([message.trail, task.trail or {}])  # it may have run on an input that came first
         for trigger in message.inputs:
             if trigger.source not in task.triggers:  # an input that was sent after it may have overtaken it
                 self._take_input(task, trigger, now, trigger.source not in message.used)

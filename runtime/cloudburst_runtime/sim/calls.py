@@ -66,7 +66,7 @@ def _drive(
     world.run(max(world.now, world.faults.heal_at) + REST_MS)
     idle = rest.pending(world)
     _last_reads(world, extras)
-    wrong = [*checkers.check(world.history, world.executions), *broken(world.history)]
+    wrong = [*checkers.check(world.history, world.executions, world.results), *broken(world.history)]
     return [*wrong, *idle, *rest.stale(world), *rest.of_two_minds(world)]
 
 

@@ -1,6 +1,6 @@
 """What must hold of every history; each checker returns its violations as sentences.
 
-Law: reads histories (and the list of executions) only, never a core.
+Law: reads histories (and the lists of executions and results) only, never a core.
 
 `ends`        each operation ends exactly once, and only with failures that can be its own.
 `results`     a call's result is a derivation of its DAG from its arguments, by functions that ran in a
@@ -11,6 +11,7 @@ Law: reads histories (and the list of executions) only, never a core.
 `counters`    between what was surely added and what may have been.
 `mail`        what a function receives was sent to it.
 `once`        no executor ran a task that had been run.
+`steps`       a result that tells of a step tells of those that fed it.
 
 `orders` draws an arrow from value to value whenever a session that knew the first saw or wrote the second:
 the store only moves forward, so there must be no cycle. A value that nobody wrote is thin air.
@@ -22,6 +23,7 @@ import itertools
 from collections.abc import Iterable
 from typing import Any
 
+from cloudburst_runtime.messages import Result
 from cloudburst_runtime.sim.derivations import accesses, matches
 from cloudburst_runtime.sim.history import Access, History, Operation
 from cloudburst_runtime.sim.processes import Execution
@@ -30,7 +32,7 @@ from cloudburst_runtime.sim.workload import RETRIES
 INITIAL = "(nothing)"
 
 
-def check(history: History, executions: list[Execution]) -> list[str]:
+def check(history: History, executions: list[Execution], ended: list[Result]) -> list[str]:
     """All violations of a run."""
     return [
         *ends(history),
@@ -40,6 +42,7 @@ def check(history: History, executions: list[Execution]) -> list[str]:
         *counters(history),
         *mail(history),
         *once(executions),
+        *steps(ended),
     ]
 
 
@@ -377,4 +380,14 @@ def once(executions: list[Execution]) -> list[str]:
                 f"once: task {execution.task} ran on {seen[key]} and again on {execution.executor}"
             )
         seen[key] = execution.executor
+    return violations
+
+
+def steps(ended: list[Result]) -> list[str]:
+    """Of each input that a step has taken, the result has the step that gave it."""
+    violations = []
+    for result in ended:
+        fed = {each.source for step in result.steps if step.intake for each in step.intake.arrivals}
+        if lacking := fed - {step.node for step in result.steps}:
+            violations.append(f"steps: the result of call {result.number} lacks those of {sorted(lacking)}")
     return violations

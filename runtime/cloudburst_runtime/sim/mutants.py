@@ -16,7 +16,9 @@ from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.own import Left, Own
 from cloudburst_runtime.anna.writes import Writes
 from cloudburst_runtime.client.blocks import Block
+from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.client.core import ClientCore
+from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
@@ -26,7 +28,7 @@ from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import Op, Ran, Reply, TakenBack, Task
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.messages import Calls, Due, Entry, Results, Triggers
+from cloudburst_runtime.messages import Calls, Due, Entry, Results, Trail, Triggers
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.sim.store_mutants import STORE_MUTANTS
@@ -276,6 +278,17 @@ class _Impatient(ClientCore):
         self.recovery.probes = lambda now: []  # type: ignore[method-assign]
 
 
+class _HastyLegs(Legs):
+    def _await(self, trail: Trail) -> None:
+        pass
+
+
+class _Premature(ClientCore):
+    def _on_submit(self, call: OwnedCall, now: Millis) -> Any:
+        call.legs = _HastyLegs()
+        return super()._on_submit(call, now)
+
+
 class _Giving(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -442,6 +455,7 @@ MUTANTS: dict[str, Mutant] = {
     "block-late": Mutant(
         "a block reads what is older than it is due", session=_Forbearing, scenario="atomic/blocks"
     ),
+    "client-premature": Mutant("a result does not wait for the legs of its trail", client=_Premature),
     "client-forgets-floor": Mutant("a client's calls do not carry its session", client=_Unmindful),
     "client-reads-the-old": Mutant(
         "a client reads what it holds, though its calls have seen more", client=_Reminiscing

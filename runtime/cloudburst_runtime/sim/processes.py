@@ -150,13 +150,17 @@ class ClientProcess(Process):
         self._numbers = 0
         self._answers: dict[int, Callable[[Any], None]] = {}
         self._results: dict[int, Callable[[Result], None]] = {}
-        self.carry[Resolve] = lambda effect: self._results[effect.number](effect.result)
+        self.carry[Resolve] = self._resolve
         self.carry[Answered] = lambda effect: self._answers[effect.req](effect.answer)
         self.carry[Observed] = self.carry[Stuck] = lambda effect: None
         self.carry[Rouse] = self._rouse
         self.carry[Dispatched] = self._stay_connected
         self._asked: Counter[PeerName] = Counter()
         self._news: dict[PeerName, bool | None] = {}
+
+    def _resolve(self, effect: Resolve) -> None:
+        self.world.results.append(effect.result)
+        self._results[effect.number](effect.result)
 
     def _has_read(self, peer: PeerName) -> bool | None:
         return self._news.get(peer, True) if self.world.faults.news_ms else self._sees(peer)

@@ -20,7 +20,7 @@ from typing import Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.ids import NODE, Millis, PeerName, is_client, is_store
-from cloudburst_runtime.messages import Hello, Message
+from cloudburst_runtime.messages import Hello, Message, Result
 from cloudburst_runtime.scheduler.events import Exited
 from cloudburst_runtime.sim.abroad import Applicant, FarProcess, Host
 from cloudburst_runtime.sim.disk import Disk
@@ -78,6 +78,8 @@ class World:
         self.now: Millis = 0.0
         self.history = History()
         self.executions: list[Execution] = []
+        self.results: list[Result] = []
+        """What calls have ended with."""
         self.processes: dict[PeerName, Process] = {}
         self.met: Counter[str] = Counter()
         """What went wrong, and how often: the words of `faults`."""
