@@ -189,6 +189,7 @@ def test_a_dag_is_fusible_if_its_functions_ask_nobody() -> None:
 # ---------------------------------------------------------------- the client
 
 WIDE = msgspec.structs.replace(clients.PLANS["wide"], fusible=True)
+LARGE = plan_of(1_000, [(node, node + 1) for node in range(999)])
 QUICK = [Step(node, "e1", 0.0, 0.0, 0.1) for node in range(5)]
 SLOW = [*QUICK[:4], Step(4, "e1", 0.0, 0.0, 5.0)]
 
@@ -231,6 +232,16 @@ def test_after_some_short_calls_a_dag_is_sent_as_one_task(client: clients.Bench)
 def test_a_dag_that_takes_long_is_sent_in_parts(client: clients.Bench) -> None:
     settle(client, SLOW, calls=10)
     assert plans_called(client.submit(20, "wide")) == [5]
+
+
+@pytest.mark.parametrize(("each_ms", "called"), [(0.009, -5), (0.011, 5)])
+def test_a_large_dag_is_short_if_each_function_is(
+    monkeypatch: pytest.MonkeyPatch, each_ms: float, called: int
+) -> None:
+    monkeypatch.setitem(clients.PLANS, "wide", msgspec.structs.replace(LARGE, number=5, target="wide"))
+    client = clients.Bench()
+    settle(client, [Step(node, "e1", 0.0, 0.0, each_ms) for node in range(1_000)])
+    assert plans_called(client.submit(10, "wide")) == [called]
 
 
 def test_one_long_call_ends_it(client: clients.Bench) -> None:
@@ -408,6 +419,18 @@ def test_a_whole_dag_is_one_task_with_a_step_for_each_function(executor: executo
     ]
     assert [arrival.source for arrival in steps[2].intake.arrivals] == [0, 1]
     assert executors.one(call_whole(executor, 1), Result)[1] == result, "a repetition has it sent again"
+
+
+@pytest.mark.parametrize(("each_ms", "is_whole"), [(0.019, True), (0.021, False)])
+def test_a_large_dag_has_more_time_until_it_is_taken_apart(
+    executor: executors.Bench, each_ms: float, is_whole: bool
+) -> None:
+    executor.tell("node", Pin([FunctionSpec(node.function, 1, b"") for node in LARGE.nodes], [LARGE]))
+    executor.tell("c1", Call(Header("c1", 1, 0, -LARGE.number, ["e1"]), 0, in_one({})))
+    walked = Walk(executor.core.running[0])
+    for _ in walked:
+        walked.take(Outcome(encode(1), None, 0.0, each_ms))
+    assert (walked.outcome().given is None) == is_whole
 
 
 def test_what_is_missing_of_a_whole_dag_is_fetched() -> None:

@@ -15,6 +15,9 @@ DURABILITIES = ("disk", "memory")
 SPIN_US = 80
 """About what it costs a processor to fall asleep and be woken, with the cold caches that follow."""
 
+FUSED_NODES = 100
+"""``fuse_ms`` is for so many functions. That leaves each 10 µs, a fraction of what a task costs."""
+
 STORES_MAX = 64
 """Stores that a runtime may have."""
 
@@ -105,7 +108,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     row_ms: float = 1.0
     """How long the calls of a row should take together: so late the result of the first may leave."""
     fuse_ms: float = 1.0
-    """A DAG all of whose functions took less than this together is run as one task; 0: none is."""
+    """A DAG all of whose functions took less than this together is run as one task; 0: none is. A large one
+    has more (`fuse_ms_of`)."""
     fuse_after: int = 3
     """So many calls of it in a row were that short."""
     short_run_ms: float = 0.1
@@ -176,3 +180,13 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """and have been for so long; as long, a key is kept by as many after it was hot."""
     hot_key_operations_per_s: float = 1_000.0
     """A key that is read and written more often than this on each of its stores is kept by one more."""
+
+    def fuse_ms_of(self, nodes: int) -> float:
+        """How long the functions of a DAG of this size may take together, if it is to run as one task.
+
+        Examples
+        --------
+        >>> Config().fuse_ms_of(2), Config().fuse_ms_of(1_000)
+        (1.0, 10.0)
+        """
+        return self.fuse_ms * max(1.0, nodes / FUSED_NODES)

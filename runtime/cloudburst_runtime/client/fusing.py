@@ -49,7 +49,7 @@ class Fusing:
         self.fused = Held.of(Lease(fused(lease.plan), [places], lease.policy, lease.serial))
         self.fused.fusing = self
         self.names = [node.function for node in lease.plan.nodes]
-        self._short_ms = config.fuse_ms
+        self._short_ms = config.fuse_ms_of(len(self.names))
         self._after = config.fuse_after
         self._short = 0
 

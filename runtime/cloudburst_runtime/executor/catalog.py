@@ -59,7 +59,7 @@ class Catalog:
     def __init__(self, config: Config, name: PeerName) -> None:
         self._name = name
         self._resend_ms = config.resend_ms
-        self._apart_ms = APART_SHARE * config.fuse_ms
+        self._fuse_ms_of = config.fuse_ms_of
         self.plans: dict[int, Known] = {}
         self.functions: dict[FunctionKey, FunctionSpec] = {}
         self._ready: dict[int, Ready | None] = {}
@@ -112,7 +112,8 @@ class Catalog:
         if whole is None or len(found) < len(members):
             return None
         plan = fused(whole.plan)
-        self.functions[(plan.target, number)] = Fused.of(whole, found, self._name, self._apart_ms)
+        apart_ms = APART_SHARE * self._fuse_ms_of(len(found))
+        self.functions[(plan.target, number)] = Fused.of(whole, found, self._name, apart_ms)
         known = self.plans[number] = Known.of(plan)
         return known
 
