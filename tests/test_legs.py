@@ -34,6 +34,11 @@ def nodes(effects: list[Any]) -> list[int]:
     return [each.node for each in resolve.result.steps]
 
 
+def is_quiet(effects: list[Any]) -> bool:
+    """Whether nothing is sent, and no call ends."""
+    return all(isinstance(each, Observed) for each in effects)
+
+
 @pytest.fixture
 def client() -> Bench:
     bench = Bench()
@@ -46,13 +51,13 @@ def client() -> Bench:
 
 def test_a_result_waits_for_the_legs_that_its_legs_name(client: Bench) -> None:
     assert client.tell("e2", Result(1, 0, encode("v"), [step(4)], trail=after_leg(1))) == []
-    assert client.tell("e1", leg(1)) == []
+    assert is_quiet(client.tell("e1", leg(1)))
     assert nodes(client.tell("e3", leg(0))) == [0, 1, 4]
 
 
 def test_what_comes_twice_counts_once(client: Bench) -> None:
     for message in (leg(1), leg(1), result(), result()):
-        assert client.tell("e1", message) == []
+        assert is_quiet(client.tell("e1", message))
     assert nodes(client.tell("e1", leg(0))) == [0, 1, 2, 3, 4]
     assert client.tell("e1", leg(0)) == client.tell("e1", result()) == []
 
@@ -77,7 +82,7 @@ def test_without_a_leg_that_is_no_longer_kept_the_call_is_made_again(client: Ben
     client.tell("e1", result())
     assert one(client.tell("e1", Leg(1, 0, 1, None)), Call)[1].header.attempt == 1
     for message in (leg(1), leg(1, attempt=1), leg(0), result(attempt=1)):
-        assert client.tell("e1", message) == [], "the legs of the first attempt are none of this one"
+        assert is_quiet(client.tell("e1", message)), "the legs of the first attempt are none of this one"
     assert outcomes(client.tell("e1", Leg(1, 1, 0, None))) == [(1, "ExecutorLost")]
 
 
@@ -92,12 +97,10 @@ def test_a_call_whose_result_waits_can_be_cancelled(client: Bench) -> None:
     assert outcomes(client.take(CancelCall(1))) == [(1, "CallCancelled")]
 
 
-@pytest.mark.parametrize("waits", [False, True])
-def test_news_of_a_step_has_the_nodes_of_legs_among_those_that_are_done(client: Bench, waits: bool) -> None:
-    client.tell("e1", leg(0))
-    client.tell("e1", leg(1))
-    [news] = client.tell("e1", Running(1, 0, 4, "e1", waits=waits, done=[3]))
-    assert news == Observed(1, Running(1, 0, 4, "e1", waits=waits, done=[0, 1, 3]))
+def test_the_nodes_of_a_leg_are_known_to_be_done(client: Bench) -> None:
+    [news] = client.tell("e1", Leg(1, 0, 1, grown(grown({}, step(0)), step(1), behind=0)))
+    assert isinstance(news, Observed)
+    assert news.running == Running(1, 0, 1, "", waits=True, done=[0, 1])
 
 
 def test_there_may_be_more_legs_in_a_row_than_calls_may_be_nested() -> None:

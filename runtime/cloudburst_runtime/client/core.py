@@ -74,7 +74,7 @@ from cloudburst_runtime.messages import (
     Standstill,
     Unknown,
 )
-from cloudburst_runtime.trails import legs_of, steps_of, trail_of
+from cloudburst_runtime.trails import legs_of, nodes_of, steps_of, trail_of
 from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.values import is_lost
 from cloudburst_runtime.vectors import Vector, joined
@@ -386,7 +386,12 @@ class ClientCore:
         if message.trail is None:
             return self.recovery.leg_lost(call, now) if message.node in legs.awaited else []
         result = legs.take(message.node, message.trail)
-        return [] if result is None else self._on_result(result, now)
+        if result is not None:
+            return self._on_result(result, now)
+        done = sorted(nodes_of(message.trail))  # news of later steps will not name them
+        return [
+            Observed(call.number, Running(call.number, call.attempt, message.node, "", waits=True, done=done))
+        ]
 
     def _hear(self, floor: Vector) -> None:
         """A call has seen these changes, which are to be found by all that follows."""

@@ -7,7 +7,7 @@ connections than it does. So whoever has a result has all that its steps have pr
 from __future__ import annotations
 
 from cloudburst_runtime.messages import Result, Trail
-from cloudburst_runtime.trails import legs_of, merged, nodes_of, with_legs
+from cloudburst_runtime.trails import legs_of, with_legs
 
 
 class Legs:
@@ -51,10 +51,6 @@ class Legs:
             return False
         result.trail, self.result = with_legs(result.trail, self._come), None
         return True
-
-    def done(self) -> set[int]:
-        """The nodes that have run, as far as legs tell."""
-        return nodes_of(merged(self._come.values()))
 
     def _await(self, trail: Trail) -> None:
         self.awaited.update(dict.fromkeys(node for node in legs_of(trail) if node not in self._come))

@@ -291,8 +291,6 @@ class Recovery:
         call = self._calls.get(message.number)
         if call is None or message.attempt != call.attempt:
             return self._unwanted(message)
-        if call.legs is not None:
-            message.done = sorted(call.legs.done().union(message.done))
         return [Observed(call.number, message)] if message.done or not message.waits else []
 
     def on_kept(self, message: Kept, now: Millis) -> Effects:
