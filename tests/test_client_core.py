@@ -61,6 +61,7 @@ from cloudburst_runtime.messages import (
     Status,
     Step,
     Unknown,
+    as_bits,
 )
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, decode, encode
@@ -418,7 +419,7 @@ def test_each_source_and_each_node_with_fixed_arguments_gets_a_call(bench):
     given = {"a": Args(encode(((1,), {}))), "c": Args(encode(((3,), {})))}
     effects = bench.running(1, "two", args=given)
     assert [call.node for _, call in messages(effects, Call)] == [0, 1, 2]
-    assert messages(effects, Call)[0][1].header.fixed == [2]
+    assert messages(effects, Call)[0][1].header.fixed == as_bits([2])
     assert any(isinstance(e, Dispatched) for e in effects)
 
 

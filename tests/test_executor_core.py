@@ -57,6 +57,7 @@ from cloudburst_runtime.messages import (
     Trigger,
     Unknown,
     Unpin,
+    as_bits,
 )
 from cloudburst_runtime.messages import Forget as ForgetRead
 from cloudburst_runtime.shared import Shared
@@ -291,9 +292,9 @@ def test_a_join_waits_for_all_its_inputs_in_the_order_of_the_edges(bench):
 
 
 def test_a_node_with_fixed_arguments_waits_for_them_too(bench):
-    bench.trigger(1, 0, 2, fixed=[2])
-    assert executed(bench.trigger(1, 1, 2, fixed=[2])) == []
-    assert executed(bench.call(1, JOIN, ["e2", "e3", "e1"], node=2, fixed=[2])) == [["c1.1.0.2"]]
+    bench.trigger(1, 0, 2, fixed=as_bits([2]))
+    assert executed(bench.trigger(1, 1, 2, fixed=as_bits([2]))) == []
+    assert executed(bench.call(1, JOIN, ["e2", "e3", "e1"], node=2, fixed=as_bits([2]))) == [["c1.1.0.2"]]
 
 
 def test_the_next_node_on_this_executor_runs_without_a_message(bench):
@@ -505,8 +506,8 @@ def test_a_probe_of_what_never_came_and_of_what_lives(bench):
 
 
 def test_a_probe_finds_out_that_a_trigger_came_and_the_call_did_not(bench):
-    bench.trigger(1, 0, 2, fixed=[2])
-    head = Header("c1", 1, 0, JOIN, ["e2", "e3", "e1"], [2])
+    bench.trigger(1, 0, 2, fixed=as_bits([2]))
+    head = Header("c1", 1, 0, JOIN, ["e2", "e3", "e1"], as_bits([2]))
     assert messages(bench.tell("c1", Probe(head, 2))) == [("c1", Unknown(1, 0, 2))]
 
 

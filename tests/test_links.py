@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.effects import Hand
 from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran
-from cloudburst_runtime.messages import Args, Call, Handover, Header, Leg, Pin, Probe, Step, Trigger
+from cloudburst_runtime.messages import Args, Call, Handover, Header, Leg, Pin, Probe, Step, Trigger, as_bits
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.trails import steps_of, trail_of
 from cloudburst_runtime.values import Value, decode, encode
@@ -41,7 +41,11 @@ BEGINNINGS = {
     "the first": [Call(replace(header_of(), schedule=["e1", "e2", "e3"]), 0, NO_ARGS)],
     "one in the middle": [fed(header_of(clock=5, floor={"node": 3}))],
     "one behind a fork": [fed(header_of(FORK))],
-    "one with arguments, too": [fed(header_of(fixed=[1])), Call(header_of(fixed=[1]), 1, NO_ARGS)],
+    "one with arguments, too": [
+        fed(header_of(fixed=as_bits([1]))),
+        Call(header_of(fixed=as_bits([1])), 1, NO_ARGS),
+    ],
+    "one before a function with arguments": [fed(header_of(fixed=as_bits([2])))],
     "one that was handed over": [Handover(header_of(), 1, None, [fed(header_of())], {}, 1, [])],
     "a join": [
         Trigger(Header("c1", 1, 0, MEETING, ["e2", "e2", "e1", "e3"]), source, 2, encode(6), trail_of([step]))

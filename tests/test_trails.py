@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from cloudburst_runtime import trails
 from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.messages import PLACES_MIN, Header, Leg, Message, Result, Step, Trail
+from cloudburst_runtime.messages import PLACES_MIN, Header, Leg, Message, Result, Step, Trail, as_bits
 from cloudburst_runtime.trails import steps_of
 from cloudburst_runtime.wire import pack
 from tests.executors import NAMES, Edges, Executors
@@ -131,10 +131,10 @@ def test_a_step_that_ran_again_counts_as_it_was_last() -> None:
 
 @given(st.lists(st.sampled_from(NAMES), min_size=1, max_size=2 * PLACES_MIN))
 def test_a_brief_header_has_the_same_places(schedule: list[str]) -> None:
-    header = Header("c1", 1, 0, 1, schedule, [2])
+    header = Header("c1", 1, 0, 1, schedule, as_bits([2]))
     brief = header.brief()
     assert [brief.place(node) for node in range(len(schedule))] == schedule
-    assert (brief.numbered(7).places, brief.fixed) == (brief.places, [2])
+    assert (brief.numbered(7).places, brief.fixed) == (brief.places, header.fixed)
     assert (brief is header) == (len(schedule) < PLACES_MIN)
 
 

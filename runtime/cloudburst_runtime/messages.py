@@ -301,7 +301,8 @@ class Header(Wire):
     schedule
         Executor of each node of the plan; with ``places``, each executor once.
     fixed
-        Nodes with fixed arguments that are not sources: they wait for a `Call` besides their triggers.
+        Nodes with fixed arguments that are not sources: they wait for a `Call` besides their triggers. A bit
+        for each (`as_bits`), since a list would be decoded at every step.
     clock, floor
         The caller's session: the latest stamp it has seen, and the changes of the stores that its
         reads must include. A result carries them back, so a caller reads what its calls wrote.
@@ -323,7 +324,7 @@ class Header(Wire):
     attempt: int
     plan: int
     schedule: list[PeerName]
-    fixed: list[int] = []
+    fixed: bytes = b""
     clock: Micros = 0
     floor: Vector = {}
     output_key: str | None = None
@@ -339,6 +340,10 @@ class Header(Wire):
     def place(self, node: int) -> PeerName:
         """The executor of a node."""
         return self.schedule[node if self.places is None else self.places[node]]
+
+    def is_fixed(self, node: int) -> bool:
+        """Whether a node is among the ``fixed`` ones."""
+        return node >> 3 < len(self.fixed) and bool(self.fixed[node >> 3] >> (node & 7) & 1)
 
     def brief(self) -> "Header":
         """The same with ``places``, if the plan is large."""
@@ -372,6 +377,21 @@ class Header(Wire):
             self.session,
             self.places,
         )
+
+
+def as_bits(nodes: list[int]) -> bytes:
+    """These nodes as `Header.fixed` has them.
+
+    Examples
+    --------
+    >>> header = Header("c1", 1, 0, 1, ["e1"] * 20, as_bits([9, 2]))
+    >>> [node for node in range(20) if header.is_fixed(node)], as_bits([])
+    ([2, 9], b'')
+    """
+    bits = bytearray(max(nodes, default=-1) // 8 + 1)
+    for node in nodes:
+        bits[node >> 3] |= 1 << (node & 7)
+    return bytes(bits)
 
 
 class Context(Wire):

@@ -7,7 +7,7 @@ to send, and when to give an attempt up, is decided elsewhere.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Container
 from typing import Any
 
 import msgspec
@@ -22,7 +22,7 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.levels import REPEATABLE
-from cloudburst_runtime.messages import Args, Call, Cancel, Header, Session, Step, Trigger
+from cloudburst_runtime.messages import Args, Call, Cancel, Header, Session, Step, Trigger, as_bits
 from cloudburst_runtime.scheduler.dag import Topology, alone
 from cloudburst_runtime.scheduler.policy import assign, deal, least, pick, spread
 from cloudburst_runtime.values import Value
@@ -45,9 +45,6 @@ STEPS_MAX = 32
 """So many steps of a call tell what its functions are like."""
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
-
-NO_NODES: list[int] = []
-"""Of the many headers that have none: one list, which nobody changes."""
 
 
 class Dispatcher:
@@ -111,7 +108,7 @@ class Dispatcher:
             call.attempt,
             lease.plan.number,
             schedule,
-            NO_NODES,
+            b"",
             self._clock.last,
             floor,
             call.output_key,
@@ -186,7 +183,7 @@ class Dispatcher:
         call.probe_after = self._resend_ms
         call.probe_at = probe_at
         call.header = header = Header(
-            self._name, call.number, 0, plan, [peer], NO_NODES, last, floor, None, call.record
+            self._name, call.number, 0, plan, [peer], b"", last, floor, None, call.record
         )
         return header
 
@@ -255,7 +252,7 @@ class Dispatcher:
             call.held = held
             call.probe_after = resend_ms
             call.probe_at = probe_at
-            call.header = Header(name, call.number, 0, plan, schedule, NO_NODES, last, floor, None, record)
+            call.header = Header(name, call.number, 0, plan, schedule, b"", last, floor, None, record)
         self._turn = turn
         self.load[peer] = self.load.get(peer, 0) + len(calls)
 
@@ -349,14 +346,14 @@ def starts(call: OwnedCall, header: Header, held: Held) -> Effects:
     by_node = _args_by_node(call, held)
     if call.pinned:
         return _starts_behind(call, header, held, by_node)
-    header.fixed = [node for node in by_node if node not in sources]
-    return _calls(header.brief(), sources, by_node)
+    fixed = [node for node in by_node if held.topology.preds[node]]
+    header.fixed = as_bits(fixed)
+    return _calls(header.brief(), [*sources, *fixed], by_node)
 
 
-def _calls(header: Header, sources: Sequence[int], by_node: dict[int, Args]) -> Effects:
+def _calls(header: Header, nodes: list[int], by_node: dict[int, Args]) -> Effects:
     return [
-        Send(header.place(node), Call(header, node, by_node.get(node) or Args(NO_ARGS)))
-        for node in [*sources, *header.fixed]
+        Send(header.place(node), Call(header, node, by_node.get(node) or Args(NO_ARGS))) for node in nodes
     ]
 
 
@@ -366,7 +363,8 @@ def _starts_behind(call: OwnedCall, header: Header, held: Held, by_node: dict[in
     pinned = _pinned_by_node(call, held.names)
     runs = _needed(held.topology, pinned)
     sources = [node for node in topology.sources if node in runs]
-    header.fixed = [node for node in by_node if node in runs and node not in sources]
+    fixed = [node for node in by_node if node in runs and topology.preds[node]]
+    header.fixed = as_bits(fixed)
     brief, trail = header.brief(), call.behind or {}
     triggers = [
         Send(brief.place(node), Trigger(brief, source, node, pinned[source], trail))
@@ -374,7 +372,7 @@ def _starts_behind(call: OwnedCall, header: Header, held: Held, by_node: dict[in
         for source in topology.preds[node]
         if source in pinned
     ]
-    return [*_calls(brief, sources, by_node), *triggers]
+    return [*_calls(brief, [*sources, *fixed], by_node), *triggers]
 
 
 def _pinned_by_node(call: OwnedCall, names: dict[str, int]) -> dict[int, Value]:

@@ -354,7 +354,8 @@ def _probes_of(call: OwnedCall, header: Header) -> Effects:
         nodes = dict.fromkeys([*(aim(send) for send in sends if type(send.message) is Call), *call.moved])
     else:
         pinned = []
-        nodes = dict.fromkeys([*call.held.topology.sources, *header.fixed, *call.moved])
+        fixed = filter(header.is_fixed, range(8 * len(header.fixed)))
+        nodes = dict.fromkeys([*call.held.topology.sources, *fixed, *call.moved])
     brief = header.brief()
     probes = [
         Send(brief.place(node), Probe(brief, node, call.moved.get(node, 0), call.asked)) for node in nodes

@@ -207,7 +207,9 @@ class Reception:
         if is_lost(message.value):
             return [Send(header.client, Unknown(header.number, header.attempt, message.target))]
         # one that is sent again may be of a task that was done and forgotten: `_answer` knows
-        if message.failure is None and not (message.asked or header.fixed):
+        if message.failure is None and not (
+            message.asked or (header.fixed and header.is_fixed(message.target))
+        ):
             task = self._begin_step(header, message.target, None, [message], now)
             if task is not None:
                 return self._runner.start(task, now)
@@ -301,7 +303,7 @@ class Reception:
                 return self._let_arrive(message, now)
         elif message.source is not None and message.source not in task.triggers:
             return [Send(task_id.client, Gone(task_id.number, task_id.attempt, message.source))]
-        elif task.started or (task.triggers and node not in header.fixed):
+        elif task.started or (task.triggers and not header.is_fixed(node)):
             return []
         return [Send(task_id.client, Unknown(task_id.number, task_id.attempt, node))]
 

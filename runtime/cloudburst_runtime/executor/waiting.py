@@ -242,7 +242,7 @@ def _take_inputs(task: Task, known: Known) -> bool:
     predecessors = known.topology.preds[node]
     if not predecessors:
         return task.started
-    if node in task.header.fixed and not task.started:
+    if not task.started and task.header.is_fixed(node):
         return False
     assert task.node is not None
     if task.node.invalid is not None:
