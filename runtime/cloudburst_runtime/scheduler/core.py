@@ -243,7 +243,7 @@ class SchedulerCore:
         name, reply = message.dag.name, Done(message.req)
         before = self.registry.dags.get(name)
         is_new = self.registry.define(message.dag, message.replace)
-        among = None if is_new else ()  # then only who has not heard of an earlier change is waited for
+        among = self.registry.plans_of(name) if is_new else ()  # else only an earlier change is waited for
         effects = self._change(client, reply, lambda planned: name in planned.dags, now, among=among)
         if not is_new:
             return effects
@@ -259,8 +259,9 @@ class SchedulerCore:
         before = self.registry.dags.get(message.name)
         self.registry.delete(message.name)
         written = self._persist(dag_place(message.name), None, before)
+        among = self.registry.plans_of(message.name)
         return written + self._change(
-            client, Done(message.req), lambda planned: message.name in planned.dags, now
+            client, Done(message.req), lambda planned: message.name in planned.dags, now, among=among
         )
 
     def _persist(

@@ -253,14 +253,16 @@ class Registry:
         while len(self.plans) > self._plans_kept_max:
             number, planned = self.plans.popitem(last=False)
             del self._numbers[self._keys.pop(number)]
-            for name in planned.functions:
+            for name in planned.functions | planned.dags:
                 del self._plans_of[name][number]
+                if not self._plans_of[name]:  # its DAG may be gone
+                    del self._plans_of[name]
             dropped.append(number)
         return dropped
 
-    def plans_of(self, function: str) -> list[int]:
-        """The numbers of the plans with this function, in any version."""
-        return list(self._plans_of.get(function, ()))
+    def plans_of(self, name: str) -> list[int]:
+        """The numbers of the plans with a function or DAG of this name, in any version."""
+        return list(self._plans_of.get(name, ()))
 
     def current(self, limit: int) -> list[Plan]:
         """The plans used most recently, latest first, whose functions are all at their latest version."""
@@ -329,7 +331,8 @@ class Registry:
             dags=dict.fromkeys(dags),
             groups=_groups(parts),
         )
-        for name in self.plans[self._number].functions:
+        planned = self.plans[self._number]
+        for name in planned.functions | planned.dags:
             self._plans_of.setdefault(name, {})[self._number] = None
         self._numbers[key] = self._number
         self._keys[self._number] = key
