@@ -6,7 +6,7 @@ import pytest
 
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.lattices.wrap import delta
-from cloudburst_runtime.messages import Due, Put, Result, Session
+from cloudburst_runtime.messages import Due, Failure, Put, Result, Session
 from tests.blocks_world import Desk, published
 
 
@@ -102,6 +102,22 @@ def test_calls_of_the_block_are_told_what_is_due(desk):
     assert due == dict.fromkeys(("x", "y"), Due((10, "e9"), "t10"))
     assert desk.session.onward("lww", "").due == {}
     assert ClientSession("dsc").onward("atomic", "").due == {}
+
+
+@pytest.mark.parametrize(("failure", "due"), [(None, ["z"]), (Failure("StorageFull", ""), ["x", "y", "z"])])
+def test_they_are_not_told_of_what_earlier_ones_have_published_in_full(desk, failure, due):
+    """That is within the client's floor; to name it all would cost the square of a block's calls."""
+    result = told(("x", 20), ("y", 20), ("z", 15))
+    result.failure = failure
+    desk.session.came_back(result, "t20")
+    assert list(desk.session.onward("atomic", "").due) == due
+    assert desk.session.due("x") == Due((20, "e9"), "t20")
+
+
+def test_they_are_told_again_once_a_later_write_of_another_is_due(desk):
+    desk.session.came_back(told(("x", 20), ("y", 20)), "t20")
+    desk.session.came_back(told(("x", 30)), "t40")
+    assert desk.session.onward("atomic", "").due == {"x": Due((30, "e9"), "t30")}
 
 
 def test_a_block_within_another_reads_what_goes_with_both(desk):

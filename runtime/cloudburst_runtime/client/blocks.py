@@ -14,7 +14,7 @@ the block: no block reads backwards.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from cloudburst_runtime.anna.transactions import dues, order_of, published
 from cloudburst_runtime.lattices import LWW
@@ -56,12 +56,15 @@ class Block:
         self._first: dict[str, Order] = {}
         self._own: dict[str, None] = {}
         self._after: dict[str, Due] = {}
+        self._unsure: dict[str, None] = {}
+        """The keys that may not be in the store yet as they are due."""
 
     def begin(self) -> None:
         """The session is entered: what was read before is not repeated."""
         for key, due in self._after.items():
-            _raise(self.due, key, due)
+            self._owe(key, due)
         self.due = dict(list(self.due.items())[-DUE_MAX:])
+        self._unsure = {key: None for key in self._unsure if key in self.due}
         self.kept, self._first, self._own, self._after = {}, {}, {}, {}
 
     # ------------------------------------------------------------ what may be read
@@ -90,7 +93,7 @@ class Block:
         self.kept[key] = entry
         self._first.setdefault(key, order_of(entry))
         for name, due in (dues(entry) or {key: Due(order_of(entry), PLAIN)}).items():
-            _raise(self.due, name, due)
+            self._owe(name, due, is_stored=due.transaction == PLAIN)
         return entry
 
     # ------------------------------------------------------------ what the block does
@@ -101,29 +104,49 @@ class Block:
         if entry is not None and isinstance(entry.lattice, LWW):
             self.take(key, entry)
 
-    def came_back(self, transaction: str, told: Mapping[str, Due]) -> None:
-        """A call has ended whose reads and writes make this due; its writes bear its name."""
+    def came_back(self, transaction: str, told: Mapping[str, Due], succeeded: bool) -> None:
+        """A call has ended whose reads and writes make this due; its writes bear its name.
+
+        If it has ``succeeded``, the store has them all.
+        """
         later = any(self._first.get(key, due.order) < due.order for key, due in told.items())
         for key, due in told.items():
             if due.transaction == transaction:
                 self._own[transaction] = None
                 self.kept.pop(key, None)
-                _raise(self.due, key, due)
+                self._owe(key, due, is_stored=succeeded)
+            elif later:
+                _raise(self._after, key, due)
             else:
-                _raise(self._after if later else self.due, key, due)
+                self._owe(key, due)
+
+    def unsure(self) -> Iterator[tuple[str, Due]]:
+        """What is due, and may not be in the store yet. The rest any call of this client finds, for it reads
+        no less than the client has seen (its *floor*); so it need not be told of all that a block wrote."""
+        return ((key, self.due[key]) for key in self._unsure if key in self.due)
+
+    def _owe(self, key: str, due: Due, is_stored: bool = False) -> None:
+        if not _raise(self.due, key, due):
+            return
+        if is_stored:
+            self._unsure.pop(key, None)
+        else:
+            self._unsure[key] = None
 
 
 def onward(blocks: Iterable[Block]) -> dict[str, Due]:
-    """What is due for a call that is made in all these blocks."""
+    """What a call that is made in all these blocks is told to be due."""
     dues: dict[str, Due] = {}
     for block in blocks:
-        for key, due in block.due.items():
-            if due.transaction != PLAIN:
-                _raise(dues, key, due)
+        for key, due in block.unsure():
+            _raise(dues, key, due)
     return dues
 
 
-def _raise(dues: dict[str, Due], key: str, due: Due) -> None:
+def _raise(dues: dict[str, Due], key: str, due: Due) -> bool:
+    """Whether this is more than the key was due."""
     before = dues.get(key)
-    if before is None or before.order < due.order:
+    is_more = before is None or before.order < due.order
+    if is_more:
         dues[key] = due
+    return is_more

@@ -14,6 +14,7 @@ written and called there is seen by both, each at its own level: the notebook re
 from __future__ import annotations
 
 import copy
+from itertools import islice
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.outbox import Terms
@@ -181,7 +182,8 @@ class ClientSession:
         if level not in CAUSAL:
             return Session(level, home)
         known = self._known() if self._around else self._seen.session
-        return Session(level, home, dict(list(known.seen.items())[-SEEN_SENT_MAX:]))
+        latest = list(islice(reversed(known.seen.items()), SEEN_SENT_MAX))
+        return Session(level, home, dict(reversed(latest)))
 
     def _known(self, key: str | None = None) -> Session:
         """What it and those around it have seen, of all keys or of one."""
@@ -200,7 +202,7 @@ class ClientSession:
                 for key in result.session.wrote:
                     session._seen.kept.pop(key, None)
                 if session.block is not None:
-                    session.block.came_back(transaction, result.session.due)
+                    session.block.came_back(transaction, result.session.due, result.failure is None)
                 sessions.join(session._seen.session, Session(session.level, "", result.session.seen))
 
 
