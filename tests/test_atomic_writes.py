@@ -142,6 +142,19 @@ def test_a_second_attempt_publishes_what_the_first_had_committed(cluster):
     assert cluster.told[-1].published == 0
 
 
+def test_it_tells_of_those_writes_though_it_has_read_later_ones(cluster):
+    """Else its block would not know that it has written, and might read what was there before."""
+    run(cluster, 1, x="first", y="first")
+    run(cluster, 2, x="later", z="later")
+    cluster.start("atomic", attempt=1)
+    assert cluster.get("e1", "z") == "later"
+    cluster.put("e1", "x", "second")
+    for name in ("e1", "e2", "e3"):
+        cluster.end(name)
+    told = {key: due.transaction for key, due in cluster.told[-1].session.due.items()}
+    assert told == {"x": "c1.1", "y": "c1.1", "z": "c1.2"}
+
+
 def count_on(cluster, number, schedule, attempt=0):
     """A call whose steps each add one to a key of their own, and all to ``count``."""
     cluster.start("atomic", number=number, attempt=attempt, schedule=schedule)

@@ -94,6 +94,7 @@ LEVEL_REGRESSIONS = (
     ("sk/estates", 16),  # a node whose store was alone sent messages to itself
     ("lww/stores", 21),  # nor did one that had never spoken with it
     ("atomic/blocks", 76),  # a block wrote with an older stamp than that of the version it had been told of
+    ("atomic/blocks", 91),  # what a second attempt had read hid from the block what the first had written
     ("atomic/blocks", 210),  # what a call had read later than its block was due there, and could not be read
     ("atomic/blocks", 236),  # what a call of the block had published tore what it had not read
     (VERSIONS, 60),  # a write that lost to another store's had no writer in the history
