@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from cloudburst_runtime.messages import DagNode, DagSpec, DefineDag, Describe, FunctionSpec, Keys, Register
-from cloudburst_runtime.shell.client import check_readable
 from cloudburst_runtime.values import encode
+from cloudburst_runtime.wire import check_readable
 
 
 @pytest.mark.parametrize(

@@ -326,7 +326,7 @@ def test_code_of_another_python_is_refused_and_does_not_end_the_executor(client,
 
     with pytest.raises(SerializationError, match=r"'before' was defined in Python 3\.1, .*: define it again"):
         before(1).get(LIMIT)
-    monkeypatch.setattr("cloudburst_runtime.shell.client.PYTHON", "3.1")
+    monkeypatch.setattr("cloudburst_runtime.shell.reaching.PYTHON", "3.1")
     with pytest.raises(RuntimeUnavailable, match=r"this is Python 3\.1, between which functions cannot"):
         ClientShell(client.address.removeprefix("unix:"))
 

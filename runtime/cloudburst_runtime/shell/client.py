@@ -18,8 +18,6 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
-import msgspec
-
 from cloudburst_runtime import inplace
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.client import dispatch
@@ -40,7 +38,6 @@ from cloudburst_runtime.client.calls import (
 )
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.session import ClientSession
-from cloudburst_runtime.config import PYTHON, Config
 from cloudburst_runtime.effects import Rouse, SetTimer
 from cloudburst_runtime.errors import CallTimeout, ErrorKinds, RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, Millis
@@ -56,12 +53,11 @@ from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
-from cloudburst_runtime.shell.names import CONFIG_NAME, SCHEME
-from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
+from cloudburst_runtime.shell.names import SCHEME
+from cloudburst_runtime.shell.reaching import reach
 from cloudburst_runtime.shell.ticket import Ticket
-from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.values import Value
-from cloudburst_runtime.wire import pack, unpack
+from cloudburst_runtime.wire import check_readable
 
 if TYPE_CHECKING:
     from cloudburst_runtime.shell.alarm import Alarm
@@ -131,7 +127,7 @@ class ClientShell:
         self.looks = 0
         """How often somebody has looked for what others may do: read keys, or asked the runtime."""
         hello = Hello(self.name, "client", os.getpid())
-        self.hub, config = _near(where, hello) if isinstance(where, str) else _far(where, hello)
+        self.hub, config = reach(where, hello)
         holding.install()
         uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid)
         self.core = ClientCore(config, self.name, hybrid_clock(), uniform, self.address, *known)
@@ -519,49 +515,6 @@ class ClientShell:
         self._sinks.clear()
 
 
-def check_readable(message: Any) -> None:
-    """Whether the runtime can read a request.
-
-    Long bytes need no look, and are left out: a function may come with very many.
-
-    Raises
-    ------
-    TypeError
-        If it cannot.
-
-    Examples
-    --------
-    >>> from cloudburst_runtime.messages import Keys
-    >>> check_readable(Keys(1, "prefix"))
-    >>> check_readable(Keys(1, 5))
-    Traceback (most recent call last):
-        ...
-    TypeError: Keys cannot be asked for with this: Expected `str`, got `int` - at `$[2]`
-    """
-    try:
-        unpack(pack(_without_bytes(message)))
-    except (msgspec.MsgspecError, TypeError, ValueError, OverflowError) as error:
-        raise TypeError(f"{type(message).__name__} cannot be asked for with this: {error}") from None
-
-
-def _without_bytes(part: Any) -> Any:
-    """A copy of a message, or of what is in one, with empty bytes for all bytes."""
-    if type(part) is bytes:
-        return b""
-    if isinstance(part, msgspec.Struct):
-        changed = {
-            name: light
-            for name in part.__struct_fields__
-            if (light := _without_bytes(each := getattr(part, name))) is not each
-        }
-        return msgspec.structs.replace(part, **changed) if changed else part
-    if type(part) is list:
-        return [_without_bytes(each) for each in part]
-    if type(part) is dict:
-        return {key: _without_bytes(each) for key, each in part.items()}
-    return part
-
-
 def _forget_after_fork(disown: weakref.WeakMethod[Callable[[], None]]) -> None:
     def in_child() -> None:
         method = disown()
@@ -575,43 +528,3 @@ def _traced(shell: ClientShell) -> ClientTrace:
     from cloudburst_runtime.shell.tracing import ClientTrace
 
     return ClientTrace(shell)
-
-
-def _near(directory: str, hello: Hello) -> tuple[Hub, Config]:
-    """The connections to a runtime of this host, and its configuration."""
-    hub = Hub(directory, hello)
-    if hub.connect(NODE) is None:
-        hub.close()
-        raise RuntimeUnavailable(f"no runtime answers at {SCHEME}{directory}: start one with cb.up()")
-    try:
-        config = read_config(directory)
-        if config.python != PYTHON:
-            raise RuntimeUnavailable(
-                f"the runtime at {SCHEME}{directory} runs Python {config.python} and this is Python "
-                f"{PYTHON}, between which functions cannot travel: use the same version"
-            )
-        hub.shares = arena_file.is_reachable(directory)
-        hub.spin_for(config.spin_us, CLIENT_TURNS_MAX)
-        return hub, config
-    except BaseException:
-        hub.close()
-        raise
-
-
-def _far(ticket: Ticket, hello: Hello) -> tuple[Hub, Config]:
-    """The connections to a runtime of another host, and its configuration."""
-    from cloudburst_runtime.shell.remote import RemoteHub  # ZeroMQ: nobody else pays for it
-
-    hello.host = os.uname().nodename  # whose files and memory the runtime does not share
-    hub = RemoteHub(ticket, hello)
-    hub.connect(NODE)
-    return hub, hub.config
-
-
-def read_config(directory: str) -> Config:
-    """The configuration that the runtime in ``directory`` was started with."""
-    try:
-        with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
-            return msgspec.json.decode(file.read(), type=Config)
-    except (OSError, msgspec.MsgspecError) as error:
-        raise RuntimeUnavailable(f"there is no runtime in {directory}: {error}") from None

@@ -1,0 +1,69 @@
+"""How a client comes by its connections to a runtime, on this host or on another.
+
+Law: what is returned is connected to the node; where that fails, nothing is left open.
+"""
+
+from __future__ import annotations
+
+import os
+
+import msgspec
+
+from cloudburst_runtime.config import PYTHON, Config
+from cloudburst_runtime.errors import RuntimeUnavailable
+from cloudburst_runtime.ids import NODE
+from cloudburst_runtime.messages import Hello
+from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell.names import CONFIG_NAME, SCHEME
+from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
+from cloudburst_runtime.shell.ticket import Ticket
+from cloudburst_runtime.shell.transport import Hub
+
+
+def reach(where: str | Ticket, hello: Hello) -> tuple[Hub, Config]:
+    """The connections to the runtime in a directory, or to that of a connection file, and its configuration.
+
+    Raises
+    ------
+    RuntimeUnavailable
+        If no runtime listens there, or it does not let this client in.
+    """
+    return _near(where, hello) if isinstance(where, str) else _far(where, hello)
+
+
+def _near(directory: str, hello: Hello) -> tuple[Hub, Config]:
+    hub = Hub(directory, hello)
+    if hub.connect(NODE) is None:
+        hub.close()
+        raise RuntimeUnavailable(f"no runtime answers at {SCHEME}{directory}: start one with cb.up()")
+    try:
+        config = _read_config(directory)
+        if config.python != PYTHON:
+            raise RuntimeUnavailable(
+                f"the runtime at {SCHEME}{directory} runs Python {config.python} and this is Python "
+                f"{PYTHON}, between which functions cannot travel: use the same version"
+            )
+        hub.shares = arena_file.is_reachable(directory)
+        hub.spin_for(config.spin_us, CLIENT_TURNS_MAX)
+        return hub, config
+    except BaseException:
+        hub.close()
+        raise
+
+
+def _far(ticket: Ticket, hello: Hello) -> tuple[Hub, Config]:
+    from cloudburst_runtime.shell.remote import RemoteHub  # ZeroMQ: nobody else pays for it
+
+    hello.host = os.uname().nodename  # whose files and memory the runtime does not share
+    hub = RemoteHub(ticket, hello)
+    hub.connect(NODE)
+    return hub, hub.config
+
+
+def _read_config(directory: str) -> Config:
+    """The configuration that the runtime in ``directory`` was started with."""
+    try:
+        with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
+            return msgspec.json.decode(file.read(), type=Config)
+    except (OSError, msgspec.MsgspecError) as error:
+        raise RuntimeUnavailable(f"there is no runtime in {directory}: {error}") from None
