@@ -100,6 +100,22 @@ def growth(series: str) -> Callable[[Result], float | None]:
     return figure
 
 
+def last_step(beginning: str) -> Callable[[Result], float | None]:
+    """Of the curves whose names begin so, the steepest end: the last point as a multiple of the one before.
+
+    The first point would not do: it has all that a call costs besides.
+    """
+
+    def figure(result: Result) -> float | None:
+        curves: dict[str, list[float]] = {}
+        for case in result["cases"]:
+            if case["series"].startswith(beginning) and (ratio := _ratio(ours(case), "to_limit")):
+                curves.setdefault(case["series"], []).append(ratio)
+        return max((curve[-1] / curve[-2] for curve in curves.values() if len(curve) > 1), default=None)
+
+    return figure
+
+
 def per_key(result: Result) -> float | None:
     """Memory for each small key, where there are most."""
     sizes = [case for case in result["cases"] if case["series"] == "keys: memory for each"]
@@ -170,6 +186,7 @@ GOALS = (
     Goal("a call among more functions, to the first", growth("registered functions"), 1.3),
     Goal("a call among more keys, to the first", growth("keys: a call"), 1.3),
     Goal("a call among more in flight, per call, to the first", growth("calls in flight, per call"), 1.3),
+    Goal("a node of the largest DAGs, to one of those a tenth the size", last_step("DAG nodes"), 1.3),
     Goal("memory for each small key", per_key, 500.0, "B"),
 )
 """In the order of the cases."""

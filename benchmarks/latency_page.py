@@ -104,6 +104,12 @@ why it has to be asked for.
 
 {table}
 
+{awake}"""
+
+AWAKE_TEXT = """\
+With `spin_us=300` nobody has to be woken, so what is left is Python at work. For a
+no-op that is {share:.2g} times the ping-pong on this machine: no other way of waiting gets below it.
+
 """
 
 FLOORS_TEXT = """\
@@ -194,6 +200,8 @@ WHY = {
     "its executors",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "more keys": "a call touches no key; the time differs with which processes share a core",
+    "largest DAGs": "no message grows with the DAG by more than a byte for each node "
+    "(`tests/test_trails.py`); the time differs with which processes share a core",
     "small key": "it is the key, its value, its version and their entries in the store's tables",
     "get inside": "no message is sent: the key is looked up, its version noted, and its value unpickled",
 }
@@ -256,7 +264,10 @@ def _looking(result: dict[str, Any]) -> str:
         return ""
     columns = ["by default", *(f"`spin_us={spin}`" for spin in spins.SPINS.values())]
     head = [f"| | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
-    return LOOKING_TEXT.format(table="\n".join([*head, *lines]))
+    awake = row(result, spins.of_time(spins.calls_with(0)), max(spins.SPINS, key=spins.SPINS.__getitem__))
+    limit = row(result, "no-op call", role="limit")
+    said = AWAKE_TEXT.format(share=awake["p50"] / limit["p50"]) if awake and limit else ""
+    return LOOKING_TEXT.format(table="\n".join([*head, *lines]), awake=said)
 
 
 def _floors(result: dict[str, Any]) -> str:

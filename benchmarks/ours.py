@@ -209,6 +209,18 @@ cb.down()
         dag = self.cb.dag(f"chain{length}", functions=names, edges=edges)
         return lambda: dag(1)
 
+    def ladder(self, nodes: int) -> Probe:
+        """Forks and joins in turn, each function with an argument of its own; the time for one of them.
+
+        ``nodes``: one more than a multiple of three.
+        """
+        names = [self._function(f"rung{index}", work.first).name for index in range(nodes)]
+        rung = ((0, 1), (0, 2), (1, 3), (2, 3))
+        edges = [(names[at + a], names[at + b]) for at in range(0, nodes - 1, 3) for a, b in rung]
+        dag = self.cb.dag(f"ladder{nodes}", functions=names, edges=edges)
+        given: dict[str, Any] = {name: [index] for index, name in enumerate(names)}
+        return timed(lambda: dag(**given).get(), expect=nodes - 1, each=nodes)
+
     def fan(self, width: int) -> Probe:
         call = self.fanning(width)
         return timed(lambda: call().get(), expect=sum(range(1, width + 1)))

@@ -30,6 +30,11 @@ def square(x: int) -> int:
     return x * x
 
 
+def first(number: int, *others: int) -> int:
+    """Its own argument, whatever other functions return."""
+    return number
+
+
 def add(*numbers: int) -> int:
     """The sum, of what several functions return."""
     return sum(numbers)

@@ -82,6 +82,16 @@ def test_every_goal_is_of_a_case_that_is_measured(effort: Any) -> None:
     assert len(missing) == 2
 
 
+def test_the_steepest_end_of_the_curves_of_dags_counts() -> None:
+    def curve(series: str, *us: float) -> list[dict[str, Any]]:
+        return [{**case(f"{series}: {each}", limit=US, ours=each * US), "series": series} for each in us]
+
+    cases = [*curve("DAG nodes: flat", 80, 6, 6.6), *curve("DAG nodes: steep", 90, 20, 50)]
+    figure = goals.last_step("DAG nodes")
+    assert figure(result_of(*cases, *curve("keys", 1, 100))) == pytest.approx(2.5)
+    assert figure(result_of(*curve("DAG nodes: one point", 5))) is None
+
+
 def test_the_page_of_the_stages_has_each_with_its_share_and_says_why_a_goal_is_missed() -> None:
     page = latency_page.page(result_of(NOOP, BURST, *STAGED))
     for name, what in STAGES.items():
@@ -130,6 +140,9 @@ def test_the_page_says_what_looks_of_each_length_gain_and_cost() -> None:
     assert "| | by default | `spin_us=0` | `spin_us=300` |" in page
     assert f"| {name} | 150 µs (210 µs) | 170 µs (200 µs) | 40.0 µs (220 µs) |\n" in page
     assert "| each further hop | 30.0 µs | 90.0 µs | 20.0 µs |\n" in page
+    assert "times the ping-pong on this machine" not in page
+    awake = took(spins.of_time(spins.calls_with(0)), 60, 100, 50)
+    assert "that is 1.2 times the ping-pong" in latency_page.page(result_of(NOOP, *STAGED, awake))
     assert "gains and costs" not in latency_page.page(result_of(*STAGED))
 
 

@@ -219,6 +219,23 @@ def test_to_register_a_function_costs_the_same_among_thousands_that_were_called(
     assert max(costs) <= costs[0] * EXTRA
 
 
+def test_to_define_a_dag_costs_the_same_among_thousands_that_were_called() -> None:
+    def define(world: World, name: str) -> None:
+        world.define("c1", DagSpec(name, [DagNode("f"), DagNode("g")], [(0, 1)]))
+
+    costs = []
+    for dags in (10, 2_000):
+        world = World()
+        world.hello("e1", "e2")
+        world.join("c1")
+        world.register("c1", fn("f"), fn("g"))
+        for number in range(dags):
+            define(world, f"d{number}")
+            world.lease("c1", f"d{number}", kind="dag")
+        costs.append(bytecodes(lambda world=world: define(world, "new")))
+    assert max(costs) <= costs[0] * EXTRA
+
+
 def test_an_executor_looks_for_dropped_functions_only_where_there_are_some() -> None:
     few, many = (bytecodes(Runner(functions).core.dropped) for functions in (10, 10_000))
     assert few == many

@@ -54,7 +54,11 @@ def nodes(effort: Effort) -> list[Case]:
         for size in sizes
     ]
     apart = [
-        _point("DAG nodes: on two executors in turn, per node", "long_chain", size, each="node")
+        _point(f"DAG nodes: {name}, per node", probe, size, each="node")
+        for name, probe in (
+            ("on two executors in turn", "long_chain"),
+            ("forks and joins with arguments, on two executors", "ladder"),
+        )
         for size in sizes
     ]
     return [
