@@ -93,8 +93,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     _news: dict[int, Running] | None = None
     _refs: tuple[str, ...] = ()
     _detached: bool = False
-    _passed: frozenset[int] = frozenset()
-    """The nodes that joins have told of while they waited."""
+    _passed: set[int] | None = None
+    """The nodes that joins have told of while they waited, and those of legs."""
 
     __copy__ = None  # a struct's own would make a future that nobody resolves
 
@@ -113,7 +113,9 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     def observe(self, running: Running) -> None:
         """Take news of a call that runs (called by the loop)."""
         if running.waits:
-            self._passed = self._passed.union(running.done)
+            if self._passed is None:
+                self._passed = set()
+            self._passed.update(running.done)
             return
         if self._news is None:
             self._news = {}
@@ -474,7 +476,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
     def _known_done(self, news: dict[int, Running]) -> list[int]:
         """The nodes that have run, as those say that follow them."""
-        return [*self._passed, *(node for running in news.values() for node in running.done)]
+        return [*(self._passed or ()), *(node for running in news.values() for node in running.done)]
 
     def _node_names(self) -> list[str]:
         names = self._nodes or [self._target]

@@ -86,8 +86,9 @@ def up(
     name
         What `status` shows: ``"local"`` if not given.
     preload
-        Modules imported once, before executors are forked. NumPy is, unless the runtime is that of a script
-        which has not imported it; there, each executor imports it when a function first needs it.
+        Modules imported once, before executors are forked. NumPy is, unless a script that has not imported it
+        starts the runtime, without ``seed``, ``listen`` and ``detach``; then each executor imports it when a
+        function first needs it.
     threads
         BLAS and OpenMP threads per executor; and how many processors joblib says there are, which is what
         LightGBM uses and what ``n_jobs=-1`` means.

@@ -151,8 +151,9 @@ def test_it_tells_of_those_writes_though_it_has_read_later_ones(cluster):
     cluster.put("e1", "x", "second")
     for name in ("e1", "e2", "e3"):
         cluster.end(name)
-    told = {key: due.transaction for key, due in cluster.told[-1].session.due.items()}
-    assert told == {"x": "c1.1", "y": "c1.1", "z": "c1.2"}
+    told = cluster.told[-1].session
+    assert {key: due.transaction for key, due in told.due.items()} == {"x": "c1.2", "y": "c1.1", "z": "c1.2"}
+    assert {key: due.transaction for key, due in told.committed.items()} == {"x": "c1.1", "y": "c1.1"}
 
 
 def count_on(cluster, number, schedule, attempt=0):

@@ -95,6 +95,17 @@ def test_a_call_does_not_say_all_that_it_has_read_of_a_key(desk):
     assert desk.get("y") == 10
 
 
+def test_what_an_earlier_attempt_has_written_is_read_though_the_last_one_has_read_later_writes(desk):
+    desk.plain(11, "z", "plain")
+    assert desk.get("x") == 10
+    desk.publish(20, "x", "y")
+    desk.publish(30, "x", "z")
+    result = told(("x", 30), ("z", 30), ("y", 20))
+    result.session.committed = told(("x", 20), ("y", 20)).session.due
+    desk.session.came_back(result, "t20")
+    assert [desk.get("z"), desk.get("x"), desk.get("y")] == ["plain", 20, 20]
+
+
 def test_calls_of_the_block_are_told_what_is_due(desk):
     assert desk.get("x") == 10
     desk.put("z", "mine")

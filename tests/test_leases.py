@@ -50,6 +50,14 @@ def test_one_revocation_names_all_plans_of_a_function(world: World) -> None:
     assert sorted(revoke.plans) == sorted(plans)
 
 
+def test_a_dag_is_not_taken_for_a_function_of_its_name(world: World) -> None:
+    world.define("c1", dag("f", "fg", "fg"))
+    whole = world.lease("c1", "f", "dag").plan.number
+    world.lease("c1", "f")
+    (revoke,) = sent(world.say("c2", DeleteDag(91, "f")), Revoke)
+    assert revoke.plans == [whole]
+
+
 def test_without_holders_the_answer_is_immediate(world: World) -> None:
     assert sent(world.register("c1", fn("f")), Registered)
 

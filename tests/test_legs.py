@@ -5,10 +5,23 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import CancelCall, Observed, Resolve
 from cloudburst_runtime.executor.tasks import Outcome
-from cloudburst_runtime.messages import AskLeg, Call, ExecutorLost, Gone, Leg, Result, Running, Step, Unknown
+from cloudburst_runtime.messages import (
+    AskLeg,
+    Call,
+    ExecutorLost,
+    Gone,
+    Leg,
+    Moved,
+    Result,
+    Running,
+    Shed,
+    Step,
+    Unknown,
+)
 from cloudburst_runtime.trails import after_leg, grown, merged, with_legs
 from cloudburst_runtime.values import encode
 from tests import test_links as links
@@ -55,6 +68,13 @@ def test_a_result_waits_for_the_legs_that_its_legs_name(client: Bench) -> None:
     assert nodes(client.tell("e3", leg(0))) == [0, 1, 4]
 
 
+def test_it_does_not_wait_for_those_of_a_branch_that_it_has_not_used(client: Bench) -> None:
+    client.tell("e1", Leg(1, 0, 3, grown(after_leg(2), step(3))))
+    client.tell("e1", leg(0))
+    trail = grown(after_leg(0), step(1))
+    assert nodes(client.tell("e1", Result(1, 0, encode("v"), [step(4)], trail=trail))) == [0, 1, 4]
+
+
 def test_what_comes_twice_counts_once(client: Bench) -> None:
     for message in (leg(1), leg(1), result(), result()):
         assert is_quiet(client.tell("e1", message))
@@ -75,6 +95,16 @@ def test_answers_to_earlier_questions_do_not_take_the_result_away(client: Bench,
     client.tell("e1", result())
     assert client.tell("e1", late) == []
     assert outcomes(client.tell("e1", leg(1))) == [(1, "v")]
+
+
+def test_it_is_asked_for_where_its_task_went(client: Bench) -> None:
+    executor = links.begun([links.fed(links.header_of())])
+    executor.tell("e2", links.fed(replace(links.header_of(), number=2)))
+    moved = one(executor.tell("node", Shed(["e3"])), Moved)[1]
+    assert messages(executor.tell("c1", AskLeg("c1", 2, 0, 1))) == [("c1", moved)]
+    for message in (leg(0), result(), replace(moved, number=1)):
+        client.tell("e1", message)
+    assert messages(client.tick(2.0), AskLeg) == [("e3", AskLeg("c1", 1, 0, 1))]
 
 
 def test_without_a_leg_that_is_no_longer_kept_the_call_is_made_again(client: Bench) -> None:

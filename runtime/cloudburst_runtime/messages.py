@@ -271,6 +271,8 @@ class Session(Wire):
     start, beside
         At ``dsrr``, if steps may run beside others on several executors: the changes that the client knew of
         when the attempt began, and those executors.
+    committed
+        What an earlier attempt has written, if that was published: ``due`` may have later writes of its keys.
     """
 
     level: str
@@ -283,6 +285,7 @@ class Session(Wire):
     waits: int = 0
     start: Vector = {}
     beside: list[PeerName] = []
+    committed: dict[str, Due] | None = None
 
 
 WAITS = (False, None, True)
@@ -345,6 +348,10 @@ class Header(Wire):
         """Whether a node is among the ``fixed`` ones."""
         return node >> 3 < len(self.fixed) and bool(self.fixed[node >> 3] >> (node & 7) & 1)
 
+    def fixed_nodes(self) -> list[int]:
+        """All that are."""
+        return list(filter(self.is_fixed, range(8 * len(self.fixed))))
+
     def brief(self) -> "Header":
         """The same with ``places``, if the plan is large."""
         if len(self.schedule) < PLACES_MIN:
@@ -385,8 +392,8 @@ def as_bits(nodes: list[int]) -> bytes:
     Examples
     --------
     >>> header = Header("c1", 1, 0, 1, ["e1"] * 20, as_bits([9, 2]))
-    >>> [node for node in range(20) if header.is_fixed(node)], as_bits([])
-    ([2, 9], b'')
+    >>> header.fixed_nodes(), header.is_fixed(19), as_bits([])
+    ([2, 9], False, b'')
     """
     bits = bytearray(max(nodes, default=-1) // 8 + 1)
     for node in nodes:
@@ -1321,7 +1328,7 @@ class Running(Wire, tag=66):
     """Executor → client: a long task's state, and what it said of its progress or printed.
 
     ``waits``: it does not run, but waits for inputs or for something that does not exist yet. ``done``: the
-    nodes that have run for it.
+    nodes that have run for it. A client tells its future of a `Leg` in this form, as if its task waited.
     """
 
     number: int
@@ -1393,7 +1400,7 @@ class Produced(Wire, tag=71):
 
 
 class Leg(Wire, tag=91):
-    """Executor → client: all steps up to this node's, which its triggers go on without (`trails`).
+    """Executor → client: the trail up to this node's step, which its triggers go on without (`trails`).
 
     No ``trail``: it was asked for again, and is no longer kept.
     """

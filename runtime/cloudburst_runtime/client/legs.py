@@ -16,7 +16,7 @@ class Legs:
     Attributes
     ----------
     awaited
-        The nodes whose legs were named, and have not come.
+        The nodes whose legs the result needs, and have not come.
     result
         The attempt's result, while it waits for these.
 
@@ -34,11 +34,14 @@ class Legs:
         self.awaited: dict[int, None] = {}
         self.result: Result | None = None
         self._come: dict[int, Trail] = {}
+        self._needed: dict[int, None] = {}
 
     def take(self, node: int, trail: Trail) -> Result | None:
         """A leg has come; returns the result, if that has waited for nothing else."""
         self._come[node] = trail
-        self.awaited.pop(node, None)
+        if node not in self.awaited:  # yet; or at all, if its branch loses a race
+            return None
+        del self.awaited[node]
         self._await(trail)
         return None if self.awaited else self.result
 
@@ -53,4 +56,12 @@ class Legs:
         return True
 
     def _await(self, trail: Trail) -> None:
-        self.awaited.update(dict.fromkeys(node for node in legs_of(trail) if node not in self._come))
+        named = legs_of(trail)
+        for node in named:  # it grows meanwhile
+            if node in self._needed:
+                continue
+            self._needed[node] = None
+            if node in self._come:
+                named += legs_of(self._come[node])
+            else:
+                self.awaited[node] = None

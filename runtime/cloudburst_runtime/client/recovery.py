@@ -284,7 +284,7 @@ class Recovery:
 
     def leg_lost(self, call: OwnedCall, now: Millis) -> Effects:
         """A result lacks what some of its steps did."""
-        return self._try_again(call, "a part of the result did not arrive and is no longer kept", False, now)
+        return self._try_again(call, "an executor lost what some steps had done", False, now)
 
     def on_running(self, message: Running, now: Millis) -> Effects:
         """A task runs, or waits for long."""
@@ -354,8 +354,7 @@ def _probes_of(call: OwnedCall, header: Header) -> Effects:
         nodes = dict.fromkeys([*(aim(send) for send in sends if type(send.message) is Call), *call.moved])
     else:
         pinned = []
-        fixed = filter(header.is_fixed, range(8 * len(header.fixed)))
-        nodes = dict.fromkeys([*call.held.topology.sources, *fixed, *call.moved])
+        nodes = dict.fromkeys([*call.held.topology.sources, *header.fixed_nodes(), *call.moved])
     brief = header.brief()
     probes = [
         Send(brief.place(node), Probe(brief, node, call.moved.get(node, 0), call.asked)) for node in nodes

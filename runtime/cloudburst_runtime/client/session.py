@@ -202,7 +202,8 @@ class ClientSession:
                 for key in result.session.wrote:
                     session._seen.kept.pop(key, None)
                 if session.block is not None:
-                    session.block.came_back(transaction, result.session.due, result.failure is None)
+                    for told in (result.session.due, result.session.committed or {}):
+                        session.block.came_back(transaction, told, result.failure is None)
                 sessions.join(session._seen.session, Session(session.level, "", result.session.seen))
 
 

@@ -197,8 +197,9 @@ class Publishing:
         some = next((part for part in record.entries.values() if isinstance(part, Atomic)), None)
         rest = _Rest(key, record, () if some is None else some.keys, self._sync(task))
         if task.session is not None and some is not None:
-            # Whatever was due: this attempt may have read later writes than an earlier one has committed.
-            task.session.due = task.session.due | dues(Entry(0, some))
+            note(task.session, Entry(0, some))
+            if result.stamp != task.id.attempt:
+                task.session.committed = dues(Entry(0, some))
 
         def done(failures: dict[str, Failure], later: Millis) -> Effects:
             told = next(map(_incomplete, failures.values()), result.value)

@@ -35,7 +35,7 @@ from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import draft
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import AskLeg, Failure, Leg, Result, Trigger
+from cloudburst_runtime.messages import AskLeg, Failure, Leg, Moved, Result, Trigger
 from cloudburst_runtime.trails import after_leg, size_of
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
@@ -244,7 +244,10 @@ class Endings:
     def on_ask_leg(self, message: AskLeg, now: Millis) -> Effects:
         """A client lacks a leg. If that is still on its way, this answer comes behind it."""
         client, number, attempt, node = message.client, message.number, message.attempt, message.node
-        trail = self._past.legs.get(TaskId(client, number, attempt, node))
+        task_id = TaskId(client, number, attempt, node)
+        trail, away = self._past.legs.get(task_id), self._past.moved.get(task_id)
+        if away is not None and away.place:
+            return [Send(client, Moved(number, attempt, node, away.place, away.hops))]
         return [Send(client, Leg(number, attempt, node, trail))]
 
     def _is_with_others(self, task: Task, targets: tuple[int, ...], sent: Outputs) -> bool:

@@ -129,7 +129,9 @@ def _told(session: Session | None) -> Session | None:
     ``atomic`` what its reads and writes make due."""
     if session is None or not (session.seen or session.wrote or session.due):
         return None
-    return Session(session.level, "", session.seen, {}, session.wrote, due=session.due)
+    return Session(
+        session.level, "", session.seen, {}, session.wrote, due=session.due, committed=session.committed
+    )
 
 
 def keepers(task: Task) -> list[PeerName]:

@@ -233,7 +233,7 @@ class SchedulerCore:
         reply = Registered(message.req, spec.version)
         plans = self.registry.plans_of(spec.name)
         effects = self._change(
-            client, reply, lambda planned: spec.name in planned.functions, now, outdated, plans
+            client, reply, lambda planned: spec.name in planned.functions, now, plans, outdated
         )
         written = self._persist(function_place(spec.name), spec, before)
         moved = self.registry.all_batchers() != batchers  # they have executors of their own
@@ -244,7 +244,7 @@ class SchedulerCore:
         before = self.registry.dags.get(name)
         is_new = self.registry.define(message.dag, message.replace)
         among = self.registry.plans_of(name) if is_new else ()  # else only an earlier change is waited for
-        effects = self._change(client, reply, lambda planned: name in planned.dags, now, among=among)
+        effects = self._change(client, reply, lambda planned: name in planned.dags, now, among)
         if not is_new:
             return effects
         planned = self.registry.plan("dag", name)
@@ -261,7 +261,7 @@ class SchedulerCore:
         written = self._persist(dag_place(message.name), None, before)
         among = self.registry.plans_of(message.name)
         return written + self._change(
-            client, Done(message.req), lambda planned: message.name in planned.dags, now, among=among
+            client, Done(message.req), lambda planned: message.name in planned.dags, now, among
         )
 
     def _persist(
@@ -288,8 +288,8 @@ class SchedulerCore:
         reply: Registered | Done,
         outdated: Callable[[Planned], bool],
         now: Millis,
+        among: Iterable[int],
         then: Sequence[Effect] = (),
-        among: Iterable[int] | None = None,
     ) -> list[Effect]:
         """Answer once nobody holds a lease on an outdated plan. ``among``: as of `Leases.revoke`."""
         plans = self.registry.plans
