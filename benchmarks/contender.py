@@ -45,8 +45,7 @@ class Contender:
     settle_seconds
         How long it catches up on what it had to do while it was suspended.
     life
-        A program for the start-up case (see `benchmarks.lives`), which finds a row's ``options`` under that
-        name; empty if there is none.
+        A program for the start-up case (see `benchmarks.lives`); empty if there is none.
     """
 
     label: ClassVar[str] = ""

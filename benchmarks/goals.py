@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 from benchmarks.cases.calls import BESIDE_ZMQ
 from benchmarks.cases.chains import HOP
 from benchmarks.cases.levels import LATENCY, label
-from benchmarks.cases.startup import WITH_NUMPY
 from benchmarks.chosen import OURS, by_name, ours, row
 from benchmarks.table import figure_text
 
@@ -172,16 +171,12 @@ GOALS = (
     Goal("their p99, to that of lww", at_level("dsc", "p99"), 2.0),
     Goal("random DAGs at dsrr, to lww", at_level("dsrr", "p50"), 1.15),
     Goal("import", median("import"), 0.15, "s"),
-    Goal("up, to the first result", median("up, to the first result", WITH_NUMPY), 0.25, "s"),
+    Goal("up, to the first result", median("up, to the first result"), 0.25, "s"),
     Goal("down", median("down"), 0.15, "s"),
     Goal(
-        "memory at rest, two executors, besides the client",
-        median("memory, besides the client", WITH_NUMPY),
-        60e6,
-        "B",
+        "memory at rest, two executors, besides the client", median("memory, besides the client"), 60e6, "B"
     ),
-    Goal("memory at rest, two executors, in all", median("memory, with the client", WITH_NUMPY), 60e6, "B"),
-    Goal("memory at rest, in all, of a script without NumPy", median("memory, with the client"), 60e6, "B"),
+    Goal("memory at rest, two executors, in all", median("memory, with the client"), 60e6, "B"),
     Goal("processor at rest", median("processor at rest"), 0.002, "core"),
     Goal("a call among more functions, to the first", growth("registered functions"), 1.3),
     Goal("a call among more keys, to the first", growth("keys: a call"), 1.3),

@@ -77,9 +77,8 @@ result carries anyway; the place for them is one byte otherwise.
 *Plain Python* is the same work by processes that do nothing else
 ([`benchmarks/bare.py`](../benchmarks/bare.py)): they unpickle a function's name and its arguments, call it,
 and pickle what it returns. What lies above that is ours, and what lies between it and the limit the
-interpreter's. Start-up and memory are judged with NumPy in the executors, as a notebook has them, unless
-it says otherwise; memory with and without the client, which is the user's own process, and that for each key
-where there are most; [the benchmarks](benchmarks.md) have the other figures.
+interpreter's. Memory is judged with and without the client, which is the user's own process, and that for
+each key where there are most; [the benchmarks](benchmarks.md) have the other figures.
 
 {goals}
 {machines}"""
@@ -197,10 +196,11 @@ WHY = {
     "travels along; the functions of the case do nothing but read. The stages at each level are above",
     "that of lww": "the slowest DAGs are those that have to fetch a version which fits what they have read",
     "down": "each process of the runtime is told to end, and waited for",
-    "memory at rest": "it is four interpreters and the client's, with what the supervisor has imported for "
-    "its executors: NumPy, above all, so that a function need not wait for it. A forked process copies each "
-    "page on which it counts a reference, 5 MB for one call; to fill the holes in the heap before the fork, "
-    "or to fork the node last, saved about 1 MB",
+    "memory at rest": "the client, which is the user's own interpreter, is over a quarter of it, and NumPy, "
+    "which the supervisor imports for all executors, a sixth. A forked process copies each page on which it "
+    "counts a reference: 5 MB for a single call. To fill the heap's holes before the fork, to rehearse a "
+    "call there, or to fork the node last saves 1 MB at most each; where executors import NumPy themselves, "
+    "a cancel can leave it half imported for good",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "more keys": "a call touches no key; the time differs with which processes share a core",
     "largest DAGs": "no message grows with the DAG by more than a byte for each node "

@@ -50,7 +50,7 @@ import time
 start = time.time()
 import cloudburst_nb as cb
 imported = time.time()
-cb.up(executors=(2, 2), **options)
+cb.up(executors=(2, 2))
 @cb.function
 def same(x): return x
 same(1).get(timeout=60)

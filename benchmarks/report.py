@@ -44,9 +44,7 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
   the other systems are awake, with nothing to do, is a case of its own.
 - While the host of a virtual machine takes processors away, a whole run waits before its next block, five
   minutes in all at most. No sample is dropped.
-- *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory. The
-  program is a script without NumPy, for all systems. A notebook's executors, and those of a script that has
-  imported it, are forked with NumPy: that is the row *with NumPy*, whose client is the same script.
+- *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory.
 - **× limit** is the ratio to what Python processes need that do nothing but answer (or to the same bytes in
   memory): the median of the rounds' ratios, with their range.
 - A ping-pong of two processes on *one core* is several times faster than one across *two cores*, where the

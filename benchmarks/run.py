@@ -233,7 +233,7 @@ class Bench:
 
     def _open(self, entry: Entry) -> Source:
         if entry.probe == LIFE:
-            life = f"options = {entry.options!r}{contender_class(entry.contender).life}"
+            life = contender_class(entry.contender).life
             return Lives(life, self._effort.idle_seconds, rehearsed=not self._effort.quick)
         return Station(entry.contender, entry.options)
 

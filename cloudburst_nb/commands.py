@@ -77,7 +77,7 @@ def _started(arguments: argparse.Namespace, detach: bool) -> Any:
     }
     given = {name: value for name, value in options.items() if value is not None}
     try:
-        client = cb.up(**given, preload=["numpy"], detach=detach)  # for whoever may connect
+        client = cb.up(**given, detach=detach)
     except (TypeError, ValueError) as error:
         raise UsageError(str(error)) from None
     print(client.address, flush=True)

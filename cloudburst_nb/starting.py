@@ -86,9 +86,7 @@ def up(
     name
         What `status` shows: ``"local"`` if not given.
     preload
-        Modules imported once, before executors are forked. NumPy is, unless a script that has not imported it
-        starts the runtime, without ``seed``, ``listen`` and ``detach``; then each executor imports it when a
-        function first needs it.
+        Modules imported once, before executors are forked.
     threads
         BLAS and OpenMP threads per executor; and how many processors joblib says there are, which is what
         LightGBM uses and what ``n_jobs=-1`` means.

@@ -99,7 +99,7 @@ def test_up_prints_the_address_and_the_other_commands_find_it(fake: FakeModule, 
     assert capsys.readouterr().out == "all is well\n"
     assert cli.main(["down"]) == 0
     assert fake.calls == [
-        ("up", {"executors": (2, 8), "preload": ["numpy"], "detach": True}),
+        ("up", {"executors": (2, 8), "detach": True}),
         "left",
         ("connect", "fake:1"),
         "left",
@@ -394,4 +394,4 @@ def test_up_in_the_foreground_stays_until_told_to_end(tmp_path: Path) -> None:
     finally:
         process.kill()
         process.wait()
-    assert out == "[('up', {'preload': ['numpy'], 'detach': False}), 'left'] 0\n"
+    assert out == "[('up', {'detach': False}), 'left'] 0\n"

@@ -13,7 +13,7 @@ for name in zygote.SHARED:
     importlib.import_module(name)
 shared = set(sys.modules)
 own = {}
-for name, modules in (("node", ["cloudburst_runtime.shell.node"]), ("executor", [zygote.EXECUTORS])):
+for name, modules in (("node", ["cloudburst_runtime.shell.node"]), ("executor", zygote.PRELOADED)):
     read, write = os.pipe()
     if os.fork() == 0:
         for each in modules:
@@ -37,8 +37,14 @@ def parting() -> dict[str, list[str]]:
 def test_what_node_and_executors_both_need_is_imported_before_they_part() -> None:
     own = parting()
     assert "cloudburst_runtime.scheduler.core" in own["node"]
+    assert "numpy" in own["executor"]
     assert "cloudburst_runtime.executor.core" in own["executor"]
     assert not set(own["node"]) & set(own["executor"])
+
+
+def test_a_start_does_without_what_only_the_end_needs() -> None:
+    text = "import sys, cloudburst_runtime.launch.local; sys.exit('shutil' in sys.modules)"
+    subprocess.run([sys.executable, "-c", text], check=True)
 
 
 def test_a_notebook_does_not_wait_for_modules_that_it_may_never_need() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.case import Case, Effort, Row, cases_of
+from benchmarks.case import Case, Effort, cases_of
 
 PHASES = (
     ("import", "import", "s", False),
@@ -15,8 +15,6 @@ PHASES = (
 )
 """What is shown, the phase, its unit, and whether three bare processes are a limit to compare with."""
 GROUP = "Start-up, memory, rest"
-WITH_NUMPY = "cloudburst-nb, with NumPy as for a notebook"
-"""The program is a script that imports no NumPy, so by default its executors have none."""
 
 
 @cases_of
@@ -29,7 +27,6 @@ def startup(effort: Effort) -> list[Case]:
             "life",
             (phase,),
             limit=("life", (phase,)) if limited else None,
-            rows=(Row("cloudburst", "life", (phase,), WITH_NUMPY, {"preload": ["numpy"]}),),
             peers=not effort.quick,  # two of them need ten seconds each
             unit=unit,
             rounds=effort.lives,

@@ -253,7 +253,7 @@ def args_of(call: Called, node: int) -> KeptArgs | None:
 def undisturbed() -> Iterator[None]:
     """What the replay of a seeded call does to the generators of this process is undone.
 
-    A seeded runtime's executors have NumPy, and seed it: so does the replay, though nobody here has it yet.
+    Executors have NumPy imported, and seed it: so does the replay, also if nobody here has asked for it yet.
     """
     with contextlib.suppress(ImportError):
         importlib.import_module("numpy.random")

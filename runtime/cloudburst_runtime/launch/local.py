@@ -122,8 +122,6 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
     base = base_directory()
     sweep(base)
     directory = os.path.join(base, f"r{uuid.uuid4().hex[:8]}")
-    if _expects_arrays(config, detached):
-        config = msgspec.structs.replace(config, preload=("numpy", *config.preload))
     try:
         os.mkdir(directory, 0o700)
         with open(os.path.join(directory, CONFIG_NAME), "wb") as file:
@@ -166,16 +164,6 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
             if pipe is not None:
                 pipe.close()
     return LocalRuntime(directory, process)
-
-
-def _expects_arrays(config: Config, detached: bool) -> bool:
-    """Whether executors are to be forked with NumPy, which takes a quarter of a start and 11 MB.
-
-    A script has made its imports by now. What a notebook or a prompt is going to use, or a client that comes
-    later, nobody knows; and ``numpy.random`` is given its seed before a function can import it.
-    """
-    has_prompt = hasattr(sys, "ps1") or bool(sys.flags.interactive)  # IPython's kernels have one, too
-    return "numpy" in sys.modules or has_prompt or detached or bool(config.listen) or config.seed is not None
 
 
 def _await_ready(process: subprocess.Popen[bytes], directory: str) -> None:

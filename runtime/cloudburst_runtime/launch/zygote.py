@@ -60,8 +60,8 @@ SHARED = (
     "cloudburst_runtime.shell.loop",
 )
 """Modules with all that node and executors both import, besides what this one does."""
-EXECUTORS = "cloudburst_runtime.shell.executor"
-"""What executors run."""
+PRELOADED = ("numpy", "cloudpickle", "cloudburst_runtime.shell.executor")
+"""Modules with all that executors import."""
 STORES = "cloudburst_runtime.shell.store"
 """What stores run, besides the node's own."""
 EXIT_MILLISECONDS_MAX = 20
@@ -191,7 +191,7 @@ class Supervisor:
 
         stores = (STORES,) if self.config.stores_max > 1 else ()
         sys.meta_path[:0] = (StandIn, workers.Finder)  # first: theirs may be among what is to be imported
-        for name in (EXECUTORS, *stores, *self.config.preload):
+        for name in (*PRELOADED, *stores, *self.config.preload):
             try:
                 importlib.import_module(name)
             except Exception:  # a preload that fails must not end the runtime: calls that need it will say so
