@@ -75,6 +75,12 @@ def test_it_does_not_wait_for_those_of_a_branch_that_it_has_not_used(client: Ben
     assert nodes(client.tell("e1", Result(1, 0, encode("v"), [step(4)], trail=trail))) == [0, 1, 4]
 
 
+def test_the_result_that_came_first_counts(client: Bench) -> None:
+    client.tell("e1", Result(1, 0, encode("first"), [step(4)], trail=after_leg(0)))
+    client.tell("e2", Result(1, 0, encode("second"), [step(4)], trail=after_leg(1)))
+    assert outcomes(client.tell("e1", leg(0))) == [(1, "first")]
+
+
 def test_what_comes_twice_counts_once(client: Bench) -> None:
     for message in (leg(1), leg(1), result(), result()):
         assert is_quiet(client.tell("e1", message))
@@ -102,9 +108,11 @@ def test_it_is_asked_for_where_its_task_went(client: Bench) -> None:
     executor.tell("e2", links.fed(replace(links.header_of(), number=2)))
     moved = one(executor.tell("node", Shed(["e3"])), Moved)[1]
     assert messages(executor.tell("c1", AskLeg("c1", 2, 0, 1))) == [("c1", moved)]
+    known = AskLeg("c1", 2, 0, 1, moved.hops)  # the client would take no notice, and ask for ever
+    assert messages(executor.tell("c1", known)) == [("c1", Leg(2, 0, 1, None))]
     for message in (leg(0), result(), replace(moved, number=1)):
         client.tell("e1", message)
-    assert messages(client.tick(2.0), AskLeg) == [("e3", AskLeg("c1", 1, 0, 1))]
+    assert messages(client.tick(2.0), AskLeg) == [("e3", AskLeg("c1", 1, 0, 1, 1))]
 
 
 def test_without_a_leg_that_is_no_longer_kept_the_call_is_made_again(client: Bench) -> None:

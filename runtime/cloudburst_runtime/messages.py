@@ -1412,12 +1412,13 @@ class Leg(Wire, tag=91):
 
 
 class AskLeg(Wire, tag=92):
-    """Client → executor: the result has come, and this node's `Leg` has not."""
+    """Client → executor: the result has come, and this node's `Leg` has not. ``hops``: as in `Probe`."""
 
     client: PeerName
     number: int
     attempt: int
     node: int
+    hops: int = 0
 
 
 class Mail(Wire, tag=68):

@@ -46,8 +46,10 @@ class Legs:
         return None if self.awaited else self.result
 
     def complete(self, result: Result) -> bool:
-        """Put the legs into a result's trail; False if it has to wait for some."""
+        """Put the legs into a result's trail; False if it has to wait for some, or another one came first."""
         assert result.trail is not None
+        if self.result is not None and self.result is not result:
+            return False
         self._await(result.trail)
         if self.awaited:
             self.result = result

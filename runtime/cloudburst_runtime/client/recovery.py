@@ -345,8 +345,10 @@ def _probes_of(call: OwnedCall, header: Header) -> Effects:
     """
     if call.awaits_legs:
         assert call.legs is not None
-        attempt = header.client, header.number, header.attempt
-        return [Send(header.place(node), AskLeg(*attempt, node)) for node in call.legs.awaited]
+        attempt, moved = (header.client, header.number, header.attempt), call.moved
+        return [
+            Send(header.place(node), AskLeg(*attempt, node, moved.get(node, 0))) for node in call.legs.awaited
+        ]
     assert call.held is not None
     if call.pinned:
         sends = starts(call, header, call.held)

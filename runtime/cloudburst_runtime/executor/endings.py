@@ -242,11 +242,14 @@ class Endings:
         return [Send(client, Leg(number, attempt, node, trail))]
 
     def on_ask_leg(self, message: AskLeg, now: Millis) -> Effects:
-        """A client lacks a leg. If that is still on its way, this answer comes behind it."""
+        """A client lacks a leg: tell it where the task went, if it does not know, or else what is kept.
+
+        If the leg is still on its way, this answer comes behind it.
+        """
         client, number, attempt, node = message.client, message.number, message.attempt, message.node
         task_id = TaskId(client, number, attempt, node)
         trail, away = self._past.legs.get(task_id), self._past.moved.get(task_id)
-        if away is not None and away.place:
+        if away is not None and away.place and away.hops > message.hops:
             return [Send(client, Moved(number, attempt, node, away.place, away.hops))]
         return [Send(client, Leg(number, attempt, node, trail))]
 
