@@ -107,8 +107,8 @@ why it has to be asked for.
 {awake}"""
 
 AWAKE_TEXT = """\
-With `spin_us=300` nobody has to be woken, so what is left is Python at work. For a
-no-op that is {share:.2g} times the ping-pong on this machine: no other way of waiting gets below it.
+With `spin_us=300` nobody has to be woken, so what is left is Python at work: on this machine {share:.0%} of a
+no-op. No other way of waiting can take that away.
 
 """
 
@@ -151,7 +151,7 @@ WHY = {
     "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. The kernel wakes the next executor on the other core or on "
-    "the same one. On the other, the wake-up alone takes most of the goal (the table on what the machine "
+    "the same one. On the other, the wake-up alone can take most of the goal (the table on what the machine "
     "leaves). On the same, where plain Python stays and most long chains do, nobody is woken: a hop is all "
     "that an executor does for a step, also what is kept for a repetition and counted, and its share of "
     "waking the client at the end. That is Python at work, up to twice as long while other machines use the "
@@ -267,9 +267,8 @@ def _looking(result: dict[str, Any]) -> str:
         return ""
     columns = ["by default", *(f"`spin_us={spin}`" for spin in spins.SPINS.values())]
     head = [f"| | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
-    awake = row(result, spins.of_time(spins.calls_with(0)), max(spins.SPINS, key=spins.SPINS.__getitem__))
-    limit = row(result, "no-op call", role="limit")
-    said = AWAKE_TEXT.format(share=awake["p50"] / limit["p50"]) if awake and limit else ""
+    usual, _, awake = (row(result, spins.of_time(spins.calls_with(0)), label) for label in ("", *spins.SPINS))
+    said = AWAKE_TEXT.format(share=awake["p50"] / usual["p50"]) if awake and usual else ""
     return LOOKING_TEXT.format(table="\n".join([*head, *lines]), awake=said)
 
 

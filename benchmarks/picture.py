@@ -5,6 +5,7 @@ Law: drawn from the plain data of a result; a panel whose cases were not measure
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -164,12 +165,13 @@ def _growth(axis: Any, result: dict[str, Any], colours: dict[str, str]) -> None:
             first = points[0][1] or LEAST_SHOWN
             colour = PEER_COLOURS[number % len(PEER_COLOURS)]
             style = "-" if number < len(PEER_COLOURS) else "--"
+            label = textwrap.fill(name, 55)
             multiples = [value / first for _, value in points]
-            axis.plot([size for size, _ in points], multiples, style, color=colour, marker="o", label=name)
+            axis.plot([size for size, _ in points], multiples, style, color=colour, marker="o", label=label)
     if series:
         axis.set_xscale("log")
         axis.axhline(1, color=LIMIT_COLOUR, linewidth=0.8)
-        axis.set_ylim(0, 1.9 * axis.get_ylim()[1])  # the legend stands above the curves
+        axis.set_ylim(0, 2.2 * axis.get_ylim()[1])  # the legend stands above the curves
         axis.grid(alpha=0.3)
         axis.legend(fontsize=8, loc="upper left")
     axis.set(title="Growth of this project's costs", xlabel="how many", ylabel="multiple of the first point")

@@ -140,9 +140,9 @@ def test_the_page_says_what_looks_of_each_length_gain_and_cost() -> None:
     assert "| | by default | `spin_us=0` | `spin_us=300` |" in page
     assert f"| {name} | 150 µs (210 µs) | 170 µs (200 µs) | 40.0 µs (220 µs) |\n" in page
     assert "| each further hop | 30.0 µs | 90.0 µs | 20.0 µs |\n" in page
-    assert "times the ping-pong on this machine" not in page
-    awake = took(spins.of_time(spins.calls_with(0)), 60, 100, 50)
-    assert "that is 1.2 times the ping-pong" in latency_page.page(result_of(NOOP, *STAGED, awake))
+    assert "nobody has to be woken" not in page
+    awake = took(spins.of_time(spins.calls_with(0)), 60, 100, 45)
+    assert "on this machine 75% of a" in latency_page.page(result_of(*STAGED, awake))
     assert "gains and costs" not in latency_page.page(result_of(*STAGED))
 
 
