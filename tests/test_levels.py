@@ -32,6 +32,7 @@ from cloudburst_runtime.messages import (
     Result,
     UnderWay,
     Update,
+    as_bits,
 )
 from cloudburst_runtime.values import encode
 from tests.levels_world import CHAIN, DIAMOND, Cluster
@@ -145,7 +146,7 @@ def test_a_step_whose_call_and_input_come_in_either_order_goes_on_from_the_input
     for number, first in ((1, "call"), (2, "input")):
         schedule, args = ["e1", "e2", "e3"], Args(encode(((), {})))
         session = ClientSession("dsrr").onward("dsrr", "")
-        header = Header("c1", number, 0, CHAIN, schedule, [1], session=session)
+        header = Header("c1", number, 0, CHAIN, schedule, as_bits([1]), session=session)
         if first == "call":
             cluster.tell("c1", "e2", Call(header, 1, args))
         cluster.tell("c1", "e1", Call(header, 0, args))
