@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 import psutil
+import zmq
 from jupyter_client.kernelspec import KernelSpec, KernelSpecManager, NoSuchKernel
 from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
@@ -79,6 +80,15 @@ class Client(NotebookClient):
         if shown is not None and shown["output_type"] == "stream":
             self.bounded.add(shown)
         return shown
+
+    def process_message(self, msg: dict[str, Any], cell: Any, cell_index: int) -> Any:
+        try:
+            return super().process_message(msg, cell, cell_index)
+        finally:
+            # An Output widget answers on the shell's socket, behind the event loop's back. That may take
+            # ZeroMQ's only signal that the cell's reply has come; to ask for events makes the loop look.
+            assert self.kc is not None
+            self.kc.shell_channel.socket.get(zmq.EVENTS)
 
 
 class ThisInterpreter(KernelSpecManager):
