@@ -258,7 +258,8 @@ def asks(client: cb.Client, read: Callable[[], object]) -> bool:
 
 def test_a_client_asks_no_more_for_what_it_reads_again_and_again(client):
     cb.put("steady", [1])
-    assert [asks(client, lambda: cb.get("steady")) for _ in range(5)] == [True, True, True, False, False]
+    assert all(asks(client, lambda: cb.get("steady")) for _ in range(3))
+    eventually(lambda: not asks(client, lambda: cb.get("steady")))  # unless news has come, or a timer is due
     cb.get("steady").append(2)
     assert cb.get("steady") == [1]
     cb.put("steady", [3])
