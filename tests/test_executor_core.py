@@ -673,6 +673,27 @@ def test_a_race_goes_with_the_inputs_that_there_are_and_the_others_follow(bench)
     assert len(overtaken.core.tasks[given.header.task(2)].unused) == 2
 
 
+def test_a_race_that_an_input_has_overtaken_stays_until_its_handover_comes(bench):
+    """Its next handover would have a number that the client knows already, and takes no notice of."""
+    bench.call(9)
+    header = Header("c1", 1, 0, RACE, ["e2", "e3", "e2"])
+    bench.tell("e2", Trigger(header, 1, 2, encode("b"), {}))
+    assert messages(shed(bench, "e3"), Handover) == []
+    bench.tell("e2", Handover(header, 2, None, [Trigger(header, 0, 2, encode("a"), {})], {}, 1))
+    assert one(shed(bench, "e3"), Handover)[1].hops == 2
+
+
+def test_an_input_follows_a_race_once_for_each_question(bench):
+    """Where the handover back is lost, each of two executors takes the task to be with the other."""
+    bench.call(9)
+    bench.trigger(1, 0, 2, "a", RACE)
+    shed(bench, "e2")
+    _, late = one(bench.trigger(1, 1, 2, "b", RACE), Trigger)
+    assert messages(bench.tell("e2", late), Trigger) == []
+    late.asked = 2
+    assert one(bench.tell("e3", late), Trigger)[0] == "e2"
+
+
 def test_a_task_that_went_to_a_lost_executor_is_gone(bench):
     bench.call(1)
     bench.call(2)

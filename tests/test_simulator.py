@@ -66,6 +66,7 @@ REGRESSIONS = (
     204,  # a repeated trigger ran a task whose outcome was no longer kept
     722,  # a task whose handover was lost could not be given back
     914,
+    1402,  # a race whose handover was lost went back under the same number, and an input to and fro
     1991,
     2179,
 )

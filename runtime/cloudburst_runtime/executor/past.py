@@ -53,6 +53,7 @@ class Past:
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min)
+        self._followed: BoundedDict[tuple[TaskId, int, int, int], bool] = BoundedDict(entries_min)
         self._answered: BoundedDict[Attempt, tuple[int, int]] = BoundedDict(entries_min)
         """The latest question, and as bits the nodes that have answered it."""
 
@@ -90,6 +91,14 @@ class Past:
             return False
         self._answered[attempt] = asked, answered | node
         return True
+
+    def follows(self, task_id: TaskId, away: Away, trigger: Trigger) -> bool:
+        """Whether this input is yet to be sent after a task that went away. If that was handed back and lost,
+        the input comes back from there, and would go to and fro for ever."""
+        errand = task_id, away.hops, trigger.source, trigger.asked
+        is_new = errand not in self._followed
+        self._followed[errand] = True
+        return is_new
 
     def may_be_done(self, task_id: TaskId) -> bool:
         """Whether a task of which nothing is known may have been finished here, or moved, long ago."""

@@ -220,6 +220,7 @@ class Reception:
             if answer is not None:
                 return answer + self._send_after(message, task_id)
             task = self._new_task(task_id, header)
+            task.may_move = header.place(message.target) == self._name
         if message.source in task.triggers:
             return []
         self._take_input(task, message, now)
@@ -230,7 +231,8 @@ class Reception:
         away, known = self._past.moved.get(task_id), self._catalog.plan(message.header.plan)
         if away is None or known is None or known.plan.nodes[message.target].invalid is None:
             return []
-        return [sending(away.place, message)] if away.place else []
+        is_due = away.place and self._past.follows(task_id, away, message)
+        return [sending(away.place, message)] if is_due else []
 
     def on_triggers(self, message: Triggers, now: Millis) -> Effects:
         """Several inputs of one task, which one executor sends at once."""
@@ -256,7 +258,7 @@ class Reception:
             return []
         task.started = True
         task.args = message.args
-        task.hops = message.hops
+        task.hops, task.may_move = message.hops, True
         task.trail = merged([message.trail, task.trail or {}])  # it may have run on an input that came first
         for trigger in message.inputs:
             if trigger.source not in task.triggers:  # an input that was sent after it may have overtaken it

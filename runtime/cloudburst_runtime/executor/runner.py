@@ -180,8 +180,9 @@ class Runner:
         Those of other functions than the one that they wait for go first, as they may be quicker.
         """
         running = self.running[0].function if self.running else None
-        others = self.queue.take(places_max, lambda task: task.function is not running, AHEAD_MAX)
-        return others + [self.queue.popleft() for _ in range(min(places_max - len(others), len(self.queue)))]
+        take = self.queue.take
+        others = take(places_max, lambda task: task.may_move and task.function is not running, AHEAD_MAX)
+        return others + take(places_max - len(others), lambda task: task.may_move, places_max + AHEAD_MAX)
 
     def validate(self) -> None:
         """Assert what must hold between events."""
