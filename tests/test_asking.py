@@ -50,10 +50,11 @@ def test_each_question_is_answered() -> None:
 
 def test_a_question_goes_to_the_end_of_a_long_chain_on_one_executor() -> None:
     length = 3_000
-    executors = Executors([(node, node + 1) for node in range(length - 1)], ["e1"] * length, **KEPT)
+    edges = [(node, node + 1) for node in range(length - 1)]
+    executors = Executors(edges, ["e1"] * length, trail_bytes_max=1 << 20, **KEPT)  # without legs
     executors.call()
     executors.probe(2)
-    assert sum(isinstance(message, Result) for message in executors.told) == 2
+    assert len(executors.told) == 2
 
 
 def test_what_was_answered_takes_little_memory() -> None:

@@ -66,7 +66,8 @@ def ended(bench: Bench, outcome: Outcome, early: bool = True) -> list[Any]:
     """The effects of the end of what runs; ``early``: by the short way."""
     [task] = bench.core.running
     effects = bench.take(Gave(task, outcome)) if early else []
-    assert sum(type(effect.message) is Trigger for effect in effects) == early
+    is_long = len(outcome.stdout) + sum(map(len, outcome.figures or ())) > bench.core.config.trail_bytes_max
+    assert [type(effect.message) for effect in effects] == ([Trigger, Leg] if is_long else [Trigger]) * early
     return [*effects, *bench.take(Ran([task], [outcome]))]
 
 

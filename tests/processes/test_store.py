@@ -256,10 +256,12 @@ def asks(client: cb.Client, read: Callable[[], object]) -> bool:
     return next_req() > before + 1
 
 
-def test_a_client_asks_no_more_for_what_it_reads_again_and_again(client):
+def test_a_client_asks_no_more_for_what_it_reads_again_and_again(client, monkeypatch):
     cb.put("steady", [1])
-    assert all(asks(client, lambda: cb.get("steady")) for _ in range(3))
-    eventually(lambda: not asks(client, lambda: cb.get("steady")))  # unless news has come, or a timer is due
+    with monkeypatch.context() as calm:  # a read rightly asks while news is unread, or a timer is due
+        calm.setattr(client._shell.hub, "has_news", lambda peer: False)
+        calm.setattr(client._shell.loop, "_has_due", lambda: False)
+        assert [asks(client, lambda: cb.get("steady")) for _ in range(5)] == [True, True, True, False, False]
     cb.get("steady").append(2)
     assert cb.get("steady") == [1]
     cb.put("steady", [3])
