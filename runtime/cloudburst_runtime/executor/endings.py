@@ -35,7 +35,7 @@ from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import draft
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import AskLeg, Failure, Leg, Moved, Result, Trigger
+from cloudburst_runtime.messages import AskLeg, Failure, Leg, Result, Trigger
 from cloudburst_runtime.trails import after_leg, size_of
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
@@ -242,16 +242,9 @@ class Endings:
         return [Send(client, Leg(number, attempt, node, trail))]
 
     def on_ask_leg(self, message: AskLeg, now: Millis) -> Effects:
-        """A client lacks a leg: tell it where the task went, if it does not know, or else what is kept.
-
-        If the leg is still on its way, this answer comes behind it.
-        """
-        client, number, attempt, node = message.client, message.number, message.attempt, message.node
-        task_id = TaskId(client, number, attempt, node)
-        trail, away = self._past.legs.get(task_id), self._past.moved.get(task_id)
-        if away is not None and away.place and away.hops > message.hops:
-            return [Send(client, Moved(number, attempt, node, away.place, away.hops))]
-        return [Send(client, Leg(number, attempt, node, trail))]
+        """A client lacks a leg. If that is still on its way, this answer comes behind it."""
+        task_id = TaskId(message.client, message.number, message.attempt, message.node)
+        return [Send(message.client, self._past.leg(task_id, message.hops))]
 
     def _is_with_others(self, task: Task, targets: tuple[int, ...], sent: Outputs) -> bool:
         """Whether to leave it to the tasks that this one feeds to say what became of it: they are here, and

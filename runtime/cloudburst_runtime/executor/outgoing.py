@@ -106,7 +106,7 @@ def link_trigger(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
     assert known is not None
     step = step_of(task, outcome, executor, None)
     if len(inputs) == 1:  # `conclude` and `_trail` in one
-        source, task.trail = inputs[0].source, inputs[0].trail
+        source = inputs[0].source
         trail = grown(inputs[0].trail, step, source if known.links[source] else None)
     else:
         conclude(task, step)

@@ -16,7 +16,7 @@ from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.outgoing import Outputs
 from cloudburst_runtime.executor.tasks import Attempt, Away, Finished
 from cloudburst_runtime.ids import PeerName, TaskId
-from cloudburst_runtime.messages import Cancel, Gone, Message, Moved, Result, Trail, Trigger
+from cloudburst_runtime.messages import Cancel, Gone, Leg, Message, Moved, Result, Trail, Trigger
 from cloudburst_runtime.wire import pack, unpack
 
 Kept: TypeAlias = Finished | Result | bytes
@@ -72,6 +72,13 @@ class Past:
         if self._cancelled and task_id[:3] in self._cancelled:
             return []
         return [] if self._gone and task_id.client in self._gone else None
+
+    def leg(self, task_id: TaskId, hops: int) -> Moved | Leg:
+        """For a client that knows of so many handovers: where the task went since, or else what is kept."""
+        away = self.moved.get(task_id)
+        if away is not None and away.place and away.hops > hops:
+            return _moved(task_id, away)
+        return Leg(task_id.number, task_id.attempt, task_id.node, self.legs.get(task_id))
 
     def has_dropped(self, task_id: TaskId) -> bool:
         """Whether a task was finished here, and its outcome was not kept; or went to one that is gone."""
