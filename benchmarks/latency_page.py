@@ -203,7 +203,7 @@ WHY = {
     "a cancel can leave it half imported for good",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "more keys": "a call touches no key; the time differs with which processes share a core",
-    "largest DAGs": "no message grows with the DAG by more than a byte for each node "
+    "largest DAGs": "a trigger grows with the DAG by a byte and a bit for each node "
     "(`tests/test_trails.py`); the time differs with which processes share a core",
     "small key": "it is the key, its value, its version and their entries in the store's tables",
     "get inside": "no message is sent: the key is looked up, its version noted, and its value unpickled",
