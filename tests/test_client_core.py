@@ -623,6 +623,16 @@ def test_a_race_that_moved_needs_the_executor_that_its_late_inputs_still_go_to(b
     assert messages(bench.tell("node", Revoke(9, [], leaving=["e4"]))) == [("node", Revoked(9))]
 
 
+def test_what_is_sent_again_has_the_inputs_of_a_race_go_where_it_began(bench):
+    """Only those who have handed it on know whether an input has gone along."""
+    args = {name: Args(encode(((1,), {}))) for name in "ab"}
+    bench.running(1, "race", places=("e1", "e2", "e3"), args=args, retries=1)
+    bench.tell("e3", Moved(1, 0, 2, "e4", 1))
+    bench.tell("e4", Moved(1, 0, 2, "e5", 2))
+    [(peer, call)] = messages(bench.tell("e2", Unknown(1, 0, 1)))
+    assert (peer, call.header.place(2)) == ("e2", "e3")
+
+
 def test_a_task_on_its_way_to_an_executor_that_had_retired_costs_no_retry(bench):
     """It left with nothing to do, so the task has not run; the word that it moved came after all else."""
     bench.running(1, retries=0)

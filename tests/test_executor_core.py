@@ -670,28 +670,50 @@ def test_a_race_goes_with_the_inputs_that_there_are_and_the_others_follow(bench)
     overtaken.call(8)
     overtaken.tell("e1", late)
     overtaken.tell("e1", given)
+    overtaken.tell("e1", late)  # as a probe has it sent again
     assert len(overtaken.core.tasks[given.header.task(2)].unused) == 2
+
+
+def test_what_a_race_has_tried_is_not_tried_again_where_its_handover_was_lost(bench):
+    bench.trigger(1, 0, 2, "a", RACE)
+    bench.ran(invalid=True)
+    bench.call(9)
+    bench.trigger(1, 1, 2, "b", RACE)
+    assert one(shed(bench, "e2"), Handover)[1].used == [0]
+    _, repeated = one(bench.trigger(1, 0, 2, "a", RACE), Trigger)
+    other = Bench()
+    assert other.tell("e1", repeated) == []
+    assert other.core.tasks == {}
+
+
+def test_a_task_whose_way_back_was_lost_does_not_begin_anew_after_a_probe(bench):
+    bench.call(9)
+    bench.trigger(1, 0, 2, "a", RACE)
+    _, given = one(shed(bench, "e2"), Handover)
+    assert messages(bench.tell("c1", Probe(given.header, 2, 2, 2))) == [("c1", Unknown(1, 0, 2))]
+    bench.trigger(1, 0, 2, "a", RACE)
+    assert given.header.task(2) not in bench.core.tasks
 
 
 def test_a_race_that_an_input_has_overtaken_stays_until_its_handover_comes(bench):
     """Its next handover would have a number that the client knows already, and takes no notice of."""
     bench.call(9)
     header = Header("c1", 1, 0, RACE, ["e2", "e3", "e2"])
-    bench.tell("e2", Trigger(header, 1, 2, encode("b"), {}))
+    bench.tell("e2", Trigger(header, 1, 2, encode("b"), {}, hops=1))
     assert messages(shed(bench, "e3"), Handover) == []
     bench.tell("e2", Handover(header, 2, None, [Trigger(header, 0, 2, encode("a"), {})], {}, 1))
     assert one(shed(bench, "e3"), Handover)[1].hops == 2
 
 
-def test_an_input_follows_a_race_once_for_each_question(bench):
+def test_an_input_follows_a_race_forwards_alone(bench):
     """Where the handover back is lost, each of two executors takes the task to be with the other."""
     bench.call(9)
     bench.trigger(1, 0, 2, "a", RACE)
     shed(bench, "e2")
     _, late = one(bench.trigger(1, 1, 2, "b", RACE), Trigger)
-    assert messages(bench.tell("e2", late), Trigger) == []
-    late.asked = 2
-    assert one(bench.tell("e3", late), Trigger)[0] == "e2"
+    assert late.hops == 1
+    assert messages(bench.tell("e2", msgspec.structs.replace(late, hops=2)), Trigger) == []
+    assert one(bench.tell("e3", msgspec.structs.replace(late, asked=2, hops=0)), Trigger)[0] == "e2"
 
 
 def test_a_task_that_went_to_a_lost_executor_is_gone(bench):

@@ -69,6 +69,7 @@ REGRESSIONS = (
     1402,  # a race whose handover was lost went back under the same number, and an input to and fro
     1991,
     2179,
+    2302,  # a race whose handover was lost tried an input again that had followed it
 )
 
 LEVEL_REGRESSIONS = (

@@ -1240,6 +1240,7 @@ class Trigger(Wire, tag=61):
 
     ``failure`` instead of a value only goes to MULTIEXEC nodes, which can do without one input.
     ``asked``: 0 the first time; else it was sent before, and is sent again to answer that question (`Probe`).
+    ``hops``: it follows a MULTIEXEC task, behind the `Handover` of this number; 0: it comes from its source.
     """
 
     header: Header
@@ -1249,6 +1250,7 @@ class Trigger(Wire, tag=61):
     trail: Trail
     failure: Failure | None = None
     asked: int = 0
+    hops: int = 0
 
 
 class Input(Wire):

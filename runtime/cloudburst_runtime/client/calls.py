@@ -159,8 +159,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     ahead
         Of a single task that was handed over: the client's first call that was there, by number; 0: none.
     relays
-        Executors that a MULTIEXEC task of the present attempt has left: its late inputs still go there, and
-        are sent after it.
+        MULTIEXEC nodes of the present attempt, and the executors that their tasks have left, in this order:
+        late inputs still go to the first, and are sent after the task.
     """
 
     number: int
@@ -199,7 +199,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     turn: int = 0
     came: int = 0
     ahead: int = 0
-    relays: tuple[PeerName, ...] = ()
+    relays: tuple[tuple[int, PeerName], ...] = ()
     arrived: tuple[Result, ...] = ()
     numbers: Mapping[str, Numbers] = _NOTHING
     legs: Legs | None = None
@@ -223,7 +223,11 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
 
     def needs(self, executor: PeerName) -> bool:
         """Whether the attempt that is under way cannot do without this executor."""
-        return self.header is not None and (executor in self.header.schedule or executor in self.relays)
+        if self.header is None:
+            return False
+        if self.relays and any(executor == relay for _, relay in self.relays):
+            return True
+        return executor in self.header.schedule
 
 
 def plan_key(plan: Plan) -> LeaseKey:

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from itertools import islice, takewhile
 from typing import Any
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Observed, OwnedCall
 from cloudburst_runtime.client.dispatch import Dispatcher, again, aim, starts
@@ -244,7 +246,7 @@ class Recovery:
             return []
         assert call.held is not None
         if call.held.multiexec and call.held.lease.plan.nodes[message.node].invalid is not None:
-            call.relays = (*call.relays, header.schedule[message.node])
+            call.relays = (*call.relays, (message.node, header.schedule[message.node]))
         call.moved = {**call.moved, message.node: message.hops}
         self._moves = call.came = self._moves + 1
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
@@ -272,8 +274,7 @@ class Recovery:
         if found is None or found[0].awaits_legs:
             return []
         call, header = found
-        assert call.held is not None
-        sends = [send for send in starts(call, header, call.held) if aim(send) == message.node]
+        sends = [send for send in _starts_again(call, header) if aim(send) == message.node]
         if message.node in call.moved or not sends:
             return self._try_again(call, "a task was lost between two executors", False, now)
         return sends
@@ -337,6 +338,16 @@ class Recovery:
         return effects
 
 
+def _starts_again(call: OwnedCall, header: Header) -> Effects:
+    """What began the attempt. Inputs of a MULTIEXEC task go where it began, however it has moved: each
+    executor on its way sends them behind its handover, which says what has been tried."""
+    assert call.held is not None
+    schedule = list(header.schedule)
+    for node, executor in reversed(call.relays):
+        schedule[node] = executor
+    return starts(call, replace(header, schedule=schedule), call.held)
+
+
 def _probes_of(call: OwnedCall, header: Header) -> Effects:
     """To the tasks that got a `Call` and to those that moved; their executors ask after what these feed.
 
@@ -351,7 +362,7 @@ def _probes_of(call: OwnedCall, header: Header) -> Effects:
         ]
     assert call.held is not None
     if call.pinned:
-        sends = starts(call, header, call.held)
+        sends = _starts_again(call, header)
         pinned = [again(send, call.asked) for send in sends if type(send.message) is Trigger]
         nodes = dict.fromkeys([*(aim(send) for send in sends if type(send.message) is Call), *call.moved])
     else:

@@ -53,7 +53,6 @@ class Past:
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min)
-        self._followed: BoundedDict[tuple[TaskId, int, int, int], bool] = BoundedDict(entries_min)
         self._answered: BoundedDict[Attempt, tuple[int, int]] = BoundedDict(entries_min)
         """The latest question, and as bits the nodes that have answered it."""
 
@@ -99,13 +98,10 @@ class Past:
         self._answered[attempt] = asked, answered | node
         return True
 
-    def follows(self, task_id: TaskId, away: Away, trigger: Trigger) -> bool:
-        """Whether this input is yet to be sent after a task that went away. If that was handed back and lost,
-        the input comes back from there, and would go to and fro for ever."""
-        errand = task_id, away.hops, trigger.source, trigger.asked
-        is_new = errand not in self._followed
-        self._followed[errand] = True
-        return is_new
+    def is_due_back(self, task_id: TaskId, hops: int) -> bool:
+        """Whether the handover of this number, which was to here, is later than the one that took it away."""
+        away = self.moved.get(task_id)
+        return away is not None and away.hops < hops
 
     def may_be_done(self, task_id: TaskId) -> bool:
         """Whether a task of which nothing is known may have been finished here, or moved, long ago."""
@@ -136,9 +132,8 @@ class Past:
         return _moved(task_id, away)
 
     def come_back(self, task_id: TaskId, hops: int) -> None:
-        """Somebody knows of ``hops`` handovers: if that is more than were known here, it was to come back."""
-        away = self.moved.get(task_id)
-        if away is not None and away.hops < hops:
+        """The handover of this number has come: unless it is a repetition, the task is away no more."""
+        if self.is_due_back(task_id, hops):
             del self.moved[task_id]
 
     def cancel(self, message: Cancel) -> None:

@@ -33,7 +33,6 @@ from cloudburst_runtime.messages import (
     Triggers,
     Unknown,
 )
-from cloudburst_runtime.trails import merged
 from cloudburst_runtime.values import is_lost
 from cloudburst_runtime.vectors import joined
 
@@ -216,23 +215,31 @@ class Reception:
         task_id = header.task(message.target)
         task = self._tasks.get(task_id)
         if task is None:
+            if self._is_ahead(message, task_id):
+                return []
             answer = self._answer(task_id, header, message.asked, now)
             if answer is not None:
                 return answer + self._send_after(message, task_id)
             task = self._new_task(task_id, header)
-            task.may_move = header.place(message.target) == self._name
         if message.source in task.triggers:
             return []
         self._take_input(task, message, now)
         return self._waiting.advance(task, now)
+
+    def _is_ahead(self, message: Trigger, task_id: TaskId) -> bool:
+        """Whether an input is here before the task that it follows, which alone knows if it was tried.
+
+        Both come the same way, so the task was lost. If it comes after all, a probe brings the input again.
+        """
+        hops, past = message.hops, self._past
+        return hops > 0 and (past.reply(task_id) is None or past.is_due_back(task_id, hops))
 
     def _send_after(self, message: Trigger, task_id: TaskId) -> Effects:
         """A MULTIEXEC node's task goes elsewhere with the inputs that there are: the others follow it."""
         away, known = self._past.moved.get(task_id), self._catalog.plan(message.header.plan)
         if away is None or known is None or known.plan.nodes[message.target].invalid is None:
             return []
-        is_due = away.place and self._past.follows(task_id, away, message)
-        return [sending(away.place, message)] if is_due else []
+        return [sending(away.place, replace(message, hops=away.hops))] if away.place else []
 
     def on_triggers(self, message: Triggers, now: Millis) -> Effects:
         """Several inputs of one task, which one executor sends at once."""
@@ -258,10 +265,9 @@ class Reception:
             return []
         task.started = True
         task.args = message.args
-        task.hops, task.may_move = message.hops, True
-        task.trail = merged([message.trail, task.trail or {}])  # it may have run on an input that came first
+        task.hops, task.trail = message.hops, message.trail
         for trigger in message.inputs:
-            if trigger.source not in task.triggers:  # an input that was sent after it may have overtaken it
+            if trigger.source not in task.triggers:  # else it was sent again to where the client had heard of
                 self._take_input(task, trigger, now, trigger.source not in message.used)
         self._load.helps()
         return self._waiting.advance(task, now)
@@ -296,13 +302,12 @@ class Reception:
         task_id = header.task(node)
         task = self._tasks.get(task_id)
         if task is None:
-            was_here = task_id in self._past.moved
-            self._past.come_back(task_id, message.hops)  # it was to, should that have been lost
-            answer = self._answer(task_id, header, message.asked, now)
-            if answer is not None:
-                return answer
-            if message.hops and not was_here:
-                return self._let_arrive(message, now)
+            if not self._past.is_due_back(task_id, message.hops):
+                answer = self._answer(task_id, header, message.asked, now)
+                if answer is not None:
+                    return answer
+                if message.hops:
+                    return self._let_arrive(message, now)
         elif message.source is not None and message.source not in task.triggers:
             return [Send(task_id.client, Gone(task_id.number, task_id.attempt, message.source))]
         elif task.started or (task.triggers and not header.is_fixed(node)):

@@ -175,14 +175,14 @@ class Runner:
         return self._load.waits(now)
 
     def give_away(self, places_max: int) -> list[Task]:
-        """Take up to so many tasks out of the queue that can go elsewhere.
+        """Take up to so many tasks out of the queue, to go elsewhere.
 
         Those of other functions than the one that they wait for go first, as they may be quicker.
         """
         running = self.running[0].function if self.running else None
         take = self.queue.take
-        others = take(places_max, lambda task: task.may_move and task.function is not running, AHEAD_MAX)
-        return others + take(places_max - len(others), lambda task: task.may_move, places_max + AHEAD_MAX)
+        others = take(places_max, lambda task: task.function is not running, AHEAD_MAX)
+        return others + take(places_max - len(others), lambda task: True, places_max + AHEAD_MAX)
 
     def validate(self) -> None:
         """Assert what must hold between events."""

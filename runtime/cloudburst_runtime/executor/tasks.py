@@ -129,8 +129,6 @@ class Task(msgspec.Struct, eq=False, gc=False):
     mailbox: list[tuple[str, Value]] = []
     cancelled: bool = False
     hops: int = 0
-    may_move: bool = True
-    """Not while only an input has followed it here: without its `Handover`, its ``hops`` are not known."""
     progress: tuple[float, str] = (0.0, "")
     printed: tuple[str, str] = ("", "")
     session: Session | None = None
