@@ -27,6 +27,7 @@ from cloudburst_nb.records.format import (
 )
 from cloudburst_nb.records.showing import show
 from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.lattices.wrap import detached, is_lost, plain, reveal
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Seen, Step
 from cloudburst_runtime.values import Value, decode
@@ -34,7 +35,7 @@ from cloudburst_runtime.values import Value, decode
 LOST = Kept("lost")
 """A value in shared memory that was given to another value before it could be looked into."""
 
-_pack = msgspec.msgpack.Encoder().encode
+_pack = msgspec.msgpack.Encoder(enc_hook=encodable).encode
 
 
 class Keeper:

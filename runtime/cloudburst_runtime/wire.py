@@ -10,9 +10,10 @@ from typing import Any
 
 import msgspec
 
+from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.messages import Message
 
-_encoder = msgspec.msgpack.Encoder()
+_encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
 _decoder: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(Message)
 
 pack = _encoder.encode

@@ -32,6 +32,7 @@ from cloudburst_runtime.anna.past import BESIDE
 from cloudburst_runtime.anna.stored import Cold, Stored, type_of
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.lattices.wrap import plain
 from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec, Met, Papers
 from cloudburst_runtime.vectors import Vector
@@ -48,7 +49,7 @@ _sums = struct.Struct(
     "<III"
 )  # checksum of what follows and the place, length of the head, checksum of the value
 _seq = struct.Struct(">Q")
-_encoder = msgspec.msgpack.Encoder()
+_encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
 
 
 class Damaged(Exception):

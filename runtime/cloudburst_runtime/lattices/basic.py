@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any, ClassVar, Self, TypeAlias
 
 from cloudburst_runtime.canonical import from_canonical
@@ -9,10 +10,11 @@ from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.values import Value
 
 from .base import Lattice
+from .layers import updated
 
 Number: TypeAlias = int | float
 
-COUNTED_MIN = 1_000
+COUNTED_MIN = 16
 """Sets and maps with more elements than this remember how many bytes they have."""
 
 
@@ -76,21 +78,23 @@ class Priority(Lattice, tag="priority", frozen=True, array_like=True):
 class _Elements(Lattice, frozen=True, array_like=True, dict=True):
     """Elements that only become more.
 
-    They are canonical bytes, held as the keys of a dict: a frozenset would reach the wire in an order that
-    differs per hash seed. How many bytes many of them have is counted once, and goes on from set to set.
+    They are canonical bytes, held as the keys of a dict (`layers`): a frozenset would reach the wire in an
+    order that differs per hash seed. How many bytes many of them have is counted once, and goes on from set
+    to set.
     """
 
-    elements: dict[bytes, None] = {}  # noqa: RUF012
+    elements: Mapping[bytes, None] = {}
 
     def merge(self, other: Self) -> Self:
-        merged = type(self)(self.elements | other.elements)
+        merged = type(self)(updated(self.elements, other.elements))
         if len(merged.elements) > COUNTED_MIN:
             new = sum(len(element) for element in other.elements if element not in self.elements)
             merged.__dict__["counted"] = self.nbytes + new
         return merged
 
     def __le__(self, other: Self) -> bool:
-        return self.elements.keys() <= other.elements.keys()
+        mine, theirs = self.elements, other.elements
+        return len(mine) <= len(theirs) and all(map(theirs.__contains__, mine))
 
     def _distinct(self) -> set[Any]:
         """The elements as Python sees them: ``1``, ``1.0`` and ``True`` are one."""

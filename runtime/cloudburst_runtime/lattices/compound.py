@@ -7,7 +7,7 @@ key before they heard of each other, both are kept, in a `Mixed`, until somebody
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from cloudburst_runtime.canonical import from_canonical
@@ -20,6 +20,7 @@ from .basic import COUNTED_MIN, LWW, Bool, Max, Min, OrderedSet, Priority, SetLa
 from .causal import Causal
 from .counters import Counter, Grow, VectorClock
 from .custom import Custom
+from .layers import flat, updated
 
 K = TypeVar("K", bytes, str)
 
@@ -32,7 +33,7 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
 
     name: ClassVar[str] = "map"
 
-    entries: dict[bytes, AnyLattice] = {}  # noqa: RUF012
+    entries: Mapping[bytes, AnyLattice] = {}
 
     def merge(self, other: MapLattice) -> MapLattice:
         merged = MapLattice(_key_by_key(self.entries, other.entries))
@@ -107,7 +108,7 @@ def _together(key: Any, mine: Any, theirs: Any) -> Any:
     if isinstance(mine, Counter | Grow):
         return mine.plus(theirs)
     if isinstance(mine, MapLattice):
-        parts = dict(mine.entries)
+        parts = dict(flat(mine.entries))
         for name, part in theirs.entries.items():
             parts[name] = _together(from_canonical(name), parts[name], part) if name in parts else part
         return MapLattice(parts)
@@ -186,15 +187,12 @@ def newest(lattice: AnyLattice | None) -> Micros:
     return 0
 
 
-def _key_by_key(mine: dict[K, AnyLattice], theirs: dict[K, AnyLattice]) -> dict[K, AnyLattice]:
+def _key_by_key(mine: Mapping[K, AnyLattice], theirs: Mapping[K, AnyLattice]) -> Mapping[K, AnyLattice]:
     """Both, with the least upper bound under each key that both have."""
-    merged = dict(mine)
-    for key, part in theirs.items():
-        merged[key] = lub(merged[key], part) if key in merged else part
-    return merged
+    return updated(mine, {key: lub(mine[key], part) if key in mine else part for key, part in theirs.items()})
 
 
-def _all_below(mine: dict[K, AnyLattice], theirs: dict[K, AnyLattice]) -> bool:
+def _all_below(mine: Mapping[K, AnyLattice], theirs: Mapping[K, AnyLattice]) -> bool:
     return all(below(part, theirs.get(key)) for key, part in mine.items())
 
 

@@ -17,12 +17,14 @@ import msgspec
 from cloudburst_runtime.lattices.base import Lattice
 from cloudburst_runtime.lattices.compound import below, lub
 
+from .layers import encodable
+
 T = TypeVar("T", bound=Lattice)
 
 
 def exact(element: object) -> str:
     """A text that is equal exactly if two elements are: dict order aside, types included."""
-    return repr(_ordered(msgspec.msgpack.decode(msgspec.msgpack.encode(element))))
+    return repr(_ordered(msgspec.msgpack.decode(msgspec.msgpack.encode(element, enc_hook=encodable))))
 
 
 def _ordered(plain: Any) -> Any:
