@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from typing import Any
 
 import pytest
 
@@ -300,6 +301,31 @@ def test_parallel_steps_do_not_see_a_part_each(cluster):
     assert op not in cluster.replies
     assert isinstance(cluster.told[-1], Astray)
     assert cluster.told[-1].due == dict.fromkeys(("x", "y"), Due((stamp, "c9"), "c9.1"))
+
+
+def test_a_step_at_the_home_does_not_decide_while_its_executor_decides_for_another(cluster):
+    """User code looks at what is at hand without the lock, under which the recalls of others are served."""
+    cluster.outside("y", "old", 1)
+    cluster.tell("c9", "node", Put(2, "x", Atomic(10**12, "c9", encode("new"), "c9.1", ("x", "y"))))
+    cluster.start("lww", number=7)
+    assert cluster.get("e1", "x") == "new"
+    cluster.end("e1", Failure("user", "only to have the key cached"))
+    cluster.start("atomic", DIAMOND, schedule=("e1", "e1", "e3", "e4"))
+    cluster.end("e1")
+    operations = cluster.executors["e1"].operations
+    goes, read = operations.snapshots.admission.goes, []
+
+    def and_then_the_other(*arguments: Any) -> bool:
+        went = goes(*arguments)
+        operations.snapshots.admission.goes = goes
+        read.append(cluster.get("e3", "y"))
+        return went
+
+    operations.snapshots.admission.goes = and_then_the_other
+    at_once = operations.levels.peek(cluster.running("e1"), "x")
+    operations.snapshots.admission.goes = goes
+    assert (at_once, read) == (None, [])
+    assert [cluster.get("e1", "x"), cluster.replies.get(cluster.ask("e3", "read", ["y"]))] == ["new", None]
 
 
 # ---------------------------------------------------------------- what an executor leaves when it ends

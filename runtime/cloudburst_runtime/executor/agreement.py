@@ -218,6 +218,15 @@ class Agreement:
             return contested and session.home == self._name and not self._is_alone(task)
         return not (self.is_free(task, key) and unchanged(entry, session.start))
 
+    def at_once(self, task: Task, session: Session, key: str, entry: Entry) -> bool:
+        """Whether user code may fix this entry in its own thread, while others are answered in another one.
+
+        At ``atomic`` what is fixed for those might not go with it.
+        """
+        if session.level == "atomic":
+            return self._is_alone(task)
+        return not self.asks(task, session, key, entry)
+
     def decides(self, task: Task) -> bool:
         """Whether what this task reads first may be fixed at this executor."""
         assert task.session is not None, task

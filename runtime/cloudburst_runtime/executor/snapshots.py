@@ -118,7 +118,7 @@ class Snapshots:
         entry = found or self._cache.peek(key, task.floor)
         if entry is None:
             return None
-        if session.home and found is None and self.agreement.asks(task, session, key, entry):
+        if session.home and found is None and not self.agreement.at_once(task, session, key, entry):
             return None
         if session.level == "atomic" and not self.admission.goes(session, attempt, key, entry):
             return None
