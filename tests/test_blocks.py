@@ -13,9 +13,10 @@ from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import Forget
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
+from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Entry, Failure, Get, GetVersion, History
-from cloudburst_runtime.values import decode
+from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.blocks_world import Desk, part, published
 
@@ -176,7 +177,7 @@ def test_the_next_block_does_not_read_backwards(desk):
 def test_what_a_session_remembers_of_the_blocks_before_is_bounded():
     block = Block()
     for number in range(DUE_MAX + 9):
-        block.take(f"k{number}", Entry(0, part(5, f"k{number}", f"j{number}")))
+        block.take(f"k{number}", Entry(0, part(5 + number, f"k{number}", f"j{number}")))
     assert len(block.due) == 2 * (DUE_MAX + 9), "all of its own block"
     block.begin()
     assert len(block.due) == DUE_MAX
@@ -283,3 +284,21 @@ def test_no_block_reads_a_part_of_what_was_published_together(steps):
         for key, stamp in seen.items():
             parts = commits.get(stamp, ())
             assert all(seen.get(other, stamp) >= stamp for other in parts), (key, seen)
+
+
+# ---------------------------------------------------------------- a transaction is looked at once, unless
+
+
+def test_a_key_that_was_excused_and_read_as_it_was_tears_the_rest_of_its_transaction():
+    block, written = Block(), Entry(0, part(20, "x", "y", "z"))
+    block.take("x", written)
+    block.excuse("y")
+    block.take("y", Entry(0, part(10, "y")))
+    assert block.torn("z", written) == "y"
+
+
+def test_so_does_a_write_of_the_block_that_is_older_and_was_acknowledged_late():
+    block, written = Block(), Entry(0, part(20, "x", "y", "z"))
+    block.take("x", written)
+    block.wrote("y", Entry(0, LWW(10, "c1", encode("mine"))))
+    assert block.torn("z", written) == "y"

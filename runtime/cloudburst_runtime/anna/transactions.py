@@ -41,7 +41,33 @@ def dues(entry: Entry) -> dict[str, Due]:
     part = published(entry)
     if part is None:
         return {}
-    return {key: Due((part.stamp, part.writer), part.transaction) for key in part.keys}
+    return dict.fromkeys(part.keys, Due(part.when, part.transaction))
+
+
+def owe(owed: dict[str, Due], key: str, due: Due) -> bool:
+    """Let a key be due this, if that is more than it was; whether it is.
+
+    Examples
+    --------
+    >>> owed = {"k": Due((7, "e1"), "c1.1")}
+    >>> owe(owed, "k", Due((5, "e1"), "c1.0")), owe(owed, "k", Due((9, "e1"), "c1.2"))
+    (False, True)
+    """
+    before = owed.get(key)
+    is_more = before is None or before.order < due.order
+    if is_more:
+        owed[key] = due
+    return is_more
+
+
+def note(owed: dict[str, Due], noted: dict[Order, None], entry: Entry) -> None:
+    """An entry was read: what that makes due, unless its transaction is among those that were ``noted``."""
+    part = published(entry)
+    if part is None or part.when in noted:
+        return
+    for key, due in dues(entry).items():
+        owe(owed, key, due)
+    noted[part.when] = None
 
 
 def record_key(transaction: str) -> str:

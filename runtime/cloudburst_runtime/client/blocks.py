@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from cloudburst_runtime.anna.transactions import dues, order_of, published
+from cloudburst_runtime.anna.transactions import dues, order_of, owe, published
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import Due, Entry
@@ -58,6 +58,8 @@ class Block:
         self._after: dict[str, Due] = {}
         self._unsure: dict[str, None] = {}
         """The keys that may not be in the store yet as they are due."""
+        self._whole: dict[Order, None] = {}
+        """Transactions of which all is due, and nothing was read as it was before."""
 
     def begin(self) -> None:
         """The session is entered: what was read before is not repeated."""
@@ -65,7 +67,7 @@ class Block:
             self._owe(key, due)
         self.due = dict(list(self.due.items())[-DUE_MAX:])
         self._unsure = {key: None for key in self._unsure if key in self.due}
-        self.kept, self._first, self._own, self._after = {}, {}, {}, {}
+        self.kept, self._first, self._own, self._after, self._whole = {}, {}, {}, {}, {}
 
     # ------------------------------------------------------------ what may be read
 
@@ -81,20 +83,33 @@ class Block:
         part = published(entry)
         if part is None or len(part.keys) < 2:
             return None
-        if part.transaction in self._own or key in self.kept:
+        if part.transaction in self._own or part.when in self._whole or key in self.kept:
             return None
-        order = (part.stamp, part.writer)
+        order = part.when
         return next((name for name in part.keys if self._first.get(name, order) < order), None)
 
     def take(self, key: str, entry: Entry) -> Entry:
         """The block reads a key, and this goes with what it has read; returns what it is to see."""
         if key in self.kept:
             return self.kept[key]
+        if self.late(key, entry) is not None:  # a write of its own, which took long to be acknowledged
+            self._whole = {}
         self.kept[key] = entry
         self._first.setdefault(key, order_of(entry))
-        for name, due in (dues(entry) or {key: Due(order_of(entry), PLAIN)}).items():
-            self._owe(name, due, is_stored=due.transaction == PLAIN)
+        part = published(entry)
+        if part is None or not part.keys:
+            self._owe(key, Due(order_of(entry), PLAIN), is_stored=True)
+        elif part.when not in self._whole:
+            for name, due in dues(entry).items():
+                self._owe(name, due)
+            self._whole[part.when] = None
         return entry
+
+    def excuse(self, key: str) -> None:
+        """What the key is due cannot be had any more."""
+        self.due.pop(key, None)
+        self._unsure.pop(key, None)
+        self._whole = {}
 
     # ------------------------------------------------------------ what the block does
 
@@ -116,17 +131,17 @@ class Block:
                 self.kept.pop(key, None)
                 self._owe(key, due, is_stored=succeeded)
             elif later:
-                _raise(self._after, key, due)
+                owe(self._after, key, due)
             else:
                 self._owe(key, due)
 
     def unsure(self) -> Iterator[tuple[str, Due]]:
         """What is due, and may not be in the store yet. The rest any call of this client finds, for it reads
         no less than the client has seen (its *floor*); so it need not be told of all that a block wrote."""
-        return ((key, self.due[key]) for key in self._unsure if key in self.due)
+        return ((key, self.due[key]) for key in self._unsure)
 
     def _owe(self, key: str, due: Due, is_stored: bool = False) -> None:
-        if not _raise(self.due, key, due):
+        if not owe(self.due, key, due):
             return
         if is_stored:
             self._unsure.pop(key, None)
@@ -139,14 +154,5 @@ def onward(blocks: Iterable[Block]) -> dict[str, Due]:
     dues: dict[str, Due] = {}
     for block in blocks:
         for key, due in block.unsure():
-            _raise(dues, key, due)
+            owe(dues, key, due)
     return dues
-
-
-def _raise(dues: dict[str, Due], key: str, due: Due) -> bool:
-    """Whether this is more than the key was due."""
-    before = dues.get(key)
-    is_more = before is None or before.order < due.order
-    if is_more:
-        dues[key] = due
-    return is_more

@@ -148,7 +148,7 @@ class ClientSession:
     def excuse(self, key: str) -> None:
         """What the key is due cannot be had any more."""
         for block in self.blocks:
-            block.due.pop(key, None)
+            block.excuse(key)
 
     def _repeated(self, key: str) -> Entry | None:
         kept = (block.kept.get(key) for block in self.blocks)

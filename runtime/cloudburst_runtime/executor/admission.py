@@ -56,9 +56,9 @@ class Admission:
         """Whether an entry may be read after what the attempt has read, as it is."""
         if session is None or session.level != "atomic":
             return True
-        others = self._kept.read(attempt)
-        late = atomic.due(session, others, key, entry) is not None
-        return not late and not atomic.fractured(session, others, key, entry)
+        read = self._kept.read(attempt)
+        late = atomic.due(session, read, key, entry) is not None
+        return not late and not atomic.fractured(session, read, key, entry)
 
     def admit(
         self,

@@ -17,20 +17,21 @@ Fault-Tolerance Shim for Serverless Computing" (EuroSys 2020).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any, NamedTuple, TypeAlias
 
-from cloudburst_runtime.anna import sessions
+from cloudburst_runtime.anna import transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
-from cloudburst_runtime.anna.transactions import dues, order_of, record_key
+from cloudburst_runtime.anna.transactions import dues, order_of, published, record_key
 from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.errors import StorageFull
+from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, MapLattice
-from cloudburst_runtime.lattices.causal import NEVER
+from cloudburst_runtime.lattices.causal import NEVER, Order
 from cloudburst_runtime.lattices.compound import takes_plain
 from cloudburst_runtime.messages import TAKEN, WAITS, Due, Entry, Failure, Session
 from cloudburst_runtime.values import Value
@@ -53,27 +54,40 @@ RESULT = canonical(("result",))
 # ---------------------------------------------------------------- what goes with what
 
 
-def due(session: Session, others: Iterable[tuple[str, Entry]], key: str, entry: Entry) -> Due | None:
+def due(session: Session, read: Read, key: str, entry: Entry) -> Due | None:
     """What the key is due after what was read, if that is later than the entry."""
-    wanted = session.due.get(key)
-    for _, read in others:
-        found = dues(read).get(key)
-        if found is not None and (wanted is None or found.order > wanted.order):
-            wanted = found
+    wanted, found = session.due.get(key), read.due.get(key)
+    if found is not None and (wanted is None or found.order > wanted.order):
+        wanted = found
     return wanted if wanted is not None and wanted.order > order_of(entry) else None
 
 
-def fractured(session: Session, others: Iterable[tuple[str, Entry]], key: str, entry: Entry) -> bool:
-    """Whether the entry's transaction wrote a key that was read as it was before."""
-    wrote = dues(entry)
-    read = {name: fix.order or NEVER for name, fix in session.fixed.items()}
-    read.update((name, order_of(other)) for name, other in others)
-    return any(name in read and read[name] < wanted.order for name, wanted in wrote.items() if name != key)
+def fractured(session: Session, read: Read, key: str, entry: Entry) -> bool:
+    """Whether the entry's transaction wrote a key that was read as it was before.
+
+    Not if something else of it was read: that went with what was before it, and has made the rest `due`.
+    """
+    part = published(entry)
+    if part is None or part.when in read.transactions:
+        return False
+    orders = (_order_read(session, read, name) for name in part.keys if name != key)
+    return any(order is not None and order < part.when for order in orders)
 
 
-def note(session: Session, entry: Entry) -> None:
-    """The session has read this entry."""
-    session.due = sessions.latest(session.due, dues(entry))
+def _order_read(session: Session, read: Read, key: str) -> Order | None:
+    """When that was written which the attempt has read of a key; None if it has read nothing."""
+    entry, fix = read.get((key, ())), session.fixed.get(key)
+    if entry is not None:
+        return order_of(entry)
+    return None if fix is None else fix.order or NEVER
+
+
+def note(task: Task, entry: Entry) -> None:
+    """The task has read this entry, or published it."""
+    assert task.session is not None
+    if task.noted is None:
+        task.noted = {}
+    transactions.note(task.session.due, task.noted, entry)
 
 
 def _mismatch(keys: list[str], entries: list[Entry]) -> Failure | None:
@@ -197,7 +211,7 @@ class Publishing:
         some = next((part for part in record.entries.values() if isinstance(part, Atomic)), None)
         rest = _Rest(key, record, () if some is None else some.keys, self._sync(task))
         if task.session is not None and some is not None:
-            note(task.session, Entry(0, some))
+            note(task, Entry(0, some))
             if result.stamp != task.id.attempt:
                 task.session.committed = dues(Entry(0, some))
 

@@ -122,7 +122,7 @@ class Holder:
             self._served.pop(attempt, None)
         if entry is not None and not self._kept.is_over(attempt):
             where = placed(message.key, message.wrote)
-            entry = self._kept.keep(attempt, where, entry, message.wait)
+            entry = self._kept.keep(attempt, where, entry, message.wait, message.session is not None)
         return [Send(message.sender, Recalled(message.req, _sent(entry, message.plain), due, lost))]
 
     # ------------------------------------------------------------ claims

@@ -13,24 +13,44 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, TypeAlias
 
+from cloudburst_runtime.anna import transactions
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.agreement import ATTEMPTS_KEPT_MIN
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.tasks import Attempt
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import Entry, Kept, Session, UnderWay
+from cloudburst_runtime.lattices.causal import Order
+from cloudburst_runtime.messages import Due, Entry, Kept, Session, UnderWay
 
 Effects = list[Any]
 Place: TypeAlias = tuple[str, tuple[tuple[int, int], ...]]
 """A key, and the call's own writes of it before the read."""
 
 NO_WRITES: dict[int, int] = {}
-NOTHING: dict[Place, Entry] = {}
 
 WANTED_AFTER = 10
 """After so many resend intervals it is asked whether what is kept is still wanted."""
 
 TIMER = "kept"
+
+
+class Read(dict[Place, Entry]):
+    """All that is kept for one attempt.
+
+    Attributes
+    ----------
+    due, transactions
+        At ``atomic``, what that makes due, and the transactions that have published it.
+    """
+
+    __slots__ = ("due", "transactions")
+
+    def __init__(self) -> None:
+        self.due: dict[str, Due] = {}
+        self.transactions: dict[Order, None] = {}
+
+
+NOTHING = Read()
 
 
 def placed(key: str, wrote: dict[int, int]) -> Place:
@@ -70,7 +90,7 @@ class KeptEntries:
     """
 
     def __init__(self, name: PeerName, resend_ms: Millis, unanswered_max: int) -> None:
-        self.entries: BoundedDict[Attempt, dict[Place, Entry]] = BoundedDict(ATTEMPTS_KEPT_MIN)
+        self.entries: BoundedDict[Attempt, Read] = BoundedDict(ATTEMPTS_KEPT_MIN)
         self._name = name
         self._wanted_after = WANTED_AFTER * resend_ms
         self._unanswered_max = unanswered_max
@@ -85,26 +105,28 @@ class KeptEntries:
         """The entry that is kept of a place."""
         return self.entries.get(attempt, NOTHING).get(where)
 
-    def read(self, attempt: Attempt) -> list[tuple[str, Entry]]:
-        """All that is kept for an attempt, by key."""
-        return [(key, entry) for (key, _), entry in self.entries.get(attempt, NOTHING).items()]
+    def read(self, attempt: Attempt) -> Read:
+        """All that is kept for an attempt, not to be changed."""
+        return self.entries.get(attempt, NOTHING)
 
-    def keep(self, attempt: Attempt, where: Place, entry: Entry, waited: bool) -> Entry:
+    def keep(self, attempt: Attempt, where: Place, entry: Entry, waited: bool, is_atomic: bool) -> Entry:
         """Keep an entry unless one is kept already: of a key that did not exist, what was ``waited`` for."""
         kept = self.of(attempt)
         found = kept.setdefault(where, entry)
         if waited and found.lattice is None and entry.lattice is not None:
             found = kept[where] = entry
+        if is_atomic:
+            transactions.note(kept.due, kept.transactions, found)
         return found
 
-    def of(self, attempt: Attempt) -> dict[Place, Entry]:
+    def of(self, attempt: Attempt) -> Read:
         """All that is kept for an attempt, to be added to."""
         kept = self.entries.get(attempt)
-        return self.entries.setdefault(attempt, {}) if kept is None else kept
+        return self.entries.setdefault(attempt, Read()) if kept is None else kept
 
     def drop(self, attempt: Attempt, where: Place) -> None:
         """Keep nothing of this place after all."""
-        self.entries.get(attempt, {}).pop(where, None)
+        self.entries.get(attempt, NOTHING).pop(where, None)
 
     # ------------------------------------------------------------ the end
 

@@ -33,6 +33,8 @@ class Reading(msgspec.Struct):
     op: int
     task: Task
     keys: list[str]
+    distinct: int
+    """How many different keys these are."""
     wait: bool
     found: dict[str, Entry] = {}
     parts: list[int] = []
@@ -107,7 +109,7 @@ class Recalls:
         floor, wait = reading.task.floor, fix and reading.wait
         wrote = dict(place(key, session)[1])
         recall = Recall(self._next_req(), self._name, *attempt, key, wrote, fix, floor, wait)
-        recall.session = _read(session)
+        recall.session = _read(session, key) if fix else None
         if fix and session.start:
             recall.start, recall.beside = session.start, session.beside
             self._claims.give(attempt, key)
@@ -174,8 +176,9 @@ class Recalls:
         return [SetTimer(TIMER, due)]
 
 
-def _read(session: Session) -> Session | None:
-    """At ``atomic``, what the call has read so far."""
+def _read(session: Session, key: str) -> Session | None:
+    """At ``atomic``, what the call has read so far, and what this key is due."""
     if session.level != "atomic":
         return None
-    return Session("atomic", fixed=session.fixed, due=session.due)
+    due = session.due.get(key)
+    return Session("atomic", fixed=session.fixed, due={} if due is None else {key: due})

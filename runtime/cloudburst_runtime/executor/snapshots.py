@@ -132,12 +132,13 @@ class Snapshots:
         session = task.session
         assert session is not None, task
         where = place(key, session) if session.wrote else (key, ())
-        kept = self.keeping.keep(task.id[:3], where, entry, waited)
+        is_atomic = session.level == "atomic"
+        kept = self.keeping.keep(task.id[:3], where, entry, waited, is_atomic)
         before = session.fixed.get(key)
         session.fixed[key] = fix = Fix(kept.version, holder, wrote=None if before is None else before.wrote)
-        if session.level == "atomic":
+        if is_atomic:
             fix.order = transactions.order_of(kept)
-            atomic.note(session, kept)
+            atomic.note(task, kept)
         return kept
 
     def _unfix(self, task: Task, key: str) -> None:
@@ -177,9 +178,10 @@ class Snapshots:
         assert task.session is not None, task
         if task.own is not None and not any(key in task.session.fixed for key in keys):
             return self._pass_on(self._cache.read(op, keys, task.floor, now, wait), now)
-        reading = self._readings[op] = Reading(op, task, keys, wait)
+        distinct = dict.fromkeys(keys)
+        reading = self._readings[op] = Reading(op, task, keys, len(distinct), wait)
         effects: Effects = []
-        for key in dict.fromkeys(keys):
+        for key in distinct:
             entry = self.peek(task, key)
             absent = entry is not None and entry.lattice is None
             if entry is not None and not (wait and absent):
@@ -263,8 +265,8 @@ class Snapshots:
         return self._finish(reading, now)
 
     def _finish(self, reading: Reading, now: Millis) -> Effects:
-        op, complete = reading.op, all(key in reading.found for key in reading.keys)
-        if op not in self._readings or reading.astray or not complete:
+        op = reading.op
+        if op not in self._readings or reading.astray or len(reading.found) < reading.distinct:
             return []
         del self._readings[op]
         return self._conclude(op, [reading.found[key] for key in reading.keys], now)

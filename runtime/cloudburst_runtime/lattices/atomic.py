@@ -43,6 +43,11 @@ class Atomic(Lattice, tag="atomic", frozen=True, array_like=True):
     transaction: str = ""
     keys: tuple[str, ...] = ()
 
+    @property
+    def when(self) -> tuple[Micros, PeerName]:
+        """What all writes have in common that were published together, and no others."""
+        return self.stamp, self.writer
+
     def merge(self, other: Atomic) -> Atomic:
         return other if self._order() < other._order() else self
 
