@@ -38,7 +38,10 @@ class Desk:
         self.req = 10**6
 
     def take(self, event: Any) -> None:
-        for effect in self.core.handle(event, 0.0):
+        self.perform(self.core.handle(event, 0.0))
+
+    def perform(self, effects: list[Any]) -> None:
+        for effect in effects:
             if isinstance(effect, Answered):
                 assert effect.req not in self.answers
                 self.answers[effect.req] = effect.answer

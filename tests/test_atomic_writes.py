@@ -303,6 +303,26 @@ def test_parallel_steps_do_not_see_a_part_each(cluster):
     assert cluster.told[-1].due == dict.fromkeys(("x", "y"), Due((stamp, "c9"), "c9.1"))
 
 
+def test_many_keys_are_named_in_one_piece_and_go_together_all_the_same(cluster):
+    keys = [f"k{number}" for number in range(300)]
+    run(cluster, 7, k7="old")
+    cluster.start("atomic", number=9, schedule=("e4", "e4", "e4"))
+    assert cluster.get("e4", "k7") == "old"
+    run(cluster, 8, **dict.fromkeys(keys, "new"))
+    stored = cluster.stored("k0").lattice
+    assert (stored.names, stored.nbytes < 1000) == (tuple(sorted(keys)), True)
+    assert cluster.ask("e4", "read", ["k0"]) not in cluster.replies
+    assert sorted(cluster.told[-1].due) == sorted(keys)
+
+
+def test_a_call_whose_writes_would_take_too_much_to_name_each_other_publishes_nothing(cluster):
+    run(cluster, 1, **{f"k{number}": 1 for number in range(20_000)})
+    failure = cluster.told[-1].failure
+    assert failure.kind == "ConsistencyError"
+    assert "wrote 20,000 keys" in failure.message
+    assert cluster.replica.key_count == 0
+
+
 def test_a_step_at_the_home_does_not_decide_while_its_executor_decides_for_another(cluster):
     """User code looks at what is at hand without the lock, under which the recalls of others are served."""
     cluster.outside("y", "old", 1)

@@ -5,8 +5,10 @@ from __future__ import annotations
 import pytest
 
 from cloudburst_runtime.client.session import ClientSession
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received
 from cloudburst_runtime.lattices.wrap import delta
-from cloudburst_runtime.messages import Due, Failure, Put, Result, Session
+from cloudburst_runtime.messages import Due, Failed, Failure, GetReply, Put, Result, Session
 from tests.blocks_world import Desk, published
 
 
@@ -123,6 +125,49 @@ def test_they_are_not_told_of_what_earlier_ones_have_published_in_full(desk, fai
     desk.session.came_back(result, "t20")
     assert list(desk.session.onward("atomic", "").due) == due
     assert desk.session.due("x") == Due((20, "e9"), "t20")
+
+
+def settle(desk) -> list[str]:
+    """A call has ended; what the next one is told of."""
+    desk.perform(desk.core.requests.settle(desk.session, desk.core.floor, 0.0))
+    return list(desk.session.onward("atomic", "").due)
+
+
+def test_much_that_is_due_is_looked_up_and_they_are_told_only_of_what_the_store_lacks():
+    desk = Desk(Config(unsure_max=2))
+    desk.publish(20, "a", "b")
+    desk.session.came_back(told(("a", 20), ("b", 20)), "c1.1")
+    assert (settle(desk), desk.sent) == (["a", "b"], [])
+    desk.publish(30, "x", "y", only="x")
+    desk.session.came_back(told(("x", 30), ("y", 30)), "c1.2")
+    assert settle(desk) == ["y"]
+    assert desk.core.floor == {"node": desk.replica.seq}, "with which the calls find the others"
+    assert desk.session.due("a") == Due((20, "e9"), "t20")
+    assert desk.answers == {}
+
+
+def test_what_becomes_due_while_the_store_is_asked_is_not_settled_by_its_answer():
+    desk = Desk(Config(unsure_max=0))
+    desk.publish(20, "x", "y")
+    desk.session.came_back(told(("x", 20), ("y", 20)), "c1.1")
+    desk.lost = lambda message: True
+    settle(desk)
+    desk.session.came_back(told(("x", 30)), "c1.2")
+    assert (settle(desk), len(desk.sent)) == (["x", "y"], 1)
+    desk.take(Received("node", GetReply(desk.sent[0].req, [desk.replica.entry(key) for key in "xy"], 2)))
+    assert list(desk.session.onward("atomic", "").due) == ["x"]
+
+
+def test_a_look_that_failed_settles_nothing_and_is_made_again():
+    desk = Desk(Config(unsure_max=0))
+    desk.publish(20, "x", "y")
+    desk.session.came_back(told(("x", 20), ("y", 20)), "c1.1")
+    desk.lost = lambda message: True
+    settle(desk)
+    desk.take(Received("node", Failed(desk.sent[0].req, Failure("StorageError", "cannot be read"))))
+    assert list(desk.session.onward("atomic", "").due) == ["x", "y"]
+    desk.lost = lambda message: False
+    assert settle(desk) == []
 
 
 def test_they_are_told_again_once_a_later_write_of_another_is_due(desk):

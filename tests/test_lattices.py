@@ -35,6 +35,7 @@ from cloudburst_runtime.lattices import (
     join,
     lub,
 )
+from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.lattices.causal import Context, Sibling
 from cloudburst_runtime.lattices.compound import newest
 from cloudburst_runtime.lattices.laws import check_all, exact
@@ -53,7 +54,10 @@ lww = st.builds(
     st.binary(max_size=2),
 )
 atomic = st.builds(
-    lambda plain, name: Atomic(plain.stamp, plain.writer, plain.value, name, ("k", name)), lww, names
+    lambda plain, name, keys: Atomic(plain.stamp, plain.writer, plain.value, name, packed((*keys, name))),
+    lww,
+    names,
+    st.sampled_from(["k", "abcdefghijklmnopqrstuvwxyz"]),
 )
 elements = st.lists(st.integers(0, 6) | st.text(max_size=2), max_size=5).map(
     lambda items: dict.fromkeys(map(canonical, items))

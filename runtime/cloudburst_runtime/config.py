@@ -125,6 +125,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """An outcome larger than this is not kept."""
     trail_bytes_max: int = 4_096
     """The steps that led to a task go on with its triggers up to this size; more go to the client."""
+    unsure_max: int = 32
+    """Keys that are due and may not be stored yet, of which a block tells its calls; more are looked up."""
     printed_bytes_max: int = 1_048_576
     """What is kept of one call's stdout, and of its stderr."""
     cache_bytes_max: int = 256 * 1024 * 1024

@@ -41,7 +41,7 @@ def dues(entry: Entry) -> dict[str, Due]:
     part = published(entry)
     if part is None:
         return {}
-    return dict.fromkeys(part.keys, Due(part.when, part.transaction))
+    return dict.fromkeys(part.names, Due(part.when, part.transaction))
 
 
 def owe(owed: dict[str, Due], key: str, due: Due) -> bool:

@@ -15,6 +15,7 @@ the block: no block reads backwards.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
 
 from cloudburst_runtime.anna.transactions import dues, order_of, owe, published
 from cloudburst_runtime.lattices import LWW
@@ -23,6 +24,9 @@ from cloudburst_runtime.messages import Due, Entry
 
 DUE_MAX = 1024
 """Keys of which a session remembers what they were due in the blocks before: the latest."""
+
+DOUBTED_MAX = 256
+"""Keys that are looked up at once."""
 
 PLAIN = ""
 """Stands in a `Due` for the transaction of what none has written."""
@@ -58,6 +62,7 @@ class Block:
         self._after: dict[str, Due] = {}
         self._unsure: dict[str, None] = {}
         """The keys that may not be in the store yet as they are due."""
+        self._doubts = False
         self._whole: dict[Order, None] = {}
         """Transactions of which all is due, and nothing was read as it was before."""
 
@@ -81,12 +86,12 @@ class Block:
     def torn(self, key: str, entry: Entry) -> str | None:
         """A key that the entry's transaction has written too, and that was read as it was before."""
         part = published(entry)
-        if part is None or len(part.keys) < 2:
+        if part is None or part.transaction in self._own or part.when in self._whole or key in self.kept:
             return None
-        if part.transaction in self._own or part.when in self._whole or key in self.kept:
+        names, order = part.names, part.when
+        if len(names) < 2:
             return None
-        order = part.when
-        return next((name for name in part.keys if self._first.get(name, order) < order), None)
+        return next((name for name in names if self._first.get(name, order) < order), None)
 
     def take(self, key: str, entry: Entry) -> Entry:
         """The block reads a key, and this goes with what it has read; returns what it is to see."""
@@ -139,6 +144,22 @@ class Block:
         """What is due, and may not be in the store yet. The rest any call of this client finds, for it reads
         no less than the client has seen (its *floor*); so it need not be told of all that a block wrote."""
         return ((key, self.due[key]) for key in self._unsure)
+
+    def doubt(self, unsure_max: int) -> list[str]:
+        """If more than so many are `unsure`, keys to look up in the store; none until these are `settled`."""
+        if self._doubts or len(self._unsure) <= unsure_max:
+            return []
+        self._doubts = True
+        return list(islice(self._unsure, DOUBTED_MAX))
+
+    def settled(self, found: Iterable[tuple[str, Entry]]) -> None:
+        """The store has this of the keys that were doubted, and the client's floor has it now."""
+        self._doubts = False
+        for key, entry in found:
+            if key in self._unsure:
+                del self._unsure[key]
+                if order_of(entry) < self.due[key].order:
+                    self._unsure[key] = None  # the others have their turn first
 
     def _owe(self, key: str, due: Due, is_stored: bool = False) -> None:
         if not owe(self.due, key, due):

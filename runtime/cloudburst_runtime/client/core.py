@@ -369,11 +369,12 @@ class ClientCore:
                 self.leases.note_run(held, held.last[0])
         self.dispatcher.release(header.schedule)
         del self.calls[call.number]
-        if call.session is not None:
-            call.session.came_back(message, str(CallId(header.client, header.number)))
         if message.published is not None:
             message.attempt = message.published
         effects: Effects = [Resolve(call.number, message)]
+        if call.session is not None:
+            call.session.came_back(message, str(CallId(header.client, header.number)))
+            effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header)
         return self._after(effects, message, now) if self.blocked or self.leases.drains else effects

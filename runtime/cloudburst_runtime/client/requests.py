@@ -14,6 +14,7 @@ from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.meetings import Sights
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.client.admission import Admission, Reading
+from cloudburst_runtime.client.blocks import Block
 from cloudburst_runtime.client.calls import Answered, Store
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
@@ -65,6 +66,8 @@ class Requests:
         self._own = ClientSession()
         self.sights = Sights()
         self._asked: dict[int, _Asked] = {}
+        self._unsure_max = config.unsure_max
+        self._doubted: dict[int, tuple[Block, list[str]]] = {}
         self.unanswered: Unanswered[Question] = Unanswered(config.resend_ms, is_amid)
         self.store = CacheCore(config, name, clock, False, self.next_req, is_amid)
         self._admission = Admission(self.store, self.next_req, self.ask, self._shown)
@@ -114,6 +117,19 @@ class Requests:
             terms = session.terms(key, floor, self.sights.of(key))
             return self._answered(self.store.write(op, key, lattice, now, sync, terms), now)
         return self._answered(self.store.delete(op, given[0], now), now)
+
+    def settle(self, session: ClientSession, floor: Vector, now: Millis) -> Effects:
+        """Look up what the blocks of a session are unsure of, if that is much: each call is told of it all.
+
+        Not from another host: the values would have to travel.
+        """
+        effects: Effects = []
+        for block in () if self.store.plain else session.all_blocks():
+            if keys := block.doubt(self._unsure_max):
+                op = self.next_req()
+                self._doubted[op] = block, keys
+                effects += self.store.read(op, keys, floor, now)
+        return self._answered(effects, now)
 
     def held(self, keys: list[str], floor: Vector) -> list[AnyLattice | None] | None:
         """What is read of keys without a session, if the store keeps this client informed of them; else None.
@@ -169,6 +185,10 @@ class Requests:
         """What the store says becomes what the session sees."""
         op, result = answer.op, answer.result
         asked = self._asked.pop(op, None)
+        if asked is None and op in self._doubted:
+            block, keys = self._doubted.pop(op)
+            block.settled(zip(keys, result, strict=True) if isinstance(result, list) else ())
+            return []
         if asked is None or type(result) is Failure:
             return self._told(op, result, now)
         session, keys = asked.session, asked.keys

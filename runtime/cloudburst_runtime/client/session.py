@@ -177,13 +177,16 @@ class ClientSession:
     def onward(self, level: str, home: PeerName) -> Session:
         """What a call at some level begins with."""
         if level == "atomic":
-            blocks = [session.block for session in (self, *self._around) if session.block is not None]
-            return Session(level, home, due=onward(blocks))
+            return Session(level, home, due=onward(self.all_blocks()))
         if level not in CAUSAL:
             return Session(level, home)
         known = self._known() if self._around else self._seen.session
         latest = list(islice(reversed(known.seen.items()), SEEN_SENT_MAX))
         return Session(level, home, dict(reversed(latest)))
+
+    def all_blocks(self) -> list[Block]:
+        """Those that its calls are made in, whatever its own level is."""
+        return [session.block for session in (self, *self._around) if session.block is not None]
 
     def _known(self, key: str | None = None) -> Session:
         """What it and those around it have seen, of all keys or of one."""

@@ -31,6 +31,7 @@ from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, MapLattice
+from cloudburst_runtime.lattices.atomic import packed, size_of
 from cloudburst_runtime.lattices.causal import NEVER, Order
 from cloudburst_runtime.lattices.compound import takes_plain
 from cloudburst_runtime.messages import TAKEN, WAITS, Due, Entry, Failure, Session
@@ -42,6 +43,9 @@ Published: TypeAlias = Callable[[Value | Failure, int, Millis], Effects]
 
 RECORD_KEPT_MS = 30_000.0
 """How long a record outlives the publishing of its writes; after as long the rest is tried again."""
+
+NAMES_BYTES_MAX = 512 * 2**20
+"""Each write of a call names all its keys: so much that may come to."""
 
 FULL = StorageFull.__name__
 
@@ -70,7 +74,7 @@ def fractured(session: Session, read: Read, key: str, entry: Entry) -> bool:
     part = published(entry)
     if part is None or part.when in read.transactions:
         return False
-    orders = (_order_read(session, read, name) for name in part.keys if name != key)
+    orders = (_order_read(session, read, name) for name in part.names if name != key)
     return any(order is not None and order < part.when for order in orders)
 
 
@@ -118,6 +122,15 @@ class _Rest(NamedTuple):
         return self._replace(names=tuple(name for name in failures if failures[name].kind == FULL))
 
 
+def _too_many(count: int, nbytes: int) -> Failure:
+    text = (
+        f"a call at 'atomic' wrote {count:,} keys, each of which would name all the others, in "
+        f"{nbytes / 2**20:,.0f} MiB ({NAMES_BYTES_MAX // 2**20} at most): nothing of the call is published; "
+        "write fewer keys in one call, or a dict under one key"
+    )
+    return Failure("ConsistencyError", text)
+
+
 def _incomplete(failure: Failure) -> Failure:
     text = f"the call has committed, and not all of its writes could be published yet: {failure.message}"
     return Failure(failure.kind, text)
@@ -153,6 +166,8 @@ class Publishing:
         """Publish a call's writes, unless a key of theirs holds what plain values cannot meet."""
         assert task.session is not None
         keys = sorted(task.session.writes)
+        if (naming := len(keys) * size_of(packed(tuple(keys)))) > NAMES_BYTES_MAX:
+            return then(_too_many(len(keys), naming), task.id.attempt, now)
 
         def found(result: Any, later: Millis) -> Effects:
             failure = result if isinstance(result, Failure) else _mismatch(keys, result)
@@ -184,9 +199,9 @@ class Publishing:
         return WAITS[task.session.waits]
 
     def _record(self, task: Task, writes: dict[str, LWW], value: Value, now: Millis) -> MapLattice:
-        stamp, name, keys = self._clock.tick(now), str(task.id.call), tuple(sorted(writes))
+        stamp, name, keys = self._clock.tick(now), str(task.id.call), packed(tuple(sorted(writes)))
         parts: dict[bytes, AnyLattice] = {
-            canonical(key): Atomic(stamp, self._name, writes[key].value, name, keys) for key in keys
+            canonical(key): Atomic(stamp, self._name, writes[key].value, name, keys) for key in writes
         }
         parts[RESULT] = LWW(task.id.attempt, self._name, value)
         return MapLattice(dict(sorted(parts.items())))
@@ -209,7 +224,7 @@ class Publishing:
         result = record.entries[RESULT]
         assert isinstance(result, LWW)
         some = next((part for part in record.entries.values() if isinstance(part, Atomic)), None)
-        rest = _Rest(key, record, () if some is None else some.keys, self._sync(task))
+        rest = _Rest(key, record, () if some is None else some.names, self._sync(task))
         if task.session is not None and some is not None:
             note(task, Entry(0, some))
             if result.stamp != task.id.attempt:

@@ -100,7 +100,7 @@ class Leftovers:
         return self._read(found, [key], now)
 
     def _compare(self, key: str, record: MapLattice, now: Millis) -> Effects:
-        names = list(next((part.keys for part in record.entries.values() if isinstance(part, Atomic)), ()))
+        names = list(next((part.names for part in record.entries.values() if isinstance(part, Atomic)), ()))
 
         def found(result: Any, later: Millis) -> Effects:
             if isinstance(result, Failure):

@@ -8,7 +8,10 @@ et al., "Scalable Atomic Visibility with RAMP Transactions", SIGMOD 2014). Plain
 from __future__ import annotations
 
 import re
-from typing import ClassVar
+import zlib
+from typing import Any, ClassVar
+
+import msgspec
 
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.values import Value
@@ -32,8 +35,24 @@ def is_record(key: str) -> bool:
     return _RECORD.fullmatch(key) is not None
 
 
+LISTED_MAX = 16
+"""More keys than this are `packed`."""
+
+
+def packed(keys: tuple[str, ...]) -> tuple[str, ...] | bytes:
+    """The keys of a transaction as each of its writes has them: many in one piece, which few need open.
+
+    Examples
+    --------
+    >>> keys = tuple(f"user/{number}" for number in range(1000))
+    >>> len(packed(keys)) < 3000, Atomic(7, "e1", Value(b""), "c1.1", packed(keys)).names == keys
+    (True, True)
+    """
+    return keys if len(keys) <= LISTED_MAX else zlib.compress(msgspec.msgpack.encode(keys))
+
+
 class Atomic(Lattice, tag="atomic", frozen=True, array_like=True):
-    """A plain write, and the transaction that published it: its name and its keys; none for a plain put."""
+    """A plain write, and the transaction that published it: its name and `packed` keys; none for a put."""
 
     name: ClassVar[str] = LWW.name  # which is what it is to whoever puts under its key
 
@@ -41,7 +60,13 @@ class Atomic(Lattice, tag="atomic", frozen=True, array_like=True):
     writer: PeerName
     value: Value
     transaction: str = ""
-    keys: tuple[str, ...] = ()
+    keys: tuple[str, ...] | bytes = ()
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The keys that its transaction has written."""
+        keys = self.keys
+        return tuple(msgspec.msgpack.decode(zlib.decompress(keys))) if isinstance(keys, bytes) else keys
 
     @property
     def when(self) -> tuple[Micros, PeerName]:
@@ -54,15 +79,27 @@ class Atomic(Lattice, tag="atomic", frozen=True, array_like=True):
     def __le__(self, other: Atomic) -> bool:
         return self._order() <= other._order()
 
-    def _order(self) -> tuple[Micros, PeerName, bytes, str, tuple[str, ...]]:
-        return (self.stamp, self.writer, self.value.data, self.transaction, self.keys)
+    def _order(self) -> tuple[Micros, PeerName, bytes, str, bool, Any]:
+        return (
+            self.stamp,
+            self.writer,
+            self.value.data,
+            self.transaction,
+            type(self.keys) is bytes,
+            self.keys,
+        )
 
     def reveal(self) -> Value:
         return self.value
 
     @property
     def nbytes(self) -> int:
-        return self.value.nbytes + len(self.transaction) + sum(map(len, self.keys))
+        return self.value.nbytes + len(self.transaction) + size_of(self.keys)
+
+
+def size_of(keys: tuple[str, ...] | bytes) -> int:
+    """About how many bytes `packed` keys have."""
+    return len(keys) if isinstance(keys, bytes) else sum(map(len, keys))
 
 
 def lifted(plain: LWW) -> Atomic:
