@@ -22,6 +22,7 @@ from cloudburst_runtime.messages import (
     ExecutorLost,
     Failed,
     Failure,
+    Inherit,
     Keys,
     Put,
     Result,
@@ -376,6 +377,15 @@ def test_the_heir_publishes_what_the_dead_had_committed_and_deletes_the_record(c
     cluster.fire("e1", RECORDS_TIMER)
     assert cluster.stored(key).lattice is None
     assert all(LEFT_TIMER not in cluster.timers[name] for name in ("e2", "e4"))
+
+
+def test_what_a_store_brings_back_is_published_at_once(cluster):
+    key = leave_behind(cluster, x="new", y="new")
+    inherit(cluster)  # which would wait
+    cluster.tell("node", "e1", Inherit(1))
+    assert [reveal(cluster.stored(name).lattice) for name in ("x", "y")] == ["new", "new"]
+    cluster.fire("e1", RECORDS_TIMER)
+    assert cluster.stored(key).lattice is None
 
 
 def test_what_was_published_in_full_is_only_deleted(cluster):

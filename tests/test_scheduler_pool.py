@@ -12,6 +12,8 @@ from cloudburst_runtime.messages import (
     Failed,
     Hello,
     Idle,
+    Inherit,
+    Inherited,
     Load,
     Pin,
     Place,
@@ -536,3 +538,17 @@ class TestStandstill:
     def report(world: World, name: str) -> list[Standstill]:
         load = Load(1, "outer", ["inner"], 1, calling=True)
         return sent(world.say(name, load), Standstill, to="c1")
+
+
+def test_one_executor_is_told_that_a_store_is_back_until_it_has_answered() -> None:
+    world = World()
+    assert world.core.bequest.make(world.now) == [], "there is none yet"
+    assert set(receivers(world.hello("e1", "e2"), Inherit)) == {"e1"}
+    world.exit("e1")
+    assert receivers(world.wait(world.core.config.resend_ms), Inherit) == ["e2"]
+    world.core.bequest.make(world.now)
+    world.say("e2", Inherited(1))
+    assert sent(world.wait(world.core.config.resend_ms), Inherit) == [Inherit(2)]
+    world.say("e2", Inherited(2))
+    assert sent(world.wait(world.core.config.resend_ms), Inherit) == []
+    assert "bequest" not in world.timers

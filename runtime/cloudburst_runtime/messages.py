@@ -1630,6 +1630,19 @@ class ExecutorLost(Wire, tag=87):
     heir: PeerName = ""
 
 
+class Inherit(Wire, tag=93):
+    """Scheduler → executor: for the ``number``-th time a store is back with what was on its disk. Among that
+    may be records of atomic calls that nobody sees to."""
+
+    number: int
+
+
+class Inherited(Wire, tag=94):
+    """Executor → scheduler: it sees to them."""
+
+    number: int
+
+
 # ---------------------------------------------------------------- node ↔ supervisor
 
 
@@ -1755,6 +1768,8 @@ Message: TypeAlias = (
     | Shed
     | Retire
     | ExecutorLost
+    | Inherit
+    | Inherited
     | Spawn
     | Kill
     | Reported

@@ -89,12 +89,15 @@ class NodeCore:
 
         store = (self._own_store or StoreCore)(self._config, self.replica)
         self.steward = Steward(
-            self._config, store, Spawn, self._factors, self._known, self._said, self._answer
+            self._config, store, Spawn, self._factors, self._known, self._said, self._answer, self._is_back
         )
         return self.steward
 
     def _answer(self, event: Received, now: Millis) -> list[Any]:
         return list(self.scheduler.handle(event, now))
+
+    def _is_back(self, now: Millis) -> list[Any]:
+        return list(self.scheduler.bequest.make(now))
 
     def start(self, now: Millis) -> list[Any]:
         """Start the first executors, and the other stores."""

@@ -71,6 +71,8 @@ class Steward:
         Where a line is added on whatever is lost or damaged.
     counts_for
         As the `Census` wants it.
+    is_back
+        What is to be done once a store with a disk of its own is among those that are asked.
 
     Examples
     --------
@@ -94,6 +96,7 @@ class Steward:
         known: Mapping[str, Estate] | None = None,
         said: list[str] | None = None,
         counts_for: Callable[[Received, Millis], Effects] = lambda event, now: [],
+        is_back: Callable[[Millis], Effects] = lambda now: [],
     ) -> None:
         self.store = store
         self.membership = Membership(config, chosen, known)
@@ -105,6 +108,9 @@ class Steward:
         self._beginning = Beginning(self.membership)
         self._late: list[PeerName] = []
         """Stores to start in a moment, because the one before could not."""
+        self._is_back = is_back
+        self._returning: list[PeerName] = []
+        """Stores with a disk of their own that have joined, and are not in the ring yet."""
         self._adding: dict[Asker, PeerName] = {}
         self._removing: dict[Asker, PeerName] = {}
         self._replicating: dict[Asker, None] = {}
@@ -181,6 +187,8 @@ class Steward:
     def join(self, name: PeerName, now: Millis) -> Effects:
         """A store that was started is there."""
         self._news.back(name)
+        if name in self.membership.spawned and self.membership.abroad.is_known(name):
+            self._returning.append(name)
         return self._lead(self.membership.join(name, now), now)
 
     def enlist(self, peer: PeerName, hello: Hello, now: Millis) -> Effects:
@@ -242,6 +250,9 @@ class Steward:
         effects = [*self.enlisting.record(), *effects, *again, *self._settle_askers()]
         for event in self._beginning.over():
             effects += self.handle(event, now)
+        if any(name in ring.live for name in self._returning):
+            self._returning = [name for name in self._returning if name not in ring.live]
+            effects += self._is_back(now)
         return effects
 
     def _settle_askers(self) -> Effects:

@@ -6,6 +6,9 @@ record that was there at once, and still is after all that time twice over, is s
 what is not there yet, but for keys that were deleted since, and the record goes the usual way.
 
 If the heir ends meanwhile, it has an heir itself, and what it had not done is found again.
+
+A store on another host may come back with records of a runtime that has ended, or that could not be deleted
+while it was away. Then one executor sees to all that there are at once: to do it twice does no harm.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ from cloudburst_runtime.ids import NODE, Millis
 from cloudburst_runtime.lattices import Atomic, MapLattice, below
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX, is_record
 from cloudburst_runtime.lattices.compound import takes_plain
-from cloudburst_runtime.messages import Entry, Failure, Keys
+from cloudburst_runtime.messages import Entry, Failure, Inherit, Inherited, Keys
 
 Effects = list[Any]
 
@@ -61,11 +64,18 @@ class Leftovers:
         self._pass_on = pass_on
         self._suspects: dict[str, Millis] = {}  # records, and when they are abandoned if they are there
         self._look = 0  # the operation that asks which there are
-        self._is_first = False  # whether all of them become suspects
+        self._abandoned_after: Millis | None = None  # if all of them become suspects
 
     def inherit(self, now: Millis) -> Effects:
         """An executor is gone, and this one is its heir."""
-        self._is_first = True
+        return self._suspect_all(ABANDONED_MS, now)
+
+    def on_inherit(self, message: Inherit, now: Millis) -> Effects:
+        """A store is back."""
+        return [Send(NODE, Inherited(message.number)), *self._suspect_all(0.0, now)]
+
+    def _suspect_all(self, after: Millis, now: Millis) -> Effects:
+        self._abandoned_after = after if self._abandoned_after is None else min(after, self._abandoned_after)
         return [*(self._cancel(self._look) if self._look else []), *self._ask(self._begin(self._told), now)]
 
     def on_timer(self, now: Millis) -> Effects:
@@ -80,12 +90,13 @@ class Leftovers:
 
     def _told(self, keys: list[str], now: Millis) -> Effects:
         self._look = 0
+        if self._abandoned_after is not None:
+            latest, self._abandoned_after = now + self._abandoned_after, None
+            for key in filter(is_record, keys):
+                self._suspects[key] = min(self._suspects.get(key, latest), latest)
         due = [key for key, abandoned in self._suspects.items() if abandoned <= now]
         for key in due:
             del self._suspects[key]
-        for key in filter(is_record, keys) if self._is_first else ():
-            self._suspects.setdefault(key, now + ABANDONED_MS)
-        self._is_first = False
         there, mine = dict.fromkeys(keys), self._publishing.kept()
         effects = [each for key in due if key in there and key not in mine for each in self._take(key, now)]
         return [*effects, SetTimer(TIMER, min(self._suspects.values()))] if self._suspects else effects

@@ -42,6 +42,7 @@ from cloudburst_runtime.messages import (
     FunctionSpec,
     Hello,
     Idle,
+    Inherited,
     Load,
     Message,
     Place,
@@ -56,6 +57,8 @@ from cloudburst_runtime.messages import (
     Unread,
     Unwanted,
 )
+from cloudburst_runtime.scheduler.bequest import TIMER as BEQUEST_TIMER
+from cloudburst_runtime.scheduler.bequest import Bequest
 from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Spawn, Stop
 from cloudburst_runtime.scheduler.grants import TIMER as PLACES_TIMER
 from cloudburst_runtime.scheduler.grants import Grants
@@ -123,6 +126,7 @@ class SchedulerCore:
             self.registry.restore(found)
         self.pool = Pool(config, 1 if found is None else found.life)
         self.standstill = StandstillWatch(self.pool)
+        self.bequest = Bequest(self.pool, config.resend_ms)
         self.leases = Leases(config)
         self.placing = Placing(config, self.registry, self.pool, holders, uniform)
         self.grants = Grants(config, self.registry, self.pool, self.leases, self.placing)
@@ -200,6 +204,8 @@ class SchedulerCore:
             return self.leases.due(now)
         if what == PLACES_TIMER:
             return self.grants.give_up(now)
+        if what == BEQUEST_TIMER:
+            return self.bequest.offer(now)
         if what == "retell":
             return self._tell_again(now)
         if what == "avoid":
@@ -323,7 +329,7 @@ class SchedulerCore:
         if executor.phase != READY:
             return []
         self.placing.moved()
-        effects = self._relieve(now)
+        effects = self._relieve(now) + self.bequest.offer(now)
         pins = self.placing.welcome(executor)
         if self.pool.starting() and not self.grants.waiting:
             return [*pins, *effects, SetTimer("settle", now + SETTLE_MS)]
@@ -335,6 +341,10 @@ class SchedulerCore:
 
     def _doing(self, peer: PeerName, message: Doing, now: Millis) -> list[Effect]:
         self.pool.executors[peer].doing = message.running
+        return []
+
+    def _inherited(self, peer: PeerName, message: Inherited, now: Millis) -> list[Effect]:
+        self.bequest.taken(message)
         return []
 
     def _ran(self, peer: PeerName, message: Ran, now: Millis) -> list[Effect]:
@@ -477,5 +487,6 @@ _FROM_EXECUTORS: dict[type, Method] = {
     Load: SchedulerCore._load,
     Idle: SchedulerCore._idle,
     Doing: SchedulerCore._doing,
+    Inherited: SchedulerCore._inherited,
     Ran: SchedulerCore._ran,
 }
