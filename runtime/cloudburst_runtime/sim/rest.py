@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from cloudburst_runtime.anna.commits import committed
 from cloudburst_runtime.anna.past import origin
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Cold
@@ -46,6 +47,15 @@ def stale(world: World) -> list[str]:
             if entry is not None and entry != (truth or Entry(0, None)):
                 found.append(f"rest: {executor.name} shows {entry} for {key}, {replica.name} has {truth}")
     return found
+
+
+def abandoned(world: World) -> list[str]:
+    """Records of atomic calls that nobody has deleted."""
+    return [
+        f"rest: {replica.name} still has the record {key}"
+        for replica in _replicas(world)
+        for key in committed(replica.records)
+    ]
 
 
 def of_two_minds(world: World) -> list[str]:

@@ -69,6 +69,7 @@ def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
     _last_reads(world, level)
     world.run(world.now + REST_MS)
     wrong = [*checkers.ends(world.history), *broken(world.history)]
+    wrong += rest.abandoned(world)
     return [*wrong, *rest.pending(world), *rest.stale(world), *rest.of_two_minds(world)]
 
 
