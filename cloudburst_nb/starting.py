@@ -89,7 +89,8 @@ def up(
         Modules imported once, before executors are forked.
     threads
         BLAS and OpenMP threads per executor; and how many processors joblib says there are, which is what
-        LightGBM uses and what ``n_jobs=-1`` means.
+        LightGBM uses and what ``n_jobs=-1`` means. The notebook's own ``OMP_NUM_THREADS`` and the like do
+        not count there.
     policy
         ``"locality"`` (a call goes to the executor with the least to do, and of several to one that has its
         references cached), ``"random"`` or ``"round-robin"``.

@@ -9,6 +9,17 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
+THREAD_VARIABLES = (
+    "OMP_NUM_THREADS",
+    "OPENBLAS_NUM_THREADS",
+    "MKL_NUM_THREADS",
+    "NUMEXPR_NUM_THREADS",
+    "VECLIB_MAXIMUM_THREADS",
+    "BLIS_NUM_THREADS",
+    "LOKY_MAX_CPU_COUNT",  # how many processors joblib says there are: LightGBM takes as many threads
+)
+"""By which libraries learn of `Config.threads`; a client has no say in these."""
+
 POLICIES = ("locality", "random", "round-robin")
 DURABILITIES = ("disk", "memory")
 

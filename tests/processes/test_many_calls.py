@@ -113,6 +113,13 @@ def test_a_variable_that_is_gone_from_the_environment_is_gone_for_what_is_regist
         assert set(cb.gather([after() for _ in range(4)], timeout=LIMIT)) == {None}
 
 
+def test_the_notebooks_own_number_of_threads_is_not_that_of_each_executor(monkeypatch):
+    """A batch system sets it to all cores of the job, and a library reads it when a call imports that."""
+    monkeypatch.setenv("OMP_NUM_THREADS", "64")
+    threads = cb.function(lambda: os.environ["OMP_NUM_THREADS"], name="threads")
+    assert threads().get(LIMIT) == "1"
+
+
 def test_a_module_in_a_package_comes_along_also_for_code_within_the_function():
     import wsgiref.util  # which nothing else imports
 

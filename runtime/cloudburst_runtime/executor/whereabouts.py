@@ -14,6 +14,7 @@ import sys
 from collections.abc import Callable, Set
 from typing import Any
 
+from cloudburst_runtime.config import THREAD_VARIABLES
 from cloudburst_runtime.messages import Context
 
 CONTEXTS_MAX = 8
@@ -69,6 +70,7 @@ class Whereabouts:
 
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""
+        environ = {name: value for name, value in environ.items() if name not in THREAD_VARIABLES}
         for name in self._lent - environ.keys():
             if name in OWN_ENVIRONMENT:
                 os.environ[name] = OWN_ENVIRONMENT[name]

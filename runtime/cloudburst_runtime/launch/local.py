@@ -22,7 +22,7 @@ import warnings
 
 import msgspec
 
-from cloudburst_runtime.config import Config
+from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
@@ -39,16 +39,6 @@ NEXT = "cloudburst_runtime.shell.client"
 
 LOGINS = "/run/user/"
 """What is below goes when its user logs out, while a notebook in `tmux` or behind `nohup` goes on."""
-
-THREAD_VARIABLES = (
-    "OMP_NUM_THREADS",
-    "OPENBLAS_NUM_THREADS",
-    "MKL_NUM_THREADS",
-    "NUMEXPR_NUM_THREADS",
-    "VECLIB_MAXIMUM_THREADS",
-    "BLIS_NUM_THREADS",
-    "LOKY_MAX_CPU_COUNT",  # how many processors joblib says there are: LightGBM takes as many threads
-)
 
 
 class LocalRuntime:
