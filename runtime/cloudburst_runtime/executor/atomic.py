@@ -17,6 +17,7 @@ Fault-Tolerance Shim for Serverless Computing" (EuroSys 2020).
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeAlias
 
@@ -160,7 +161,7 @@ class Publishing:
         self._cache = cache
         self._begin = begin
         self._pass_on = pass_on
-        self._kept: list[tuple[Millis, _Rest]] = []  # records, and when they may go, in this order
+        self._kept: deque[tuple[Millis, _Rest]] = deque()  # records, and when they may go, in this order
 
     def publish(self, task: Task, value: Value, then: Published, now: Millis) -> Effects:
         """Publish a call's writes, unless a key of theirs holds what plain values cannot meet."""
@@ -269,7 +270,7 @@ class Publishing:
         """Delete the records whose time is over; of those that are not published in full, try the rest."""
         effects: Effects = []
         while self._kept and self._kept[0][0] <= now:
-            _, rest = self._kept.pop(0)
+            _, rest = self._kept.popleft()
             effects += self._try_rest(rest, now) if rest.names else self._delete(rest.key, now)
         return [*effects, *([SetTimer(TIMER, self._kept[0][0])] if self._kept else [])]
 
