@@ -6,6 +6,7 @@ Or count anomalies: ``python -m cloudburst_runtime.sim anomalies --executions 40
 from __future__ import annotations
 
 import argparse
+import signal
 import sys
 from collections.abc import Sequence
 from dataclasses import fields
@@ -82,4 +83,5 @@ def _parser() -> argparse.ArgumentParser:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # a trace is long, and often read with `head`
     sys.exit(main())
