@@ -7,10 +7,11 @@ from collections.abc import Callable
 import pytest
 
 from cloudburst_runtime.lattices import LWW, AnyLattice
-from cloudburst_runtime.messages import Put
+from cloudburst_runtime.messages import Put, Recall
 from cloudburst_runtime.values import encode
+from cloudburst_runtime.wire import pack
 from tests.blocks_world import Desk, part
-from tests.levels_world import Cluster
+from tests.levels_world import DIAMOND, Cluster
 from tests.test_growth import EXTRA, bytecodes
 
 COUNTED = 20
@@ -55,6 +56,21 @@ def test_a_read_costs_the_same_after_hundreds(reader, write):
         return bytecodes(lambda: [read([key]) for key in keys[before:]])
 
     assert cost(400) <= cost(10) * EXTRA
+
+
+def test_what_a_parallel_step_asks_its_home_is_as_short_after_hundreds_of_reads():
+    cluster, sizes = Cluster(), []
+    for key, lattice in in_pairs([f"k{number}" for number in range(100, 400)]).items():
+        cluster.tell("c9", "node", Put(1, key, lattice))
+    cluster.start("atomic", DIAMOND)
+    cluster.end("e1")
+    cluster.held = lambda sender, receiver, message: (
+        type(message) is Recall and sizes.append(len(pack(message)))
+    )
+    for number in range(100, 400):
+        assert cluster.get("e2", f"k{number}") == number - 99
+    assert len(sizes) == 300
+    assert max(sizes) <= sizes[0] + 2, "for the number of the request"
 
 
 def test_a_key_costs_the_same_among_hundreds_that_a_call_reads_at_once():

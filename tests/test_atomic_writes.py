@@ -304,6 +304,19 @@ def test_parallel_steps_do_not_see_a_part_each(cluster):
     assert cluster.told[-1].due == dict.fromkeys(("x", "y"), Due((stamp, "c9"), "c9.1"))
 
 
+@pytest.mark.parametrize("second", ["e3", "e1"])
+def test_what_a_home_fixes_goes_with_what_was_read_elsewhere_before_the_steps_parted(cluster, second):
+    cluster.outside("y", "old", 1)
+    cluster.start("atomic", DIAMOND, schedule=("e4", "e2", second, "e4"))
+    assert cluster.get("e4", "y") == "old"
+    cluster.end("e4")
+    cluster.tell("c9", "node", Put(2, "x", Atomic(10**12, "c9", encode("new"), "c9.1", ("x", "y"))))
+    for name in ("e2", second):  # the second is given what the home has kept for the first
+        cluster.told.clear()
+        assert cluster.ask(name, "read", ["x"]) not in cluster.replies
+        assert cluster.told[-1].due == dict.fromkeys(("x", "y"), Due((10**12, "c9"), "c9.1"))
+
+
 def test_many_keys_are_named_in_one_piece_and_go_together_all_the_same(cluster):
     keys = [f"k{number}" for number in range(300)]
     run(cluster, 7, k7="old")

@@ -273,6 +273,8 @@ class Session(Wire):
         when the attempt began, and those executors.
     committed
         What an earlier attempt has written, if that was published: ``due`` may have later writes of its keys.
+    noted
+        The transactions of which something was read, by their stamps and writers: all their keys are ``due``.
     """
 
     level: str
@@ -286,6 +288,7 @@ class Session(Wire):
     start: Vector = {}
     beside: list[PeerName] = []
     committed: dict[str, Due] | None = None
+    noted: dict[tuple[Micros, PeerName], None] = {}
 
 
 WAITS = (False, None, True)
@@ -1436,7 +1439,7 @@ class Recall(Wire, tag=72):
     """Executor → executor: send me what this call reads of a key, after its own writes ``wrote``.
 
     ``fix``: if it is not fixed yet, do so now, with all changes up to ``floor``; with ``wait``, once the key
-    exists. ``session``: at ``atomic``, what the asker has read so far. ``start`` and ``beside`` are
+    exists. ``session``: at ``atomic``, what the key is due for the asker. ``start`` and ``beside`` are
     those of the call's `Session`. ``plain``: with the values in the answer, as in `Get`.
     """
 

@@ -32,6 +32,7 @@ def begun(session: Session) -> Session:
         mine.start, mine.beside = session.start, session.beside
     if session.level == "atomic":
         mine.writes, mine.due, mine.waits = dict(session.writes), dict(session.due), session.waits
+        mine.noted = dict(session.noted)
     return mine
 
 
@@ -47,6 +48,7 @@ def join(session: Session, other: Session) -> None:
         session.writes[key] = session.writes[key].merge(write) if key in session.writes else write
     session.waits = max(session.waits, other.waits)
     session.due = latest(session.due, other.due)
+    session.noted.update(other.noted)
     if not other.fixed and not other.wrote:
         return
     if not session.fixed and not session.wrote:

@@ -71,9 +71,10 @@ def fractured(session: Session, read: Read, key: str, entry: Entry) -> bool:
     """Whether the entry's transaction wrote a key that was read as it was before.
 
     Not if something else of it was read: that went with what was before it, and has made the rest `due`.
+    What a home keeps for another step, however, only goes with what it keeps besides.
     """
     part = published(entry)
-    if part is None or part.when in read.transactions:
+    if part is None or part.when in (session.noted if session.fixed else read.transactions):
         return False
     orders = (_order_read(session, read, name) for name in part.names if name != key)
     return any(order is not None and order < part.when for order in orders)
@@ -87,12 +88,9 @@ def _order_read(session: Session, read: Read, key: str) -> Order | None:
     return None if fix is None else fix.order or NEVER
 
 
-def note(task: Task, entry: Entry) -> None:
-    """The task has read this entry, or published it."""
-    assert task.session is not None
-    if task.noted is None:
-        task.noted = {}
-    transactions.note(task.session.due, task.noted, entry)
+def note(session: Session, entry: Entry) -> None:
+    """The session has read this entry."""
+    transactions.note(session.due, session.noted, entry)
 
 
 def _mismatch(keys: list[str], entries: list[Entry]) -> Failure | None:
@@ -227,7 +225,7 @@ class Publishing:
         some = next((part for part in record.entries.values() if isinstance(part, Atomic)), None)
         rest = _Rest(key, record, () if some is None else some.names, self._sync(task))
         if task.session is not None and some is not None:
-            note(task, Entry(0, some))
+            note(task.session, Entry(0, some))
             if result.stamp != task.id.attempt:
                 task.session.committed = dues(Entry(0, some))
 

@@ -109,7 +109,7 @@ class Recalls:
         floor, wait = reading.task.floor, fix and reading.wait
         wrote = dict(place(key, session)[1])
         recall = Recall(self._next_req(), self._name, *attempt, key, wrote, fix, floor, wait)
-        recall.session = _read(session, key) if fix else None
+        recall.session = _due(session, key) if fix else None
         if fix and session.start:
             recall.start, recall.beside = session.start, session.beside
             self._claims.give(attempt, key)
@@ -176,9 +176,9 @@ class Recalls:
         return [SetTimer(TIMER, due)]
 
 
-def _read(session: Session, key: str) -> Session | None:
-    """At ``atomic``, what the call has read so far, and what this key is due."""
+def _due(session: Session, key: str) -> Session | None:
+    """At ``atomic``, what this key is due. Whether the answer goes with all that was read, the asker sees."""
     if session.level != "atomic":
         return None
     due = session.due.get(key)
-    return Session("atomic", fixed=session.fixed, due={} if due is None else {key: due})
+    return Session("atomic", due={} if due is None else {key: due})

@@ -138,7 +138,7 @@ class Snapshots:
         session.fixed[key] = fix = Fix(kept.version, holder, wrote=None if before is None else before.wrote)
         if is_atomic:
             fix.order = transactions.order_of(kept)
-            atomic.note(task, kept)
+            atomic.note(session, kept)
         return kept
 
     def _unfix(self, task: Task, key: str) -> None:
@@ -220,8 +220,7 @@ class Snapshots:
             if reading.op not in self._readings:
                 return []
             if entry is None:
-                why = f"what was read does not go with key {key!r}"
-                return self._go_astray(reading, why, later, transactions.dues(result[0]))
+                return self._go_astray(reading, _apart(key), later, transactions.dues(result[0]))
             session = reading.session
             if not (session.home and self.agreement.asks(task, session, key, entry)):
                 return fixed(entry, later)
@@ -252,6 +251,8 @@ class Snapshots:
             return self._go_astray(reading, why, now, message.due, message.lost)
         if reading.wait and entry.lattice is None:
             return self._look_further(reading, key, now, anew=True)
+        if asked.message.fix and not self.admission.goes(reading.session, reading.attempt, key, entry):
+            return self._go_astray(reading, _apart(key), now, transactions.dues(entry))
         self._cache.observe(key, entry)
         return self._take(reading, key, entry, asked.peer, now)
 
@@ -331,6 +332,10 @@ class Snapshots:
     def _attempts(self) -> list[Attempt]:
         """Those for which something is kept here."""
         return [*self.kept, *self.holder.attempts, *self.recalls.astray, *self.claims.attempts]
+
+
+def _apart(key: str) -> str:
+    return f"what was read does not go with key {key!r}"
 
 
 def _unknown(key: str) -> str:

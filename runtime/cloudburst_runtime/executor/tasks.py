@@ -10,7 +10,6 @@ import msgspec
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import (
     Args,
     DagNode,
@@ -137,8 +136,6 @@ class Task(msgspec.Struct, eq=False, gc=False):
     as long as it has no input to bring it."""
     own: dict[str, Entry] | None = None
     """What it has read by itself, where that is its own business until it ends (`agreement`)."""
-    noted: dict[Order, None] | None = None
-    """At ``atomic``, the transactions whose keys its session has as due since it read one of them."""
     published: int | None = None
     """The attempt whose writes were published, if it was another one."""
     doing: int = -1
