@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Callable
+from unittest.mock import patch
 
 import pytest
 
-from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic
+from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.messages import Put, Recall
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack
@@ -27,7 +30,7 @@ def in_pairs(keys: list[str]) -> Written:
 
 
 def together(keys: list[str]) -> Written:
-    return dict.fromkeys(keys, part(1, *keys))
+    return dict.fromkeys(keys, Atomic(1, "e9", encode(1), "t1", packed(tuple(keys))))
 
 
 def a_call(written: Written) -> Callable[[list[str]], object]:
@@ -56,6 +59,17 @@ def test_a_read_costs_the_same_after_hundreds(reader, write):
         return bytecodes(lambda: [read([key]) for key in keys[before:]])
 
     assert cost(400) <= cost(10) * EXTRA
+
+
+@pytest.mark.parametrize("reader", [a_call, a_block])
+def test_the_keys_of_a_transaction_are_opened_for_its_first_read_alone(reader):
+    keys = [f"k{number}" for number in range(100)]
+    read = reader(together(keys))
+    with patch("zlib.decompress", wraps=zlib.decompress) as opened:
+        read(keys[:1])
+        first = opened.call_count
+        read(keys[1:])
+    assert opened.call_count == first > 0
 
 
 def test_what_a_parallel_step_asks_its_home_is_as_short_after_hundreds_of_reads():

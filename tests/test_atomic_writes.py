@@ -317,6 +317,19 @@ def test_what_a_home_fixes_goes_with_what_was_read_elsewhere_before_the_steps_pa
         assert cluster.told[-1].due == dict.fromkeys(("x", "y"), Due((10**12, "c9"), "c9.1"))
 
 
+def test_what_a_home_has_kept_for_another_step_is_not_read_in_place_of_what_goes(cluster):
+    cluster.outside("y", "old", 1)
+    cluster.start("atomic", DIAMOND, schedule=("e4", "e2", "e1", "e4"))
+    assert cluster.get("e4", "y") == "old"
+    cluster.end("e4")
+    cluster.tell("c9", "node", Put(2, "x", Atomic(10**12, "c9", encode("new"), "c9.1", ("x", "y"))))
+    cluster.ask("e2", "read", ["x"])
+    cluster.outside("x", "later", 10**13)
+    cluster.told.clear()
+    assert cluster.ask("e1", "read", ["x"]) not in cluster.replies
+    assert isinstance(cluster.told[-1], Astray)
+
+
 def test_many_keys_are_named_in_one_piece_and_go_together_all_the_same(cluster):
     keys = [f"k{number}" for number in range(300)]
     run(cluster, 7, k7="old")
@@ -395,10 +408,41 @@ def test_the_heir_publishes_what_the_dead_had_committed_and_deletes_the_record(c
 def test_what_a_store_brings_back_is_published_at_once(cluster):
     key = leave_behind(cluster, x="new", y="new")
     inherit(cluster)  # which would wait
-    cluster.tell("node", "e1", Inherit(1))
+    cluster.tell("node", "e1", Inherit(1, at_once=True))
     assert [reveal(cluster.stored(name).lattice) for name in ("x", "y")] == ["new", "new"]
     cluster.fire("e1", RECORDS_TIMER)
     assert cluster.stored(key).lattice is None
+
+
+def test_what_a_store_brings_back_within_one_runtime_may_be_of_the_living(cluster):
+    key = leave_behind(cluster, x="new")
+    cluster.tell("node", "e1", Inherit(1, at_once=False))
+    assert cluster.replica.entry("x") is None
+    for timer in (LEFT_TIMER, RECORDS_TIMER):
+        cluster.fire("e1", timer)
+    assert (reveal(cluster.stored("x").lattice), cluster.stored(key).lattice) == ("new", None)
+
+
+def test_a_key_that_is_deleted_while_the_heirs_write_is_on_its_way_stays_so(cluster):
+    leave_behind(cluster, x="new")
+    cluster.held = lambda sender, receiver, message: isinstance(message, Put)
+    cluster.tell("node", "e1", Inherit(1, at_once=True))
+    assert [message.key for _, _, message in cluster.back] == ["x"]
+    cluster.tell("c9", "node", Delete(1, "x", 10**13))
+    cluster.release()
+    assert cluster.stored("x").lattice is None
+    assert cluster.executors["e1"].operations.pending == {}
+
+
+def test_a_write_whose_store_is_away_is_published_when_that_is_back(cluster):
+    cluster.held = lambda sender, receiver, message: isinstance(message, Put) and message.key == "y"
+    run(cluster, 1, x="new", y="new")
+    _, _, put = cluster.back.pop()
+    cluster.release()
+    cluster.tell("node", "e3", Failed(put.req, Failure("StorageError", "its store is away")))
+    assert "has committed" in cluster.told[-1].failure.message
+    cluster.fire("e3", RECORDS_TIMER)
+    assert reveal(cluster.stored("y").lattice) == "new"
 
 
 def test_what_was_published_in_full_is_only_deleted(cluster):

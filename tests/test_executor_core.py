@@ -695,11 +695,12 @@ def test_a_task_whose_way_back_was_lost_does_not_begin_anew_after_a_probe(bench)
     assert given.header.task(2) not in bench.core.tasks
 
 
-def test_a_race_that_an_input_has_overtaken_stays_until_its_handover_comes(bench):
-    """Its next handover would have a number that the client knows already, and takes no notice of."""
+def test_an_input_that_has_overtaken_its_race_makes_no_task_that_could_be_handed_on(bench):
+    """That handover would have a number that the client knows already, and takes no notice of."""
     bench.call(9)
     header = Header("c1", 1, 0, RACE, ["e2", "e3", "e2"])
     bench.tell("e2", Trigger(header, 1, 2, encode("b"), {}, hops=1))
+    assert header.task(2) not in bench.core.tasks
     assert messages(shed(bench, "e3"), Handover) == []
     bench.tell("e2", Handover(header, 2, None, [Trigger(header, 0, 2, encode("a"), {})], {}, 1))
     assert one(shed(bench, "e3"), Handover)[1].hops == 2

@@ -16,7 +16,8 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.lattices import AnyLattice, Counter, MapLattice, SetLattice, layers
 from cloudburst_runtime.lattices.layers import Layers, updated
-from cloudburst_runtime.messages import Put
+from cloudburst_runtime.messages import Put, Step, Witness
+from cloudburst_runtime.trails import grown, steps_of
 from cloudburst_runtime.wire import pack, unpack
 from tests.test_growth import bytecodes
 
@@ -55,6 +56,12 @@ def test_layers_travel_as_the_dict_does():
     assert repr(layered) == repr(whole)
     with pytest.raises(TypeError, match="type object is unsupported"):
         pack(Put(1, "k", object()))
+
+
+def test_so_they_do_in_what_a_recorded_step_of_a_dag_has_seen():
+    layered = a_set(range(1000)).merge(a_set(range(1000, 1002)))
+    step = Step(0, "e1", 0.0, 0.0, 0.0, witness=Witness("f", 1, refs=[layered]))
+    assert steps_of(grown({}, step), []) == [step]
 
 
 def putting(make: Callable[[range], AnyLattice], size: int) -> Callable[[], None]:

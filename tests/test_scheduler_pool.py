@@ -542,13 +542,13 @@ class TestStandstill:
 
 def test_one_executor_is_told_that_a_store_is_back_until_it_has_answered() -> None:
     world = World()
-    assert world.core.bequest.make(world.now) == [], "there is none yet"
+    assert world.core.bequest.make(True, world.now) == [], "there is none yet"
     assert set(receivers(world.hello("e1", "e2"), Inherit)) == {"e1"}
     world.exit("e1")
     assert receivers(world.wait(world.core.config.resend_ms), Inherit) == ["e2"]
-    world.core.bequest.make(world.now)
+    assert sent(world.core.bequest.make(False, world.now), Inherit) == [Inherit(2, at_once=True)]
     world.say("e2", Inherited(1))
-    assert sent(world.wait(world.core.config.resend_ms), Inherit) == [Inherit(2)]
+    assert sent(world.wait(world.core.config.resend_ms), Inherit) == [Inherit(2, at_once=False)]
     world.say("e2", Inherited(2))
     assert sent(world.wait(world.core.config.resend_ms), Inherit) == []
     assert "bequest" not in world.timers

@@ -1635,9 +1635,10 @@ class ExecutorLost(Wire, tag=87):
 
 class Inherit(Wire, tag=93):
     """Scheduler → executor: for the ``number``-th time a store is back with what was on its disk. Among that
-    may be records of atomic calls that nobody sees to."""
+    may be records of atomic calls that nobody sees to; ``at_once``: of a runtime that has ended."""
 
     number: int
+    at_once: bool
 
 
 class Inherited(Wire, tag=94):

@@ -96,8 +96,8 @@ class NodeCore:
     def _answer(self, event: Received, now: Millis) -> list[Any]:
         return list(self.scheduler.handle(event, now))
 
-    def _is_back(self, now: Millis) -> list[Any]:
-        return list(self.scheduler.bequest.make(now))
+    def _is_back(self, first: bool, now: Millis) -> list[Any]:
+        return list(self.scheduler.bequest.make(first, now))
 
     def start(self, now: Millis) -> list[Any]:
         """Start the first executors, and the other stores."""

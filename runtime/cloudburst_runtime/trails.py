@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
+from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.messages import Step, Trail, Wire
 
 
@@ -24,7 +25,7 @@ class _Head(Wire):
     node: int
 
 
-_pack = msgspec.msgpack.Encoder().encode
+_pack = msgspec.msgpack.Encoder(enc_hook=encodable).encode
 _unpack = msgspec.msgpack.Decoder(list[Step]).decode
 _unpack_heads = msgspec.msgpack.Decoder(list[_Head]).decode
 

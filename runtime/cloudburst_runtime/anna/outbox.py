@@ -48,7 +48,8 @@ class Terms(Record, frozen=True):
     known
         The changes that the writer may have known of when it wrote.
     left
-        If the write was left in vain before (`own`): the key's generation then, or `UNMARKED`.
+        If the write was left in vain before (`own`): the key's generation then, or `UNMARKED`. Of one
+        that is published from a record, its stamp. It is not made again in a generation that is later.
     """
 
     deps: Vector

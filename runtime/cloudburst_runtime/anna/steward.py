@@ -72,7 +72,8 @@ class Steward:
     counts_for
         As the `Census` wants it.
     is_back
-        What is to be done once a store with a disk of its own is among those that are asked.
+        What is to be done once a store with a disk of its own is among those that are asked; it is told
+        whether that was written in an earlier start of the runtime, and has not been here since.
 
     Examples
     --------
@@ -96,7 +97,7 @@ class Steward:
         known: Mapping[str, Estate] | None = None,
         said: list[str] | None = None,
         counts_for: Callable[[Received, Millis], Effects] = lambda event, now: [],
-        is_back: Callable[[Millis], Effects] = lambda now: [],
+        is_back: Callable[[bool, Millis], Effects] = lambda first, now: [],
     ) -> None:
         self.store = store
         self.membership = Membership(config, chosen, known)
@@ -111,6 +112,8 @@ class Steward:
         self._is_back = is_back
         self._returning: list[PeerName] = []
         """Stores with a disk of their own that have joined, and are not in the ring yet."""
+        self._of_old = dict(known or {})
+        """By identity, those of an earlier start that have not been back."""
         self._adding: dict[Asker, PeerName] = {}
         self._removing: dict[Asker, PeerName] = {}
         self._replicating: dict[Asker, None] = {}
@@ -250,9 +253,11 @@ class Steward:
         effects = [*self.enlisting.record(), *effects, *again, *self._settle_askers()]
         for event in self._beginning.over():
             effects += self.handle(event, now)
-        if any(name in ring.live for name in self._returning):
-            self._returning = [name for name in self._returning if name not in ring.live]
-            effects += self._is_back(now)
+        for name in [name for name in self._returning if name in ring.live]:
+            self._returning.remove(name)
+            effects += self._is_back(
+                self._of_old.pop(membership.abroad.identity(name), None) is not None, now
+            )
         return effects
 
     def _settle_askers(self) -> Effects:

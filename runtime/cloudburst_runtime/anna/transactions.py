@@ -8,6 +8,7 @@ calls in executors and the blocks of clients need it.
 
 from __future__ import annotations
 
+from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.lattices import LWW, Atomic, Causal, MapLattice
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
@@ -68,6 +69,11 @@ def note(owed: dict[str, Due], noted: dict[Order, None], entry: Entry) -> None:
     for key, due in dues(entry).items():
         owe(owed, key, due)
     noted[part.when] = None
+
+
+def unless_deleted(part: Atomic) -> Terms:
+    """The terms on which a write is published late: not if its key is deleted while it is on its way."""
+    return Terms({}, left=part.stamp)
 
 
 def record_key(transaction: str) -> str:

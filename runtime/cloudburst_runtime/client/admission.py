@@ -21,6 +21,7 @@ from cloudburst_runtime.client.blocks import PLAIN
 from cloudburst_runtime.client.calls import Answered
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.messages import (
     Due,
     Entry,
@@ -145,10 +146,11 @@ class Admission:
         return self._read(reading, transactions.record_key(due.transaction), found, now)
 
     def _publish(self, reading: Reading, entry: Entry, now: Millis) -> Effects:
-        assert entry.lattice is not None, entry
+        part = entry.lattice
+        assert isinstance(part, Atomic), entry
         key, number = reading.key, self._begin(reading, lambda result, later: self.admit(reading, later))
         reading.show(entry)
-        return list(self._store.write(number, key, entry.lattice, now))
+        return list(self._store.write(number, key, part, now, terms=transactions.unless_deleted(part)))
 
     def _read_again(self, reading: Reading, now: Millis) -> Effects:
         """The record is gone: then what it had is in the store."""

@@ -95,7 +95,9 @@ class Admission:
         part = recorded.lattice
         assert isinstance(part, Atomic), part
         op = self._begin(lambda result, later: then(recorded, later))
-        return self._pass_on(self._cache.write(op, key, part, now), now)
+        return self._pass_on(
+            self._cache.write(op, key, part, now, terms=transactions.unless_deleted(part)), now
+        )
 
     def _read_again(
         self, session: Session, attempt: Attempt, key: str, then: Admitted, now: Millis

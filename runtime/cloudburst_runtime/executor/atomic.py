@@ -3,7 +3,7 @@
 Law: a call's plain writes are kept in its session, which reads them back, and travel with it. The last step
 publishes them under the name of the call: first, in one write, the *record* of all of them, which is the
 commit; then each under its own key, with the record's name and all its keys; then the result goes out. The
-record stays until all of it has been published, also where there is no room for some of it at first. So a
+record stays until all of it has been published, also where some of it is refused at first. So a
 call that fails or is tried again has published nothing, and one whose last step was lost is tried again,
 finds the record, and publishes that, and no other.
 
@@ -27,7 +27,7 @@ from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.transactions import dues, order_of, published, record_key
 from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.effects import SetTimer
-from cloudburst_runtime.errors import StorageFull
+from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
@@ -48,7 +48,8 @@ RECORD_KEPT_MS = 30_000.0
 NAMES_BYTES_MAX = 512 * 2**20
 """Each write of a call names all its keys: so much that may come to."""
 
-FULL = StorageFull.__name__
+PASSING = (StorageFull.__name__, StorageError.__name__)
+"""Why a write may be refused for a while: there is no room, or its store is away."""
 
 TIMER = "records"
 
@@ -117,8 +118,8 @@ class _Rest(NamedTuple):
     sync: bool | None
 
     def after(self, failures: dict[str, Failure]) -> _Rest:
-        """What is left when these went wrong: those for which there may be room later."""
-        return self._replace(names=tuple(name for name in failures if failures[name].kind == FULL))
+        """What is left when these went wrong: those that may be taken later."""
+        return self._replace(names=tuple(name for name in failures if failures[name].kind in PASSING))
 
 
 def _too_many(count: int, nbytes: int) -> Failure:
@@ -255,7 +256,9 @@ class Publishing:
         for name in rest.names:
             op = self._begin(written(name))
             part = rest.record.entries[canonical(name)]
-            effects += self._pass_on(self._cache.write(op, name, part, now, rest.sync), now)
+            assert isinstance(part, Atomic), part
+            terms = transactions.unless_deleted(part)
+            effects += self._pass_on(self._cache.write(op, name, part, now, rest.sync, terms), now)
         return effects
 
     # ------------------------------------------------------------ records that are not needed any more

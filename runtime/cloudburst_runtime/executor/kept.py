@@ -71,6 +71,11 @@ def place(key: str, session: Session) -> Place:
     return placed(key, wrote) if wrote else (key, ())
 
 
+def gives_way(kept: Entry, entry: Entry, waited: bool) -> bool:
+    """Whether what is kept is the absence of a key, and this entry was ``waited`` for."""
+    return waited and kept.lattice is None and entry.lattice is not None
+
+
 class KeptEntries:
     """The entries that one executor keeps.
 
@@ -113,7 +118,7 @@ class KeptEntries:
         """Keep an entry unless one is kept already: of a key that did not exist, what was ``waited`` for."""
         kept = self.of(attempt)
         found = kept.setdefault(where, entry)
-        if waited and found.lattice is None and entry.lattice is not None:
+        if gives_way(found, entry, waited):
             found = kept[where] = entry
         if is_atomic:
             transactions.note(kept.due, kept.transactions, found)

@@ -7,8 +7,8 @@ what is not there yet, but for keys that were deleted since, and the record goes
 
 If the heir ends meanwhile, it has an heir itself, and what it had not done is found again.
 
-A store on another host may come back with records of a runtime that has ended, or that could not be deleted
-while it was away. Then one executor sees to all that there are at once: to do it twice does no harm.
+So it is when a store on another host comes back, with records that could not be deleted while it was away. If
+it brings those of a runtime that has ended, the heir does not wait, though some may be of the living.
 """
 
 from __future__ import annotations
@@ -72,7 +72,8 @@ class Leftovers:
 
     def on_inherit(self, message: Inherit, now: Millis) -> Effects:
         """A store is back."""
-        return [Send(NODE, Inherited(message.number)), *self._suspect_all(0.0, now)]
+        after = 0.0 if message.at_once else ABANDONED_MS
+        return [Send(NODE, Inherited(message.number)), *self._suspect_all(after, now)]
 
     def _suspect_all(self, after: Millis, now: Millis) -> Effects:
         self._abandoned_after = after if self._abandoned_after is None else min(after, self._abandoned_after)

@@ -24,7 +24,7 @@ from cloudburst_runtime.executor import atomic
 from cloudburst_runtime.executor.admission import Admission
 from cloudburst_runtime.executor.agreement import Agreement, Claims
 from cloudburst_runtime.executor.holder import Holder
-from cloudburst_runtime.executor.kept import KeptEntries, place
+from cloudburst_runtime.executor.kept import KeptEntries, gives_way, place
 from cloudburst_runtime.executor.recalls import NOTHING_DUE, Reading, Recalls
 from cloudburst_runtime.executor.tasks import Attempt, Task
 from cloudburst_runtime.ids import Millis, PeerName
@@ -251,18 +251,22 @@ class Snapshots:
             return self._go_astray(reading, why, now, message.due, message.lost)
         if reading.wait and entry.lattice is None:
             return self._look_further(reading, key, now, anew=True)
-        if asked.message.fix and not self.admission.goes(reading.session, reading.attempt, key, entry):
-            return self._go_astray(reading, _apart(key), now, transactions.dues(entry))
         self._cache.observe(key, entry)
         return self._take(reading, key, entry, asked.peer, now)
 
     def _take(self, reading: Reading, key: str, entry: Entry, holder: PeerName, now: Millis) -> Effects:
-        """The reading has one key more."""
-        task = reading.task
-        if task.own is not None and key not in reading.session.fixed:
+        """The reading has one key more, unless that does not go with what the steps before its own have read,
+        of which a home knows nothing: neither when it is asked, nor of what it has kept for others."""
+        task, session = reading.task, reading.session
+        if task.own is not None and key not in session.fixed:
             reading.found[key] = task.own.setdefault(key, entry)
-        else:
-            reading.found[key] = self._fix(task, key, entry, holder, reading.wait)
+            return self._finish(reading, now)
+        if session.level == "atomic":
+            kept = self.keeping.find(reading.attempt, (key, ()))
+            entry = entry if kept is None or gives_way(kept, entry, reading.wait) else kept
+            if not self.admission.goes(session, reading.attempt, key, entry):
+                return self._go_astray(reading, _apart(key), now, transactions.dues(entry))
+        reading.found[key] = self._fix(task, key, entry, holder, reading.wait)
         return self._finish(reading, now)
 
     def _finish(self, reading: Reading, now: Millis) -> Effects:

@@ -23,10 +23,13 @@ class Bequest:
         self._resend_ms = resend_ms
         self._made = 0
         self._taken = 0
+        self._pressing = 0  # the last that was to be seen to at once
 
-    def make(self, now: Millis) -> list[Effect]:
-        """A store is back."""
+    def make(self, at_once: bool, now: Millis) -> list[Effect]:
+        """A store is back; ``at_once`` is as in `Inherit`."""
         self._made += 1
+        if at_once:
+            self._pressing = self._made
         return self.offer(now)
 
     def offer(self, now: Millis) -> list[Effect]:
@@ -34,7 +37,8 @@ class Bequest:
         heir = next(iter(self._pool.ready()), None) if self._taken < self._made else None
         if heir is None:
             return []
-        return [Send(heir.name, Inherit(self._made)), SetTimer(TIMER, now + self._resend_ms)]
+        inherit = Inherit(self._made, self._taken < self._pressing)
+        return [Send(heir.name, inherit), SetTimer(TIMER, now + self._resend_ms)]
 
     def taken(self, message: Inherited) -> None:
         """An executor has answered."""
