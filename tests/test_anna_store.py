@@ -7,7 +7,9 @@ from typing import Any
 import pytest
 
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.store import StoreCore
+from cloudburst_runtime.anna.transactions import record_key
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.lattices import Counter, Max, Mixed, SetLattice
@@ -157,6 +159,26 @@ def test_that_a_key_is_taken_is_not_said_before_a_second_store_has_it() -> None:
     acknowledged, taken = bench.tell("s2", Heard(1, bench.told(0, 0)))
     assert acknowledged == Send("c1", PutReply(1, 0, 1))
     assert taken.message.failure.kind == TAKEN
+
+
+def test_whether_a_key_is_taken_is_asked_of_its_other_owners_if_it_may_have_been_put_before() -> None:
+    """Two of three owners are enough for an acknowledgement."""
+    bench = Bench("s2", "s3", replication=3)
+    assert sent(bench.tell("e1", Put(1, "new", Max(7), once=True)), Pull) == []
+    pulls = dict(sent(bench.tell("e1", Put(2, "k", Max(7), once=True, again=True)), Pull))
+    assert sorted(pulls) == ["s2", "s3"]
+    bench.tell("s2", Pulled(pulls["s2"].req, [None], bench.told(0, 0)))
+    assert bench.store.replica.entry("k") is None
+    bench.tell("s3", Pulled(pulls["s3"].req, [Entry(0, Max(1), {"s3": 1})], bench.told(0, 1)))
+    assert bench.store.replica.entry("k").lattice == Max(1)
+
+
+def test_all_ask_the_same_owner_about_a_record_and_different_ones_about_other_keys() -> None:
+    caches = [Sources(f"e{number}") for number in range(9)]
+    for cache in caches:
+        cache.adopt(Ring(1, Members(["node", "s2", "s3"]), replication=3))
+    assert len({cache.store_of(record_key("c1.1")) for cache in caches}) == 1
+    assert len({cache.store_of("k") for cache in caches}) == 3
 
 
 def test_later_changes_do_not_hold_an_acknowledgement_back() -> None:

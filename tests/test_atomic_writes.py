@@ -330,6 +330,17 @@ def test_what_a_home_has_kept_for_another_step_is_not_read_in_place_of_what_goes
     assert isinstance(cluster.told[-1], Astray)
 
 
+@pytest.mark.parametrize("attempt", [0, 1])
+def test_a_later_attempt_says_that_its_record_may_be_there(cluster, attempt):
+    cluster.held = lambda sender, receiver, message: isinstance(message, Put)
+    cluster.start("atomic", attempt=attempt)
+    cluster.put("e1", "x", "new")
+    for name in ("e1", "e2", "e3"):
+        cluster.end(name)
+    [(_, _, put)] = cluster.back
+    assert (put.once, put.again) == (True, attempt > 0)
+
+
 def test_many_keys_are_named_in_one_piece_and_go_together_all_the_same(cluster):
     keys = [f"k{number}" for number in range(300)]
     run(cluster, 7, k7="old")

@@ -187,6 +187,10 @@ def test_levels_keep_their_promise_when_stores_on_other_hosts_come_back_with_wha
     assert sum(ran(seed, f"{level}/abroad").met["brought back"] for seed in range(ABROAD_SEEDS)) > 3
 
 
+def test_a_second_attempt_does_not_commit_at_an_owner_that_has_not_heard_of_the_first():
+    check(1071, "atomic/ambush")
+
+
 def test_what_was_committed_at_a_store_on_another_host_is_published_when_that_is_back():
     check(28, "atomic/abroad")
 

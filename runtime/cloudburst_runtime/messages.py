@@ -726,7 +726,8 @@ class Put(Wire, tag=40):
     refuse it, as `TAKEN`, if there is such a key or was one. ``seen``: the changes that the writer may have
     known of. ``left``: if not 0, the writer was entrusted with the key at that change (`anna.entrusted`);
     if below 0, the key had no mark (`anna.marks`), and ``generation`` is how often the store had withdrawn.
-    He waits for no answer, and does not hold the key any more, unless he has asked for it since.
+    He waits for no answer, and does not hold the key any more, unless he has asked for it since. ``again``:
+    an earlier attempt may have put it ``once``, so the key's other owners are asked first.
     """
 
     req: int
@@ -739,6 +740,7 @@ class Put(Wire, tag=40):
     once: bool = False
     seen: Vector = {}
     left: int = 0
+    again: bool = False
 
 
 class PutReply(Wire, tag=41):

@@ -43,8 +43,8 @@ class Terms(Record, frozen=True):
         The changes that whoever reads it must find.
     generation, seen
         The writes of this key that a causal write replaces: what its session has seen in that generation.
-    once
-        Whether to refuse it if the key exists, or did.
+    once, again
+        Whether to refuse it if the key exists, or did; and whether an earlier attempt may have made it.
     known
         The changes that the writer may have known of when it wrote.
     left
@@ -58,6 +58,7 @@ class Terms(Record, frozen=True):
     once: bool = False
     known: Vector = {}  # noqa: RUF012
     left: Micros | None = None
+    again: bool = False
 
 
 NO_TERMS = Terms({})

@@ -15,6 +15,7 @@ from zlib import crc32
 
 from cloudburst_runtime.anna.freshness import Freshness
 from cloudburst_runtime.ids import NODE, Millis, PeerName
+from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.messages import Ring
 from cloudburst_runtime.vectors import Vector, joined
 
@@ -63,11 +64,12 @@ class Sources:
         return not self._several
 
     def store_of(self, key: str) -> PeerName:
-        """Whom to ask about a key."""
+        """Whom to ask about a key. About a record all ask the same, who takes that of one attempt alone."""
         if self._circle is None:
             return NODE
         owners = [name for name in self._circle.owners(key) if name not in self._gone]
-        return owners[self._turn % len(owners)] if owners else NODE
+        turn = 0 if key.startswith(RECORDS_PREFIX) else self._turn
+        return owners[turn % len(owners)] if owners else NODE
 
     def group(self, keys: Iterable[str]) -> dict[PeerName, list[str]]:
         """The keys by whom to ask about them."""

@@ -252,6 +252,8 @@ class StoreCore(Partner):
             return []
         floor = message.floor if type(message) is Get else {}
         lacking = self._lacking(keys, floor)
+        if type(message) is Put and message.again:
+            lacking |= dict.fromkeys(self._partners(message.key), keys)
         if lacking:
             return self.pulls.begin(Received(peer, message), lacking, now)
         return self._serve(peer, message, now)
