@@ -32,10 +32,12 @@ from cloudburst_runtime.messages import (
     Depart,
     Done,
     Enlisted,
+    Estate,
     Failed,
     Hello,
     Inquire,
     Members,
+    Papers,
     Put,
     RemoveStore,
     Replicate,
@@ -155,6 +157,33 @@ def test_where_all_owners_have_died_their_heirs_are_asked(part: int) -> None:
 
 
 # ---------------------------------------------------------------- the steward
+
+
+def test_records_are_seen_to_when_a_store_with_a_disk_is_back_or_given_up() -> None:
+    """At once if it is of an earlier start, or will never be back: then nobody else does."""
+    config, looks = Config(state_dir="somewhere"), []
+    steward = Steward(
+        config,
+        StoreCore(config, ReplicaCore(config)),
+        Spawn,
+        known={"a": Estate("bee"), "b": Estate("bee")},
+        look_again=lambda at_once, now: looks.append(at_once) or [],
+    )
+    steward.start(0.0)
+
+    def comes(peer: str) -> str:
+        hello = Hello(peer, "store", host="bee", papers=Papers("a"))
+        [(_, enlisted)] = sent(steward.enlist(peer, hello, 1.0), Enlisted)
+        steward.join(enlisted.name, 1.0)
+        return str(enlisted.name)
+
+    steward.lose(comes("c8"), 2.0)
+    assert looks == [True]
+    comes("c9")
+    assert looks == [True, False]
+    [away] = steward.membership.abroad.away
+    steward.handle(Received("c1", RemoveStore(1, away)), WAIT_MS)
+    assert looks == [True, False, True]
 
 
 class Bench:

@@ -1636,8 +1636,8 @@ class ExecutorLost(Wire, tag=87):
 
 
 class Inherit(Wire, tag=93):
-    """Scheduler → executor: for the ``number``-th time a store is back with what was on its disk. Among that
-    may be records of atomic calls that nobody sees to; ``at_once``: of a runtime that has ended."""
+    """Scheduler → executor: for the ``number``-th time a store with a disk of its own is back, or given up.
+    There may be records of atomic calls that nobody sees to; ``at_once``: of a runtime that has ended."""
 
     number: int
     at_once: bool

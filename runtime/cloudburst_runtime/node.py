@@ -89,15 +89,15 @@ class NodeCore:
 
         store = (self._own_store or StoreCore)(self._config, self.replica)
         self.steward = Steward(
-            self._config, store, Spawn, self._factors, self._known, self._said, self._answer, self._is_back
+            self._config, store, Spawn, self._factors, self._known, self._said, self._answer, self._bequeath
         )
         return self.steward
 
     def _answer(self, event: Received, now: Millis) -> list[Any]:
         return list(self.scheduler.handle(event, now))
 
-    def _is_back(self, first: bool, now: Millis) -> list[Any]:
-        return list(self.scheduler.bequest.make(first, now))
+    def _bequeath(self, at_once: bool, now: Millis) -> list[Any]:
+        return list(self.scheduler.bequest.make(at_once, now))
 
     def start(self, now: Millis) -> list[Any]:
         """Start the first executors, and the other stores."""

@@ -71,9 +71,9 @@ class Steward:
         Where a line is added on whatever is lost or damaged.
     counts_for
         As the `Census` wants it.
-    is_back
-        What is to be done once a store with a disk of its own is among those that are asked; it is told
-        whether that was written in an earlier start of the runtime, and has not been here since.
+    look_again
+        Has the records of atomic calls seen to, at once or not: when a store with a disk of its own is back,
+        which may bring some, or is given up, whose keys may have held some up.
 
     Examples
     --------
@@ -97,7 +97,7 @@ class Steward:
         known: Mapping[str, Estate] | None = None,
         said: list[str] | None = None,
         counts_for: Callable[[Received, Millis], Effects] = lambda event, now: [],
-        is_back: Callable[[bool, Millis], Effects] = lambda first, now: [],
+        look_again: Callable[[bool, Millis], Effects] = lambda at_once, now: [],
     ) -> None:
         self.store = store
         self.membership = Membership(config, chosen, known)
@@ -109,7 +109,7 @@ class Steward:
         self._beginning = Beginning(self.membership)
         self._late: list[PeerName] = []
         """Stores to start in a moment, because the one before could not."""
-        self._is_back = is_back
+        self._look_again = look_again
         self._returning: list[PeerName] = []
         """Stores with a disk of their own that have joined, and are not in the ring yet."""
         self._of_old = dict(known or {})
@@ -255,9 +255,8 @@ class Steward:
             effects += self.handle(event, now)
         for name in [name for name in self._returning if name in ring.live]:
             self._returning.remove(name)
-            effects += self._is_back(
-                self._of_old.pop(membership.abroad.identity(name), None) is not None, now
-            )
+            is_old = self._of_old.pop(membership.abroad.identity(name), None) is not None
+            effects += self._look_again(is_old, now)
         return effects
 
     def _settle_askers(self) -> Effects:
@@ -320,7 +319,7 @@ class Steward:
         if message.name in self.membership.abroad.away:
             self._news.back(message.name)
             effects = self._lead(self.membership.give_up(message.name, now), now)
-            return [*effects, self._answer(asker, Done(message.req))]
+            return [*effects, *self._look_again(True, now), self._answer(asker, Done(message.req))]
         if message.name not in self.membership.ring.current.names or message.name == NODE:
             others = [name for name in self.membership.ring.current.names if name != NODE]
             text = (

@@ -71,7 +71,7 @@ class Leftovers:
         return self._suspect_all(ABANDONED_MS, now)
 
     def on_inherit(self, message: Inherit, now: Millis) -> Effects:
-        """A store is back."""
+        """A store is back, or given up."""
         after = 0.0 if message.at_once else ABANDONED_MS
         return [Send(NODE, Inherited(message.number)), *self._suspect_all(after, now)]
 

@@ -26,7 +26,7 @@ class Bequest:
         self._pressing = 0  # the last that was to be seen to at once
 
     def make(self, at_once: bool, now: Millis) -> list[Effect]:
-        """A store is back; ``at_once`` is as in `Inherit`."""
+        """A store is back, or given up; ``at_once`` is as in `Inherit`."""
         self._made += 1
         if at_once:
             self._pressing = self._made
