@@ -426,6 +426,21 @@ cb.down()
         keys = itertools.cycle(f"filled{index}" for index in range(0, count, max(1, count // 997)))
         return timed(lambda: self.cb.get(next(keys)))
 
+    def atomic_reads(self, count: int) -> Probe:
+        """A call at ``atomic`` reads so many keys, which its executor holds; the time for one."""
+
+        def read(cloudburst: Any, count: int) -> int:
+            return sum(len(cloudburst.get(f"filled{index}")) for index in range(count))
+
+        self._fill(count)
+        reading = self._function("read", read)
+
+        def once() -> Any:
+            with self.cb.session("atomic"):
+                return reading(count).get()
+
+        return timed(once, expect=8 * count, each=count)
+
     def put_new(self) -> Probe:
         """Who writes a key once waits for the store, and who goes on writing it does not."""
         value = work.value_of(8)

@@ -68,9 +68,8 @@ The figures are this project's. **× first** compares with the first line; where
 same time, the machine's drift is divided out by it. Peers take part where they have such a thing: none
 registers functions or DAGs, and only Redis has keys. They are asked for {flight:,} calls in flight at most.
 
-A chain that goes from one executor to the other at every node grows faster than its length. What its steps
-did travels along, 90 bytes for each, and is copied at every hop; and the longer it is, the less likely it is
-to stay on one processor, where a hop takes half as long. By default a chain stays on one executor.
+The longer a chain is that goes from one executor to the other at every node, the less likely it is to stay on
+one processor, where a hop takes half as long. By default a chain stays on one executor.
 """
 
 GROWTH_HEADINGS = ("size", "p50", "p95", "p99", "rounds", "× limit", "× first", "best peer", "× best peer")

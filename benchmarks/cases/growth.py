@@ -14,6 +14,7 @@ KEYS, KEYS_QUICK = (1_000, 10_000, 100_000, 1_000_000), (1_000, 10_000)
 NODES, NODES_QUICK = (1, 10, 100, 1_000), (1, 10, 100)
 EXECUTORS, EXECUTORS_QUICK = (1, 2, 4, 8, 16), (1, 4, 16)
 FLIGHT, FLIGHT_QUICK = (1, 10, 100, 1_000, 10_000, 100_000), (1, 10, 100, 1_000, 10_000)
+READS = (10, 100, 1_000, 10_000)
 PEERS_FLIGHT_MAX = 1_000
 """With all of them, some peers would take minutes for one sample."""
 
@@ -88,6 +89,14 @@ def flight(effort: Effort) -> list[Case]:
         for size in sizes
     ]
     return [_alone(point, {"only_for": "calls in flight"}) for point in points]
+
+
+@cases_of
+def reads(effort: Effort) -> list[Case]:
+    """An atomic call that reads more and more keys."""
+    name = "reads of one atomic call, per read"
+    points = [_point(name, "atomic_reads", size, each="read") for size in (() if effort.quick else READS)]
+    return [_alone(point, {"only_for": "atomic reads"}) for point in points]
 
 
 def _point(
