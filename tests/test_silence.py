@@ -103,6 +103,19 @@ def test_so_is_one_that_does_not_read_a_question_after_a_late_call(client: Clien
     assert client.call() + client.call() == ["e2"] * 2
 
 
+def test_one_that_the_last_call_went_past_is_looked_after_until_it_reads(client: Client) -> None:
+    assert client.call() == ["e1"]
+    client.tell(Timer("tick"), 1_000.0)
+    client.tell(Received("e1", Result(1, 0, encode(1), [], None)), 1_001.0)
+    client.silent.add("e1")
+    assert client.call() == ["e2"]
+    client.tell(Received("e2", Result(2, 0, encode(1), [], None)), 1_002.0)
+    assert client.tell(Timer("tick"), 2_000.0) == [SetTimer(RELIEF_TIMER, 2_000.0 + LOOK_MS)]
+    client.silent.clear()
+    assert client.tell(Timer(RELIEF_TIMER), 2_000.0 + LOOK_MS) == []
+    assert client.core.load == {"e1": 0, "e2": 0}
+
+
 def test_one_that_reads_is_not(client: Client) -> None:
     assert client.call() == ["e1"]
     client.tell(CancelCall(1))
