@@ -14,6 +14,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.lattices import Counter, Max, Mixed, SetLattice
 from cloudburst_runtime.messages import (
+    OVERTAKEN,
     TAKEN,
     Compare,
     Compared,
@@ -165,12 +166,21 @@ def test_whether_a_key_is_taken_is_asked_of_its_other_owners_if_it_may_have_been
     """Two of three owners are enough for an acknowledgement."""
     bench = Bench("s2", "s3", replication=3)
     assert sent(bench.tell("e1", Put(1, "new", Max(7), once=True)), Pull) == []
-    pulls = dict(sent(bench.tell("e1", Put(2, "k", Max(7), once=True, again=True)), Pull))
+    pulls = dict(sent(bench.tell("e1", Put(2, "k", Max(7), once=True, attempt=1)), Pull))
     assert sorted(pulls) == ["s2", "s3"]
     bench.tell("s2", Pulled(pulls["s2"].req, [None], bench.told(0, 0)))
     assert bench.store.replica.entry("k") is None
     bench.tell("s3", Pulled(pulls["s3"].req, [Entry(0, Max(1), {"s3": 1})], bench.told(0, 1)))
     assert bench.store.replica.entry("k").lattice == Max(1)
+
+
+def test_who_was_pulled_for_an_attempt_takes_the_put_of_no_earlier_one() -> None:
+    bench = Bench("s2")
+    assert bench.tell("s2", Pull(1, ["k"], epoch=bench.epoch + 1, attempt=1)) == []
+    [(_, pulled)] = sent(bench.ring(bench.names), Pulled)
+    assert pulled.entries == [None]
+    [(_, refused)] = sent(bench.tell("e1", Put(1, "k", Max(7), once=True)), Failed)
+    assert (refused.failure.kind, bench.store.replica.entry("k")) == (OVERTAKEN, None)
 
 
 def test_all_ask_the_same_owner_about_a_record_and_different_ones_about_other_keys() -> None:

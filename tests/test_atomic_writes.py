@@ -338,7 +338,7 @@ def test_a_later_attempt_says_that_its_record_may_be_there(cluster, attempt):
     for name in ("e1", "e2", "e3"):
         cluster.end(name)
     [(_, _, put)] = cluster.back
-    assert (put.once, put.again) == (True, attempt > 0)
+    assert (put.once, put.attempt) == (True, attempt)
 
 
 def test_many_keys_are_named_in_one_piece_and_go_together_all_the_same(cluster):

@@ -29,6 +29,8 @@ from .vectors import Vector
 
 TAKEN = "Taken"
 """The kind of the failure with which the store refuses a put that is to be made ``once``."""
+OVERTAKEN = "Overtaken"
+"""The same where there is no such key yet, but a later attempt is about to put it."""
 
 
 PLACES_MIN = 8
@@ -726,8 +728,8 @@ class Put(Wire, tag=40):
     refuse it, as `TAKEN`, if there is such a key or was one. ``seen``: the changes that the writer may have
     known of. ``left``: if not 0, the writer was entrusted with the key at that change (`anna.entrusted`);
     if below 0, the key had no mark (`anna.marks`), and ``generation`` is how often the store had withdrawn.
-    He waits for no answer, and does not hold the key any more, unless he has asked for it since. ``again``:
-    an earlier attempt may have put it ``once``, so the key's other owners are asked first.
+    He waits for no answer, and does not hold the key any more, unless he has asked for it since. ``attempt``:
+    which of those that may put the key ``once`` this is (`anna.fences`).
     """
 
     req: int
@@ -740,7 +742,7 @@ class Put(Wire, tag=40):
     once: bool = False
     seen: Vector = {}
     left: int = 0
-    again: bool = False
+    attempt: int = 0
 
 
 class PutReply(Wire, tag=41):
@@ -1005,11 +1007,17 @@ class Heard(Wire, tag=123):
 
 
 class Pull(Wire, tag=124):
-    """Store → store: what do you have under these keys? ``plain`` as in `Get`."""
+    """Store → store: what do you have under these keys? ``plain`` as in `Get`.
+
+    For a put that is made ``once``: answer when your ring is of this ``epoch``, and take no such put of
+    an earlier ``attempt`` from then on (`anna.fences`).
+    """
 
     req: int
     keys: list[str]
     plain: bool = False
+    epoch: int = 0
+    attempt: int = 0
 
 
 class Pulled(Wire, tag=125):
@@ -1637,7 +1645,8 @@ class ExecutorLost(Wire, tag=87):
 
 class Inherit(Wire, tag=93):
     """Scheduler → executor: for the ``number``-th time a store with a disk of its own is back, or given up.
-    There may be records of atomic calls that nobody sees to; ``at_once``: of a runtime that has ended."""
+    There may be records of atomic calls that nobody sees to; ``at_once``: of a runtime that has ended, or
+    held up by the store that is given up."""
 
     number: int
     at_once: bool

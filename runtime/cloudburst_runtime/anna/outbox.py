@@ -43,8 +43,8 @@ class Terms(Record, frozen=True):
         The changes that whoever reads it must find.
     generation, seen
         The writes of this key that a causal write replaces: what its session has seen in that generation.
-    once, again
-        Whether to refuse it if the key exists, or did; and whether an earlier attempt may have made it.
+    once, attempt
+        Whether to refuse it if the key exists, or did; and which attempt of a call makes it.
     known
         The changes that the writer may have known of when it wrote.
     left
@@ -58,7 +58,7 @@ class Terms(Record, frozen=True):
     once: bool = False
     known: Vector = {}  # noqa: RUF012
     left: Micros | None = None
-    again: bool = False
+    attempt: int = 0
 
 
 NO_TERMS = Terms({})

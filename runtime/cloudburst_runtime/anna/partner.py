@@ -15,6 +15,7 @@ from typing import Any
 
 from cloudburst_runtime.anna.deltas import Deltas
 from cloudburst_runtime.anna.exchange import Exchange
+from cloudburst_runtime.anna.fences import Fences
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.pulls import Pulls
@@ -81,6 +82,7 @@ class Partner:
         self.exchange = Exchange(config.resend_ms, self._entry, lambda: replica.seq, self.deltas, is_amid)
         self.reconciler = Reconciler(config, replica, self.exchange, self._absorb)
         self.pulls = Pulls(config.resend_ms, is_amid)
+        self.fences = Fences()
         self.usage = Usage(config.stats_ms)
         self.safety = Safety(replica, self.exchange, self.deltas, self._partners)
         self._early: list[Received] = []
@@ -106,6 +108,10 @@ class Partner:
     def _partners(self, key: str) -> list[PeerName]:
         """The other owners of a key."""
         return [name for name in self._ring().of(key) if self._is_store(name)]
+
+    def _holders(self, key: str) -> list[PeerName]:
+        """The other stores that may have something of a key: its former owners, too."""
+        return [name for name in self._ring().holders(key) if self._is_store(name)]
 
     def _wait_for_ring(self, event: Received) -> Effects:
         if len(self._early) < EARLY_MAX:
@@ -215,6 +221,10 @@ class Partner:
     def _on_pull(self, peer: PeerName, message: Pull, now: Millis) -> Effects:
         if not self._is_store(peer):
             return self._wait_for_ring(Received(peer, message)) if not self._ring().is_past(peer) else []
+        if message.epoch > self._ring().epoch:
+            return self._wait_for_ring(Received(peer, message))
+        if message.attempt:
+            self.fences.set(message.keys[0], message.attempt)
         as_plain = message.plain or peer in self.exchange.afar
         entries = [self._entry(key, as_plain) for key in message.keys]
         found = {key: each for key, each in zip(message.keys, entries, strict=True) if each is not None}

@@ -62,9 +62,17 @@ class Pulls:
 
     # ------------------------------------------------------------ asking
 
-    def begin(self, event: Received, lacking: dict[PeerName, list[str]], now: Millis) -> list[Send]:
-        """Let a request wait until these stores have said what they have under these keys."""
-        return self._begin(event, {store: Pull(0, keys) for store, keys in lacking.items()}, now)
+    def begin(
+        self,
+        event: Received,
+        lacking: dict[PeerName, list[str]],
+        now: Millis,
+        epoch: int = 0,
+        attempt: int = 0,
+    ) -> list[Send]:
+        """Let a request wait until these stores have said what they have under these keys, as of `Pull`."""
+        asks = {store: Pull(0, keys, epoch=epoch, attempt=attempt) for store, keys in lacking.items()}
+        return self._begin(event, asks, now)
 
     def ask_all(self, event: Received, stores: list[PeerName], now: Millis) -> list[Send]:
         """Ask these stores what a client has asked, which waits for all their answers."""

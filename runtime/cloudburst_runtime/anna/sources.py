@@ -64,7 +64,7 @@ class Sources:
         return not self._several
 
     def store_of(self, key: str) -> PeerName:
-        """Whom to ask about a key. About a record all ask the same, who takes that of one attempt alone."""
+        """Whom to ask about a key. About a record all ask the same, who is the first to have it."""
         if self._circle is None:
             return NODE
         owners = [name for name in self._circle.owners(key) if name not in self._gone]

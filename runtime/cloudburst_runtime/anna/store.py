@@ -8,7 +8,7 @@ reader has seen. With one store this file hands on, and does nothing else. What 
 
 *Writes* go to any owner. It merges, tells the other owners (`exchange`), and acknowledges once one of them
 has the change (`safety`): so two have it, whichever one dies. If a deletion overtook it there, the writer is
-told to put again.
+told to put again. A put that is to be made once is taken of one attempt alone (`fences`).
 
 *Reads* go to any owner, and carry the floor of their session. An owner that is not informed up to it *pulls*
 the key from the stores concerned before it answers.
@@ -36,9 +36,11 @@ from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, S
 from cloudburst_runtime.ids import NODE, Millis, PeerName
 from cloudburst_runtime.lattices.wrap import is_lost
 from cloudburst_runtime.messages import (
+    OVERTAKEN,
     Delete,
     Elsewhere,
     Failed,
+    Failure,
     Forget,
     Get,
     GetVersion,
@@ -252,10 +254,11 @@ class StoreCore(Partner):
             return []
         floor = message.floor if type(message) is Get else {}
         lacking = self._lacking(keys, floor)
-        if type(message) is Put and message.again:
-            lacking |= dict.fromkeys(self._partners(message.key), keys)
+        epoch, attempt = (owners.epoch, message.attempt) if type(message) is Put and message.once else (0, 0)
+        if attempt:
+            lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
-            return self.pulls.begin(Received(peer, message), lacking, now)
+            return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
 
     def _is_absent(self, event: Received, keys: Iterable[str], now: Millis) -> bool:
@@ -286,6 +289,10 @@ class StoreCore(Partner):
         return not self._ring().is_past(store)
 
     def _serve(self, peer: PeerName, message: Request, now: Millis) -> Effects:
+        if type(message) is Put and message.once and self._is_overtaken(message):
+            return [
+                Send(peer, Failed(message.req, Failure(OVERTAKEN, "a later attempt of the call commits")))
+            ]
         before = self.replica.seq
         effects = self._informed(self.replica.handle(Received(peer, message), now))
         if isinstance(message, Get):
@@ -297,6 +304,9 @@ class StoreCore(Partner):
         if self.replica.seq != before or not self._ring().is_settled:
             self.safety.tell(message.key)
         return self.safety.guard([message.key], effects, message) + self._flush(now)
+
+    def _is_overtaken(self, put: Put) -> bool:
+        return self.fences.holds_off(put.key, put.attempt) and self.replica.records.find(put.key) is None
 
     def _expire(self, now: Millis) -> Effects:
         """Delete the oldest results while there are too many, and tell the other owners."""
@@ -352,7 +362,7 @@ class StoreCore(Partner):
         if absent and self._is_absent(event, [message.key], now):
             return []
         here = isinstance(message, GetVersion) and self.replica.records.asked(message)
-        others = [name for name in self._ring().holders(message.key) if self._is_store(name)]
+        others = self._holders(message.key)
         if here or not others or self._is_store(peer):
             return list(self.replica.handle(event, now))
         return self.pulls.ask_all(event, others, now)

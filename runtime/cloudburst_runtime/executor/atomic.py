@@ -190,7 +190,7 @@ class Publishing:
             return self._look(task, key, value, then, later)
 
         op = self._begin(committed)
-        terms = Terms({}, once=True, again=task.id.attempt > 0)
+        terms = Terms({}, once=True, attempt=task.id.attempt)
         return self._pass_on(self._cache.write(op, key, record, now, self._sync(task), terms), now)
 
     @staticmethod

@@ -8,7 +8,8 @@ what is not there yet, but for keys that were deleted since, and the record goes
 If the heir ends meanwhile, it has an heir itself, and what it had not done is found again.
 
 So it is when a store on another host comes back, with records that could not be deleted while it was away. If
-it brings those of a runtime that has ended, the heir does not wait, though some may be of the living.
+it brings those of a runtime that has ended, or is given up, the heir does not wait, though some may be of
+the living.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Who sees to the records of atomic calls that a store brings back from its own disk.
+"""Who sees to the records of atomic calls that a store brings back from its own disk, or has held up.
 
 Law: one executor is told, again and again until it has answered; while there is none, nothing is done. From
 then on these records are as its own: if it ends, its heir finds them (`executor/leftovers.py`).

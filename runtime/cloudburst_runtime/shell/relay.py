@@ -34,7 +34,7 @@ from typing import Any
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import PeerName
 
-PROTOCOL = b"4"
+PROTOCOL = b"5"
 HELLO, WELCOME, REFUSED = b"H", b"W", b"R"
 OPEN, DATA, SHUT, LOST, NOTHING = b"O", b"D", b"X", b"L", b""
 SERVE, CALLED = b"S", b"C"
