@@ -91,6 +91,15 @@ def test_what_came_later_stays(config: Config) -> None:
     assert after(config) == {"a": "new", "b": None, "large": Max(3)}
 
 
+def test_deletions_of_other_keys_that_were_forgotten_hold_nothing_back(config: Config) -> None:
+    leave(config)
+    disk, replica = begin(config)
+    replica.records.forgotten = 60
+    publish_rest(disk, replica)
+    assert [found(replica, disk, key) for key in KEYS] == list(KEYS)
+    disk.storage.close()
+
+
 def test_what_was_deleted_before_is_written_anew(config: Config) -> None:
     leave(config, a=Stored(None, 30, 1))
     assert after(config)["a"] == "a"

@@ -729,7 +729,8 @@ class Put(Wire, tag=40):
     known of. ``left``: if not 0, the writer was entrusted with the key at that change (`anna.entrusted`);
     if below 0, the key had no mark (`anna.marks`), and ``generation`` is how often the store had withdrawn.
     He waits for no answer, and does not hold the key any more, unless he has asked for it since. ``attempt``:
-    which of those that may put the key ``once`` this is (`anna.fences`).
+    which of those that may put the key ``once`` this is (`anna.fences`). ``made``: if not 0, it counts as
+    made at that time, so a deletion that is later stays, whichever generation the writer knows of.
     """
 
     req: int
@@ -743,6 +744,7 @@ class Put(Wire, tag=40):
     seen: Vector = {}
     left: int = 0
     attempt: int = 0
+    made: Micros = 0
 
 
 class PutReply(Wire, tag=41):

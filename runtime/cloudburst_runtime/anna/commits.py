@@ -46,10 +46,9 @@ def publish(records: Records, read: Read, record: str) -> Iterator[Change]:
 
 
 def _publish(records: Records, read: Read, key: str, part: Atomic) -> Iterator[Change]:
-    generation = records.generation(key)
-    if generation > part.stamp:  # it was deleted since
+    if records.is_deleted_after(key, part.stamp):
         return
-    mine = _find(records, read, key)
+    generation, mine = records.generation(key), _find(records, read, key)
     if mine is None or mine.lattice is None:
         yield records.keep(key, generation, part, part.stamp, part.writer)
     elif not isinstance(mine.lattice, Cold) and not below(part, mine.lattice):

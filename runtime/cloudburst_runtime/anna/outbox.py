@@ -48,8 +48,9 @@ class Terms(Record, frozen=True):
     known
         The changes that the writer may have known of when it wrote.
     left
-        If the write was left in vain before (`own`): the key's generation then, or `UNMARKED`. Of one
-        that is published from a record, its stamp. It is not made again in a generation that is later.
+        If the write was left in vain before (`own`): the key's generation then, or `UNMARKED`.
+    made
+        Of one that is published from a record, when that was committed; as in `Put`.
     """
 
     deps: Vector
@@ -59,6 +60,7 @@ class Terms(Record, frozen=True):
     known: Vector = {}  # noqa: RUF012
     left: Micros | None = None
     attempt: int = 0
+    made: Micros = 0
 
 
 NO_TERMS = Terms({})

@@ -102,6 +102,16 @@ class Records:
             return self.forgotten if self.alone else 0
         return record.generation
 
+    def is_deleted_after(self, key: str, stamp: Micros, heard: Micros = 0) -> bool:
+        """Whether a key was deleted after some time, for all that is known here and a writer has ``heard``.
+
+        What was `forgotten` does not count: it stands for any keys.
+        """
+        record = self.find(key)
+        if record is None:
+            return heard > stamp and not self.alone
+        return max(record.generation, heard) > stamp
+
     def version(self, record: Stored) -> Vector:
         """The changes that a record includes."""
         others = record.others or {}

@@ -277,6 +277,8 @@ class ReplicaCore:
             return [Send(peer, Failed(put.req, Failure(TAKEN, f"there is a key {key!r}, or was one")))]
         if put.generation < known:
             return [self._acknowledge(peer, put.req, known, deleted=key in self.records.deleted)]
+        if put.made and self.records.is_deleted_after(key, put.made, put.generation):
+            return [self._acknowledge(peer, put.req, put.generation)]
         if is_lost(theirs):
             text = f"the store cannot reach the shared memory in which the value for key {key!r} lies"
             return [Send(peer, Failed(put.req, Failure(LOST, text)))]

@@ -72,8 +72,8 @@ def note(owed: dict[str, Due], noted: dict[Order, None], entry: Entry) -> None:
 
 
 def unless_deleted(part: Atomic) -> Terms:
-    """The terms on which a write is published late: not if its key is deleted while it is on its way."""
-    return Terms({}, left=part.stamp)
+    """The terms on which a write is published: not if its key has been deleted since the commit."""
+    return Terms({}, made=part.stamp)
 
 
 def record_key(transaction: str) -> str:

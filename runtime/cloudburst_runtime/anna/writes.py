@@ -96,7 +96,7 @@ class Writes:
         put = Put(
             self._next_req(), key, lattice, generation, sync, stamp, terms.deps, terms.once, terms.known
         )
-        put.attempt = terms.attempt
+        put.attempt, put.made = terms.attempt, terms.made
         return self.send(Writing(op, put, delta, None, terms), now)
 
     def add(

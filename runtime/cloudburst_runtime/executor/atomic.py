@@ -49,7 +49,7 @@ NAMES_BYTES_MAX = 512 * 2**20
 """Each write of a call names all its keys: so much that may come to."""
 
 PASSING = (StorageFull.__name__, StorageError.__name__)
-"""Why a write may be refused for a while: there is no room, or its store is away."""
+"""Why a write may be refused for a while: no room, a disk that fails, or its store is away."""
 
 TIMER = "records"
 
@@ -213,6 +213,8 @@ class Publishing:
             if isinstance(result, Failure):
                 return then(result, task.id.attempt, later)
             record = result[0].lattice
+            if record is None and not result[0].generation:  # who had it has died, and the next lacks it
+                return self._commit(task, value, then, later)
             if not isinstance(record, MapLattice):
                 return then(value, task.id.attempt, later)
             return self._spread(task, key, record, then, later)

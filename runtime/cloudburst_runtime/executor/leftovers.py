@@ -129,7 +129,5 @@ class Leftovers:
 
 
 def _is_due(entry: Entry, part: Any) -> bool:
-    """Whether a key is to be written: not if it was deleted since, has this or later, or takes none."""
-    if entry.generation > part.stamp:
-        return False
+    """Whether to write a key: not if it has this or later, or takes none. The store minds deletions."""
     return entry.lattice is None or (takes_plain(entry.lattice) and not below(part, entry.lattice))
