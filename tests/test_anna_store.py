@@ -183,6 +183,13 @@ def test_who_was_pulled_for_an_attempt_takes_the_put_of_no_earlier_one() -> None
     assert (refused.failure.kind, bench.store.replica.entry("k")) == (OVERTAKEN, None)
 
 
+def test_who_puts_what_another_store_has_told_already_learns_which_change_includes_it() -> None:
+    """A third owner may not have heard of that, and nothing of this store's will tell it."""
+    bench = Bench("s2", "s3", replication=3)
+    bench.tell("s2", Gossip(bench.told(1, 25), ["k"], [Entry(0, Max(9), {"s2": 25})]))
+    assert bench.tell("c1", Put(1, "k", Max(7))) == [Send("c1", PutReply(1, 0, 1, version={"s2": 25}))]
+
+
 def test_all_ask_the_same_owner_about_a_record_and_different_ones_about_other_keys() -> None:
     caches = [Sources(f"e{number}") for number in range(9)]
     for cache in caches:

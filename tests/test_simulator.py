@@ -80,6 +80,10 @@ LEVEL_REGRESSIONS = (
         "atomic/stores",
         1161,
     ),  # what an attempt that found another's record had written was asked for in the end
+    (
+        "atomic/stores",
+        2067,
+    ),  # a put that changed nothing left its writer to read what was before it, elsewhere
     ("versions", 130031),  # a store that was removed while it was added counted as two less
     ("dsrr", 74),  # a read under way replaced the absence that another branch had read
     ("dsrr", 95),  # a version was recalled from a dead executor, for ever

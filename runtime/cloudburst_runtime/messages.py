@@ -755,7 +755,8 @@ class PutReply(Wire, tag=41):
     before the peer's first `Resync`). ``entrusted``: if not 0, the peer is entrusted with the key until the
     store has withdrawn so often (`anna.entrusted`); ``begins``: and may leave plain values under keys that
     have no mark (`anna.marks`). ``deleted``: there is no such key now, so to put again would bring it back.
-    Otherwise there is one, or ``generation`` only stands for deletions that were forgotten.
+    Otherwise there is one, or ``generation`` only stands for deletions that were forgotten. ``version``:
+    if the put has changed nothing, as other stores' changes include it: these.
     """
 
     req: int
@@ -766,6 +767,7 @@ class PutReply(Wire, tag=41):
     entrusted: int = 0
     begins: int = 0
     deleted: bool = False
+    version: Vector | None = None
 
 
 class Get(Wire, tag=42):

@@ -52,6 +52,7 @@ from cloudburst_runtime.messages import (
     KeysReply,
     Pulled,
     Put,
+    PutReply,
     Resync,
     Ring,
     StoreStats,
@@ -301,9 +302,20 @@ class StoreCore(Partner):
         self.usage.note([message.key], now)
         if self.replica.seq != before:
             self._changed(message.key, now)
+        else:
+            self._name_version(message.key, effects)
         if self.replica.seq != before or not self._ring().is_settled:
             self.safety.tell(message.key)
         return self.safety.guard([message.key], effects, message) + self._flush(now)
+
+    def _name_version(self, key: str, effects: Effects) -> None:
+        """A write has changed nothing: its writer's floor needs the other stores' changes that include it."""
+        record = self.replica.records.find(key)
+        if record is None or not record.others:
+            return
+        for effect in effects:
+            if type(effect) is Send and type(effect.message) is PutReply:
+                effect.message.version = self.replica.records.version(record)
 
     def _is_overtaken(self, put: Put) -> bool:
         return self.fences.holds_off(put.key, put.attempt) and self.replica.records.find(put.key) is None

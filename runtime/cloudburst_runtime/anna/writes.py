@@ -171,6 +171,8 @@ class Writes:
             self._subscription.observe(key, Entry(reply.generation, None))
             self.own.keys.pop(key, None)  # an earlier put may have been answered since this was asked
         self._sources.see_change(store, reply.seq)
+        if reply.version:
+            self._sources.see(reply.version)
         if isinstance(request, Writing):
             if reply.generation > request.message.generation and not _is_over(request.terms.left, reply):
                 return effects + self._again(request, now)
