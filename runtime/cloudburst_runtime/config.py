@@ -9,6 +9,9 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
+PROTOCOL = 5
+"""Counts the changes of `messages`: processes that differ in it would misunderstand each other."""
+
 THREAD_VARIABLES = (
     "OMP_NUM_THREADS",
     "OPENBLAS_NUM_THREADS",
@@ -65,6 +68,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     name: str = "local"
     python: str = PYTHON
     """What its processes run, up to the minor version."""
+    protocol: int = PROTOCOL
     executors_min: int = 2
     executors_max: int = 32
     policy: str = "locality"

@@ -11,6 +11,9 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import RuntimeUnavailable
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.launch.local import start
+from cloudburst_runtime.shell.client import ClientShell
 from tests.processes.watching import (
     directory_of,
     eventually,
@@ -129,6 +132,25 @@ def _node_of(supervisor):
     """The supervisor's first child."""
     with open(f"/proc/{supervisor}/task/{supervisor}/children") as file:
         return int(file.read().split()[0])
+
+
+def test_a_client_of_another_version_is_told_so_and_how_to_end_the_runtime(alone, monkeypatch):
+    client = cb.up(executors=1)
+    directory = directory_of(client)
+    with monkeypatch.context() as patch:
+        patch.setattr("cloudburst_runtime.shell.reaching.PROTOCOL", 0)
+        with pytest.raises(RuntimeUnavailable, match="another version of cloudburst-nb") as refused:
+            ClientShell(directory)
+    assert client.get("k", "served") == "served"
+    supervisor = supervisor_of(directory)
+    assert f"`kill {supervisor}`" in str(refused.value)
+    os.kill(supervisor, signal.SIGTERM)
+    eventually(lambda: nothing_left(directory))
+
+
+def test_who_was_imported_before_an_upgrade_starts_no_runtime():
+    with pytest.raises(RuntimeUnavailable, match=r"another version .* restart Python or the kernel"):
+        start(Config(protocol=0))
 
 
 def test_a_runtime_that_cannot_start_says_why(alone, monkeypatch):

@@ -29,7 +29,7 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from cloudburst_runtime.config import Config
+from cloudburst_runtime.config import PROTOCOL, Config
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, is_store
@@ -105,6 +105,10 @@ class Supervisor:
     def run(self) -> NoReturn:
         """Fork the node, import, serve, clean up."""
         try:
+            if self.config.protocol != PROTOCOL:
+                self._refuse(
+                    "another version of cloudburst-nb is installed by now: restart Python or the kernel"
+                )
             self._claim_state()
             arena_file.make_directory(self.directory)
             for name in SHARED:

@@ -9,12 +9,12 @@ import os
 
 import msgspec
 
-from cloudburst_runtime.config import PYTHON, Config
+from cloudburst_runtime.config import PROTOCOL, PYTHON, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import arena_file
-from cloudburst_runtime.shell.names import CONFIG_NAME, SCHEME
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, SCHEME
 from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.shell.transport import Hub
@@ -64,6 +64,13 @@ def _read_config(directory: str) -> Config:
     """The configuration that the runtime in ``directory`` was started with."""
     try:
         with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
-            return msgspec.json.decode(file.read(), type=Config)
+            fields = msgspec.json.decode(file.read(), type=dict)
+        if fields.get("protocol") != PROTOCOL:
+            with open(os.path.join(directory, LOCK_NAME)) as lock:
+                raise RuntimeUnavailable(
+                    f"the runtime at {SCHEME}{directory} has another version of cloudburst-nb: use the "
+                    f"same, or end it with `kill {lock.read()}` and start one with this"
+                )
+        return msgspec.convert(fields, Config)
     except (OSError, msgspec.MsgspecError) as error:
         raise RuntimeUnavailable(f"there is no runtime in {directory}: {error}") from None
