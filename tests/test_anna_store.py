@@ -183,6 +183,26 @@ def test_who_was_pulled_for_an_attempt_takes_the_put_of_no_earlier_one() -> None
     assert (refused.failure.kind, bench.store.replica.entry("k")) == (OVERTAKEN, None)
 
 
+def test_an_attempt_that_is_fenced_off_is_told_of_a_record_that_is_there() -> None:
+    """It may be its own, and the later attempt may end before it has published that."""
+    bench = Bench("s2")
+    bench.tell("e1", Put(1, "k", Max(7), once=True))
+    bench.tell("s2", Heard(1, bench.told(0, 0)))
+    bench.tell("s2", Pull(1, ["k"], attempt=1))
+    [(_, refused)] = sent(bench.tell("e1", Put(1, "k", Max(7), once=True)), Failed)
+    assert refused.failure.kind == TAKEN
+
+
+@pytest.mark.parametrize("there", [False, True])
+def test_a_write_from_a_record_stays_out_if_its_writer_alone_has_heard_of_a_deletion(there: bool) -> None:
+    bench = Bench("s2")
+    if there:
+        bench.tell("s2", Gossip(bench.told(1, 1), ["k"], [Entry(0, Max(1), {"s2": 1})]))
+    before = bench.store.replica.entry("k")
+    [(_, reply)] = sent(bench.tell("e1", Put(1, "k", Max(7), generation=60, made=50)), PutReply)
+    assert (reply.generation, bench.store.replica.entry("k")) == (60, before)
+
+
 def test_who_puts_what_another_store_has_told_already_learns_which_change_includes_it() -> None:
     """A third owner may not have heard of that, and nothing of this store's will tell it."""
     bench = Bench("s2", "s3", replication=3)

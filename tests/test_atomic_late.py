@@ -11,7 +11,7 @@ from cloudburst_runtime.executor.atomic import TIMER as RECORDS_TIMER
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import TAKEN, Delete, Failed, Failure, Inherit, Put
 from tests.levels_world import Cluster
-from tests.test_atomic_writes import leave_behind, run
+from tests.test_atomic_writes import run
 
 LATER = 10**13
 
@@ -65,11 +65,20 @@ def test_a_refused_write_is_published_though_the_deletions_of_other_keys_were_fo
     assert [reveal(cluster.stored(key).lattice) for key in "xy"] == ["new", "new"]
 
 
-def test_so_is_one_that_was_left_to_an_heir(cluster):
-    leave_behind(cluster, x="new")
+def test_an_heir_does_not_bring_back_a_key_whose_own_deletion_was_forgotten(cluster):
+    run(cluster, 1, x="new")
+    cluster.tell("c9", "node", Delete(9, "x", LATER))
     delete_others(cluster)
     cluster.tell("node", "e1", Inherit(1, at_once=True))
-    assert reveal(cluster.stored("x").lattice) == "new"
+    assert cluster.stored("x").lattice is None
+
+
+def test_nor_one_that_was_deleted_by_somebody_whose_clock_is_behind(cluster):
+    cluster.now = 10_000.0
+    run(cluster, 1, x="new")
+    cluster.tell("c9", "node", Delete(1, "x", 1))
+    cluster.tell("node", "e1", Inherit(1, at_once=True))
+    assert cluster.stored("x").lattice is None
 
 
 def test_a_call_commits_again_if_the_record_that_was_in_its_way_is_not_found(cluster):

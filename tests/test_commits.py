@@ -10,11 +10,13 @@ import pytest
 from cloudburst_runtime.anna.durable import pack, unpack, version_place
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Cold, Stored
+from cloudburst_runtime.anna.transactions import from_record, record_of
 from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW, Atomic, MapLattice, Max
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
+from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.shell.disks import Disk, open_state, publish_rest
 from cloudburst_runtime.values import decode, encode
 
@@ -91,13 +93,24 @@ def test_what_came_later_stays(config: Config) -> None:
     assert after(config) == {"a": "new", "b": None, "large": Max(3)}
 
 
-def test_deletions_of_other_keys_that_were_forgotten_hold_nothing_back(config: Config) -> None:
+def test_what_may_have_been_published_and_deleted_since_does_not_come_back(config: Config) -> None:
+    """A record stays for half a minute after its writes, and the oldest deletions are forgotten."""
     leave(config)
     disk, replica = begin(config)
     replica.records.forgotten = 60
     publish_rest(disk, replica)
-    assert [found(replica, disk, key) for key in KEYS] == list(KEYS)
+    assert [found(replica, disk, key) for key in KEYS] == [None] * 3
     disk.storage.close()
+
+
+def test_of_two_attempts_whose_records_have_met_the_later_alone_is_published(config: Config) -> None:
+    """The first had come to the disk of one store only, which died."""
+    first = record_of({key: atomic(key, 70) for key in ("a", "b")}, LWW(0, "e1", encode(None)))
+    second = record_of({"a": Atomic(60, "e2", encode(("again", b"")))}, LWW(1, "e2", encode(None)))
+    both = first.merge(second)
+    leave(config, **{RECORD: Stored(both, 0, 99, nbytes=both.nbytes)})
+    assert after(config) == {"a": "again", "b": None, "large": None}
+    assert [from_record(key, Entry(0, both)) is not None for key in "ab"] == [True, False]
 
 
 def test_what_was_deleted_before_is_written_anew(config: Config) -> None:

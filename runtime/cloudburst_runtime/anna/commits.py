@@ -13,7 +13,7 @@ from cloudburst_runtime.anna.inherit import Read, whole
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Change, Cold, Stored
-from cloudburst_runtime.canonical import from_canonical
+from cloudburst_runtime.anna.transactions import parts_of
 from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.lattices import Atomic, MapLattice, below, join
@@ -40,15 +40,15 @@ def publish(records: Records, read: Read, record: str) -> Iterator[Change]:
     found = _find(records, read, record)
     if found is None or not isinstance(found.lattice, MapLattice):
         return
-    for name, part in found.lattice.entries.items():
-        if isinstance(part, Atomic):
-            yield from _publish(records, read, str(from_canonical(name)), part)
+    for key, part in parts_of(found.lattice).items():
+        yield from _publish(records, read, key, part)
 
 
 def _publish(records: Records, read: Read, key: str, part: Atomic) -> Iterator[Change]:
-    if records.is_deleted_after(key, part.stamp):
+    generation = records.generation(key)
+    if generation > part.stamp:  # it was deleted since, or that may be among the deletions that are forgotten
         return
-    generation, mine = records.generation(key), _find(records, read, key)
+    mine = _find(records, read, key)
     if mine is None or mine.lattice is None:
         yield records.keep(key, generation, part, part.stamp, part.writer)
     elif not isinstance(mine.lattice, Cold) and not below(part, mine.lattice):

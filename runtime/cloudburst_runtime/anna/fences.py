@@ -7,6 +7,9 @@ have it, and each of them sets a *fence* as it answers. So an earlier attempt ha
 later one is told, or it cannot any more. That is the first phase of Paxos, with attempts as ballots and all
 owners as the quorum (Lamport, "Paxos Made Simple", 2001, section 2.2). Who is pulled answers once its ring is
 as new as the puller's: else it might take a put without asking an owner of which it has not heard.
+
+Fences are in memory. What a store had on its disk alone when it died may come back with its heir, and meet
+the record of a later attempt: `transactions.record_of` says what counts then.
 """
 
 from __future__ import annotations

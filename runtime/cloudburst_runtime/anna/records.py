@@ -26,10 +26,13 @@ from cloudburst_runtime.anna.shelf import later
 from cloudburst_runtime.anna.stored import Change, Cold, Stored, type_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import NODE, Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, Causal
 from cloudburst_runtime.lattices.wrap import plain
 from cloudburst_runtime.messages import Earlier, Entry, GetVersion, Met, Version
 from cloudburst_runtime.vectors import HEARD, Vector, covers, joined
+
+PLAIN = (LWW.name, Causal.name)
+"""The types of keys that the record of an atomic call may write again, if it is later than their deletion."""
 
 
 class Records:
@@ -102,10 +105,17 @@ class Records:
             return self.forgotten if self.alone else 0
         return record.generation
 
+    def next_generation(self, key: str, stamp: Micros) -> Micros:
+        """What a deletion begins: later than the plain value that it ends, whatever its clock says."""
+        live = self.live.get(key)
+        if live is not None and live.lattice is not None and type_of(live.lattice) in PLAIN:
+            stamp = max(stamp, live.stamp + 1)
+        return max(stamp, self.generation(key) + 1)
+
     def is_deleted_after(self, key: str, stamp: Micros, heard: Micros = 0) -> bool:
         """Whether a key was deleted after some time, for all that is known here and a writer has ``heard``.
 
-        What was `forgotten` does not count: it stands for any keys.
+        Of a key that is unknown here, what was `forgotten` does not count: that stands for any keys.
         """
         record = self.find(key)
         if record is None:

@@ -350,7 +350,7 @@ class ReplicaCore:
             self._check(delete.key, delete.stamp)
         except InvalidName as error:
             return [_failed(peer, delete.req, error)]
-        generation = max(delete.stamp, self.records.generation(delete.key) + 1)
+        generation = self.records.next_generation(delete.key, delete.stamp)
         state.deleted[delete.req] = generation
         if len(state.deleted) > DELETES_KEPT_MAX:
             del state.deleted[next(iter(state.deleted))]

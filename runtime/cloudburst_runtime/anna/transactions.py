@@ -9,11 +9,14 @@ calls in executors and the blocks of clients need it.
 from __future__ import annotations
 
 from cloudburst_runtime.anna.outbox import Terms
-from cloudburst_runtime.canonical import canonical
-from cloudburst_runtime.lattices import LWW, Atomic, Causal, MapLattice
+from cloudburst_runtime.canonical import canonical, from_canonical
+from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, Causal, MapLattice
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import Due, Entry
+
+_RESULT = canonical(("result",))
+"""Where a record has the call's result."""
 
 
 def order_of(entry: Entry) -> Order:
@@ -81,6 +84,45 @@ def record_key(transaction: str) -> str:
     return RECORDS_PREFIX + transaction
 
 
+def record_of(parts: dict[str, Atomic], result: LWW) -> MapLattice:
+    """The record of an attempt's writes; its number is the stamp of the ``result``.
+
+    Records of several attempts meet where one lay on the disk of a single store when that died. Nobody was
+    told of that one, and a later one was made in its place: so of all that they have, the latest's counts.
+    """
+    entries: dict[bytes, AnyLattice] = {_place(key, result.stamp): part for key, part in parts.items()}
+    entries[_RESULT] = result
+    return MapLattice(dict(sorted(entries.items())))
+
+
+def result_of(record: MapLattice) -> LWW:
+    """What the attempt has returned whose record this is."""
+    result = record.entries[_RESULT]
+    assert isinstance(result, LWW), result
+    return result
+
+
+def parts_of(record: MapLattice) -> dict[str, Atomic]:
+    """What it has written, by key."""
+    attempt, parts = _attempt(record), {}
+    for place, part in record.entries.items():
+        if isinstance(part, Atomic):
+            name = from_canonical(place)
+            key = str(name[1] if isinstance(name, tuple) else name)
+            if place == _place(key, attempt):
+                parts[key] = part
+    return dict(sorted(parts.items()))
+
+
+def _attempt(record: MapLattice) -> int:
+    result = record.entries.get(_RESULT)
+    return result.stamp if isinstance(result, LWW) else 0
+
+
+def _place(key: str, attempt: int) -> bytes:
+    return canonical((attempt, key) if attempt else key)
+
+
 def from_record(key: str, record: Entry) -> Entry | None:
     """What a record has for a key; None if the record is gone, because all of it has been published.
 
@@ -88,5 +130,5 @@ def from_record(key: str, record: Entry) -> Entry | None:
     """
     if not isinstance(record.lattice, MapLattice):
         return None
-    found = record.lattice.entries.get(canonical(key))
+    found = record.lattice.entries.get(_place(key, _attempt(record.lattice)))
     return None if found is None else Entry(0, found, record.version)

@@ -581,9 +581,7 @@ class ClientCore:
         effects = [*self.requests.overdue(now), *self.recovery.probes(now)]
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)
-        elif any(
-            self.dispatcher.silence.doubted.values()
-        ):  # else it would count as silent until the next call
+        elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call
             effects.append(self.relief.arm(now))
         return effects
 

@@ -24,14 +24,13 @@ from typing import Any, NamedTuple, TypeAlias
 from cloudburst_runtime.anna import transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
-from cloudburst_runtime.anna.transactions import dues, order_of, published, record_key
-from cloudburst_runtime.canonical import canonical
+from cloudburst_runtime.anna.transactions import dues, order_of, parts_of, published, record_key, result_of
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, MapLattice
+from cloudburst_runtime.lattices import LWW, Atomic, MapLattice
 from cloudburst_runtime.lattices.atomic import packed, size_of
 from cloudburst_runtime.lattices.causal import NEVER, Order
 from cloudburst_runtime.lattices.compound import takes_plain
@@ -52,9 +51,6 @@ PASSING = (StorageFull.__name__, StorageError.__name__)
 """Why a write may be refused for a while: no room, a disk that fails, or its store is away."""
 
 TIMER = "records"
-
-RESULT = canonical(("result",))
-"""Where a record has the call's result; its stamp is the number of the attempt."""
 
 
 # ---------------------------------------------------------------- what goes with what
@@ -113,13 +109,13 @@ class _Rest(NamedTuple):
     """What is still to be published of a record, which lies under ``key``; ``sync`` as for any write."""
 
     key: str
-    record: MapLattice
-    names: tuple[str, ...]
+    parts: dict[str, Atomic]
     sync: bool | None
 
     def after(self, failures: dict[str, Failure]) -> _Rest:
         """What is left when these went wrong: those that may be taken later."""
-        return self._replace(names=tuple(name for name in failures if failures[name].kind in PASSING))
+        passing = [name for name in failures if failures[name].kind in PASSING]
+        return self._replace(parts={name: self.parts[name] for name in passing})
 
 
 def _too_many(count: int, nbytes: int) -> Failure:
@@ -180,16 +176,16 @@ class Publishing:
     def _commit(self, task: Task, value: Value, then: Published, now: Millis) -> Effects:
         assert task.session is not None
         key = record_key(str(task.id.call))
-        record = self._record(task, task.session.writes, value, now)
+        parts, result = self._parts(task, task.session.writes, now), LWW(task.id.attempt, self._name, value)
 
-        def committed(result: Any, later: Millis) -> Effects:
-            if not isinstance(result, Failure):
-                return self._spread(task, key, record, then, later)
-            if result.kind != TAKEN:
-                return then(result, task.id.attempt, later)
+        def committed(answer: Any, later: Millis) -> Effects:
+            if not isinstance(answer, Failure):
+                return self._spread(task, key, parts, result, then, later)
+            if answer.kind != TAKEN:
+                return then(answer, task.id.attempt, later)
             return self._look(task, key, value, then, later)
 
-        op = self._begin(committed)
+        op, record = self._begin(committed), transactions.record_of(parts, result)
         terms = Terms({}, once=True, attempt=task.id.attempt)
         return self._pass_on(self._cache.write(op, key, record, now, self._sync(task), terms), now)
 
@@ -198,13 +194,10 @@ class Publishing:
         assert task.session is not None
         return WAITS[task.session.waits]
 
-    def _record(self, task: Task, writes: dict[str, LWW], value: Value, now: Millis) -> MapLattice:
-        stamp, name, keys = self._clock.tick(now), str(task.id.call), packed(tuple(sorted(writes)))
-        parts: dict[bytes, AnyLattice] = {
-            canonical(key): Atomic(stamp, self._name, writes[key].value, name, keys) for key in writes
-        }
-        parts[RESULT] = LWW(task.id.attempt, self._name, value)
-        return MapLattice(dict(sorted(parts.items())))
+    def _parts(self, task: Task, writes: dict[str, LWW], now: Millis) -> dict[str, Atomic]:
+        names = tuple(sorted(writes))
+        stamp, call, keys = self._clock.tick(now), str(task.id.call), packed(names)
+        return {key: Atomic(stamp, self._name, writes[key].value, call, keys) for key in names}
 
     def _look(self, task: Task, key: str, value: Value, then: Published, now: Millis) -> Effects:
         """The call has committed before: publish that, if it has not been."""
@@ -217,16 +210,15 @@ class Publishing:
                 return self._commit(task, value, then, later)
             if not isinstance(record, MapLattice):
                 return then(value, task.id.attempt, later)
-            return self._spread(task, key, record, then, later)
+            return self._spread(task, key, parts_of(record), result_of(record), then, later)
 
         return self._pass_on(self._cache.read(self._begin(found), [key], self._cache.floor, now), now)
 
-    def _spread(self, task: Task, key: str, record: MapLattice, then: Published, now: Millis) -> Effects:
+    def _spread(
+        self, task: Task, key: str, parts: dict[str, Atomic], result: LWW, then: Published, now: Millis
+    ) -> Effects:
         """Write each key; once all are acknowledged, the call is over."""
-        result = record.entries[RESULT]
-        assert isinstance(result, LWW)
-        some = next((part for part in record.entries.values() if isinstance(part, Atomic)), None)
-        rest = _Rest(key, record, () if some is None else some.names, self._sync(task))
+        some, rest = next(iter(parts.values()), None), _Rest(key, parts, self._sync(task))
         if task.session is not None and some is not None:
             note(task.session, Entry(0, some))
             if result.stamp != task.id.attempt:
@@ -242,7 +234,7 @@ class Publishing:
         self, rest: _Rest, done: Callable[[dict[str, Failure], Millis], Effects], now: Millis
     ) -> Effects:
         """Write the keys that are left of a record; ``done`` gets what went wrong, by key."""
-        left = dict.fromkeys(rest.names)
+        left = dict.fromkeys(rest.parts)
         failures: dict[str, Failure] = {}
 
         def written(name: str) -> Callable[[Any, Millis], Effects]:
@@ -255,10 +247,8 @@ class Publishing:
             return one
 
         effects: Effects = []
-        for name in rest.names:
+        for name, part in rest.parts.items():
             op = self._begin(written(name))
-            part = rest.record.entries[canonical(name)]
-            assert isinstance(part, Atomic), part
             terms = transactions.unless_deleted(part)
             effects += self._pass_on(self._cache.write(op, name, part, now, rest.sync, terms), now)
         return effects
@@ -274,17 +264,17 @@ class Publishing:
         effects: Effects = []
         while self._kept and self._kept[0][0] <= now:
             _, rest = self._kept.popleft()
-            effects += self._try_rest(rest, now) if rest.names else self._delete(rest.key, now)
+            effects += self._try_rest(rest, now) if rest.parts else self._delete(rest.key, now)
         return [*effects, *([SetTimer(TIMER, self._kept[0][0])] if self._kept else [])]
 
     def kept(self) -> dict[str, None]:
         """The records that this executor sees to; not those of which it is writing the keys."""
         return {rest.key: None for _, rest in self._kept}
 
-    def finish(self, key: str, record: MapLattice, names: list[str], now: Millis) -> Effects:
-        """See to a record of which these keys are left to be written."""
-        rest = _Rest(key, record, tuple(names), None)
-        return self._try_rest(rest, now) if names else self._keep(rest, now)
+    def finish(self, key: str, parts: dict[str, Atomic], now: Millis) -> Effects:
+        """See to a record of which these writes are left."""
+        rest = _Rest(key, parts, None)
+        return self._try_rest(rest, now) if parts else self._keep(rest, now)
 
     def _try_rest(self, rest: _Rest, now: Millis) -> Effects:
         return self._write(rest, lambda failures, later: self._keep(rest.after(failures), later), now)

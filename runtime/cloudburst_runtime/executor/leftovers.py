@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.anna.cache import CacheCore
-from cloudburst_runtime.canonical import canonical
+from cloudburst_runtime.anna.transactions import parts_of
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.atomic import RECORD_KEPT_MS, Publishing
 from cloudburst_runtime.ids import NODE, Millis
@@ -113,21 +113,23 @@ class Leftovers:
         return self._read(found, [key], now)
 
     def _compare(self, key: str, record: MapLattice, now: Millis) -> Effects:
-        names = list(next((part.names for part in record.entries.values() if isinstance(part, Atomic)), ()))
+        parts = parts_of(record)
 
         def found(result: Any, later: Millis) -> Effects:
             if isinstance(result, Failure):
                 return []
-            there = zip(names, result, strict=True)
-            left = [name for name, entry in there if _is_due(entry, record.entries[canonical(name)])]
-            return self._publishing.finish(key, record, left, later)
+            there = zip(parts, result, strict=True)
+            left = {name: parts[name] for name, entry in there if _is_due(entry, parts[name])}
+            return self._publishing.finish(key, left, later)
 
-        return self._read(found, names, now)
+        return self._read(found, list(parts), now)
 
     def _read(self, found: Callable[[Any, Millis], Effects], keys: list[str], now: Millis) -> Effects:
         return self._pass_on(self._cache.read(self._begin(found), keys, self._cache.floor, now), now)
 
 
-def _is_due(entry: Entry, part: Any) -> bool:
-    """Whether to write a key: not if it has this or later, or takes none. The store minds deletions."""
+def _is_due(entry: Entry, part: Atomic) -> bool:
+    """Whether to write a key: not if it may be deleted since, has this or later, or takes none."""
+    if entry.generation > part.stamp:
+        return False
     return entry.lattice is None or (takes_plain(entry.lattice) and not below(part, entry.lattice))
