@@ -137,11 +137,14 @@ def status(arguments: argparse.Namespace) -> int:
 
 def down(arguments: argparse.Namespace) -> int:
     """End a runtime, whoever started it."""
+    from cloudburst_runtime.shell.reaching import OtherVersion  # with a client's sockets: not for `--help`
+
     address = find(arguments.address)
     try:
         cb.connect(address).shutdown()
-    except RuntimeUnavailable:
-        _forget(address)
+    except RuntimeUnavailable as error:
+        if not isinstance(error, OtherVersion):  # else it runs on, and its own version is to find it
+            _forget(address)
         raise
     _forget(address)
     return 0

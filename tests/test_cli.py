@@ -21,6 +21,7 @@ from cloudburst_nb import cli, commands, options
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_runtime.errors import KeyNotFound, RuntimeUnavailable
 from cloudburst_runtime.launch import local
+from cloudburst_runtime.shell.reaching import OtherVersion
 from tests.notebooks_at_hand import environment
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -76,6 +77,8 @@ class FakeModule:
     def connect(self, address: str) -> FakeClient:
         if address == "gone":
             raise RuntimeUnavailable("no runtime answers at gone")
+        if address == "older":
+            raise OtherVersion("the runtime at older has another version")
         self.calls.append(("connect", address))
         return FakeClient(self.calls)
 
@@ -141,6 +144,13 @@ def test_a_runtime_that_is_gone_is_forgotten_when_it_is_taken_down() -> None:
     commands.remember("gone")
     assert cli.main(["down"]) == 1
     assert commands.recall() is None
+
+
+@pytest.mark.usefixtures("fake")
+def test_one_of_another_version_is_remembered_for_that_to_take_it_down() -> None:
+    commands.remember("older")
+    assert cli.main(["down"]) == 1
+    assert commands.recall() == "older"
 
 
 @pytest.mark.usefixtures("fake")

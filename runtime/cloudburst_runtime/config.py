@@ -10,7 +10,7 @@ PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
 PROTOCOL = 5
-"""Counts the changes of `messages`: processes that differ in it would misunderstand each other."""
+"""Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 THREAD_VARIABLES = (
     "OMP_NUM_THREADS",
@@ -207,3 +207,15 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
         (1.0, 10.0)
         """
         return self.fuse_ms * max(1.0, nodes / FUSED_NODES)
+
+
+def from_json(data: bytes) -> Config | None:
+    """The configuration that was written so; None if that was by a version with another `PROTOCOL`.
+
+    Examples
+    --------
+    >>> from_json(msgspec.json.encode(Config())) == Config(), from_json(b"{}")
+    (True, None)
+    """
+    fields = msgspec.json.decode(data, type=dict)
+    return msgspec.convert(fields, Config) if fields.get("protocol") == PROTOCOL else None

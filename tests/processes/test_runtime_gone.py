@@ -138,7 +138,7 @@ def test_a_client_of_another_version_is_told_so_and_how_to_end_the_runtime(alone
     client = cb.up(executors=1)
     directory = directory_of(client)
     with monkeypatch.context() as patch:
-        patch.setattr("cloudburst_runtime.shell.reaching.PROTOCOL", 0)
+        patch.setattr("cloudburst_runtime.config.PROTOCOL", 0)
         with pytest.raises(RuntimeUnavailable, match="another version of cloudburst-nb") as refused:
             ClientShell(directory)
     assert client.get("k", "served") == "served"
@@ -148,7 +148,7 @@ def test_a_client_of_another_version_is_told_so_and_how_to_end_the_runtime(alone
     eventually(lambda: nothing_left(directory))
 
 
-def test_who_was_imported_before_an_upgrade_starts_no_runtime():
+def test_who_was_imported_before_an_upgrade_starts_no_runtime(alone):
     with pytest.raises(RuntimeUnavailable, match=r"another version .* restart Python or the kernel"):
         start(Config(protocol=0))
 

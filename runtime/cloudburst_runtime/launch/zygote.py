@@ -27,9 +27,7 @@ import traceback
 import warnings
 from typing import Any, NoReturn
 
-import msgspec
-
-from cloudburst_runtime.config import PROTOCOL, Config
+from cloudburst_runtime.config import from_json
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, is_store
@@ -85,7 +83,10 @@ class Supervisor:
         self.directory = directory
         self.owned = owned
         with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
-            self.config = msgspec.json.decode(file.read(), type=Config)
+            config = from_json(file.read())
+        if config is None:
+            self._refuse("another version of cloudburst-nb is installed by now: restart Python or the kernel")
+        self.config = config
         self.lock = open(os.path.join(directory, LOCK_NAME), "w")  # noqa: SIM115  (held for life)
         fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         self.lock.write(str(os.getpid()))
@@ -105,10 +106,6 @@ class Supervisor:
     def run(self) -> NoReturn:
         """Fork the node, import, serve, clean up."""
         try:
-            if self.config.protocol != PROTOCOL:
-                self._refuse(
-                    "another version of cloudburst-nb is installed by now: restart Python or the kernel"
-                )
             self._claim_state()
             arena_file.make_directory(self.directory)
             for name in SHARED:

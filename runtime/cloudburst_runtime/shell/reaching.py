@@ -9,7 +9,7 @@ import os
 
 import msgspec
 
-from cloudburst_runtime.config import PROTOCOL, PYTHON, Config
+from cloudburst_runtime.config import PYTHON, Config, from_json
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.messages import Hello
@@ -18,6 +18,10 @@ from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, SCHEME
 from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.shell.transport import Hub
+
+
+class OtherVersion(RuntimeUnavailable):
+    """The runtime runs, but with another version of Python or of this package."""
 
 
 def reach(where: str | Ticket, hello: Hello) -> tuple[Hub, Config]:
@@ -39,7 +43,7 @@ def _near(directory: str, hello: Hello) -> tuple[Hub, Config]:
     try:
         config = _read_config(directory)
         if config.python != PYTHON:
-            raise RuntimeUnavailable(
+            raise OtherVersion(
                 f"the runtime at {SCHEME}{directory} runs Python {config.python} and this is Python "
                 f"{PYTHON}, between which functions cannot travel: use the same version"
             )
@@ -64,13 +68,13 @@ def _read_config(directory: str) -> Config:
     """The configuration that the runtime in ``directory`` was started with."""
     try:
         with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
-            fields = msgspec.json.decode(file.read(), type=dict)
-        if fields.get("protocol") != PROTOCOL:
+            config = from_json(file.read())
+        if config is None:
             with open(os.path.join(directory, LOCK_NAME)) as lock:
-                raise RuntimeUnavailable(
+                raise OtherVersion(
                     f"the runtime at {SCHEME}{directory} has another version of cloudburst-nb: use the "
                     f"same, or end it with `kill {lock.read()}` and start one with this"
                 )
-        return msgspec.convert(fields, Config)
+        return config
     except (OSError, msgspec.MsgspecError) as error:
         raise RuntimeUnavailable(f"there is no runtime in {directory}: {error}") from None

@@ -31,11 +31,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from cloudburst_runtime.config import PROTOCOL as MESSAGES
+import cloudburst_runtime.config
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import PeerName
 
-PROTOCOL = b"%d" % MESSAGES
+PROTOCOL = b"%d" % cloudburst_runtime.config.PROTOCOL
 HELLO, WELCOME, REFUSED = b"H", b"W", b"R"
 OPEN, DATA, SHUT, LOST, NOTHING = b"O", b"D", b"X", b"L", b""
 SERVE, CALLED = b"S", b"C"
