@@ -647,6 +647,18 @@ def test_a_question_may_be_read_before_the_task_that_was_handed_over_earlier(ben
     assert executed(bench.ran()) == [["c1.2.0.0"]]
 
 
+@pytest.mark.parametrize("comes", [False, True])
+def test_a_handover_is_missed_though_the_client_has_sent_one_of_its_inputs_again(bench, comes):
+    """The others are sent again to where the task began, and go no further."""
+    bench.trigger(1, 0, 2)
+    assert messages(bench.probe(1, 2, JOIN, ("e2", "e3", "e1"), hops=1)) == []
+    if comes:
+        header = Header("c1", 1, 0, JOIN, ["e2", "e3", "e4"])
+        inputs = [Trigger(header, source, 2, encode("v"), {}) for source in (0, 1)]
+        assert executed(bench.tell("e4", Handover(header, 2, None, inputs, {}))) == [["c1.1.0.2"]]
+    assert messages(bench.take(Timer("arrival"))) == ([] if comes else [("c1", Unknown(1, 0, 2))])
+
+
 def test_a_race_takes_its_failed_and_rejected_inputs_along_as_such(bench):
     bench.call(9)
     bench.trigger(1, 0, 2, "a", RACE)

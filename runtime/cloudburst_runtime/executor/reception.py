@@ -310,9 +310,16 @@ class Reception:
                     return self._let_arrive(message, now)
         elif message.source is not None and message.source not in task.triggers:
             return [Send(task_id.client, Gone(task_id.number, task_id.attempt, message.source))]
+        elif self._lacks_handover(message):
+            return self._let_arrive(message, now)
         elif task.started or (task.triggers and not header.is_fixed(node)):
             return []
         return [Send(task_id.client, Unknown(task_id.number, task_id.attempt, node))]
+
+    def _lacks_handover(self, probe: Probe) -> bool:
+        """Whether a task waits here only because its client has sent pinned inputs to where it was to go."""
+        task = self._tasks.get(probe.header.task(probe.node)) if probe.hops else None
+        return task is not None and task.state == "waiting" and not task.started
 
     def _let_arrive(self, message: Probe, now: Millis) -> Effects:
         """Where nothing was read for long, the question may be read before the task, though it came later."""
@@ -322,7 +329,14 @@ class Reception:
     def on_timer(self, now: Millis) -> Effects:
         """What has not arrived by now was lost."""
         early, self._early = self._early, []
-        return [effect for probe in early for effect in self.on_probe(replace(probe, hops=0), now)]
+        effects: Effects = []
+        for probe in early:
+            header = probe.header
+            if self._lacks_handover(probe):
+                effects.append(Send(header.client, Unknown(header.number, header.attempt, probe.node)))
+            else:
+                effects += self.on_probe(replace(probe, hops=0), now)
+        return effects
 
     def _answer(self, task_id: TaskId, header: Header, asked: int, now: Millis) -> Effects | None:
         """Say what became of a task that was here, once to each question; None if it is new.
