@@ -50,6 +50,7 @@ OWNER = "owner"
 SHARED = (
     "random",
     "cloudburst_runtime.anna.shelf",
+    "cloudburst_runtime.anna.transactions",
     "cloudburst_runtime.lattices.wrap",
     "cloudburst_runtime.runs",
     "cloudburst_runtime.scheduler.dag",
