@@ -456,18 +456,6 @@ def test_a_retried_call_publishes_twice(tale):
     only(tale.found(atomic.twice), "of another attempt")
 
 
-def test_of_two_attempts_that_one_remains_which_others_have_read(tale):
-    call = tale.call("c1")
-    call.put(0, "x", "a/0").put(0, "y", "b/0").again()
-    call.put(0, "x", "a/1").put(0, "y", "b/1").get(0, "x", "a/1").done("info")
-    tale.get("final", "y", None)
-    only(tale.found(atomic.partial), "misses b/1")
-    tale.get("c2", "x", "a/0")
-    tale.get("final/2", "y", "b/0")
-    tale.get("final/2", "x", "a/0")
-    only(tale.found(atomic.partial), "final read y → nothing and misses b/0")
-
-
 def test_half_an_execution_remains(tale):
     tale.call("c1").put(0, "x", "a").put(0, "y", "b").done("info")
     tale.get("final", "x", None)

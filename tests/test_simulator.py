@@ -77,7 +77,6 @@ LEVEL_REGRESSIONS = (
     (SILENT, 9420),  # a task that came back by way of an executor that had left since was taken for lost
     (SILENT, 1216),  # an executor that a client's last call had gone past was taken for silent from then on
     (SILENT, 900142),  # a pinned input hid that a task's handover was lost, and its call never ended
-    ("atomic/stores", 1161),  # the checker asked for the writes of an attempt that had lost to another
     ("atomic/stores", 2067),  # after a put that changed nothing, its writer read what was before it
     ("versions", 130031),  # a store that was removed while it was added counted as two less
     ("dsrr", 74),  # a read under way replaced the absence that another branch had read

@@ -89,24 +89,10 @@ def twice(causality: Causality) -> Iterator[Violation]:
 
 
 def partial(causality: Causality) -> Iterator[Violation]:
-    """Of an execution of which one write was read, all are there in the end.
-
-    But not of an attempt that has only read its own, where others have read another attempt's: by `twice`,
-    nobody may find them.
-    """
+    """Of an execution of which one write was read, all are there in the end."""
     record, left = causality.record, published(causality)
-    reads = [
-        (access, record.accesses[source])
-        for access, sources in zip(record, causality.read_from, strict=True)
-        for source in sources
-    ]
-    shown = {write.spot.call for read, write in reads if write.spot and write.execution != read.execution}
-    seen = {
-        write.execution
-        for read, write in reads
-        if write.spot and (write.execution != read.execution or write.spot.call not in shown)
-    }
-    due = causality.bits(w for name in sorted(seen) for w in left[name].values())
+    seen = {record.accesses[source].execution for sources in causality.read_from for source in sources}
+    due = causality.bits(w for name in sorted(seen & set(left)) for w in left[name].values())
     for position, access in enumerate(record):
         if access.final and access.kind == "read":
             lost = causality.missed(position, due)
