@@ -112,7 +112,7 @@ class Records:
             stamp = max(stamp, live.stamp + 1)
         return max(stamp, self.generation(key) + 1)
 
-    def is_deleted_after(self, key: str, stamp: Micros, heard: Micros = 0) -> bool:
+    def is_deleted_after(self, key: str, stamp: Micros, heard: Micros) -> bool:
         """Whether a key was deleted after some time, for all that is known here and a writer has ``heard``.
 
         Of a key that is unknown here, what was `forgotten` does not count: that stands for any keys.
