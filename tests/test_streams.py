@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+import sys
 from typing import Any
 
 import numpy as np
@@ -84,6 +85,25 @@ def test_arrays_beside_it_stay_out_of_the_pickle() -> None:
 def test_code_of_the_notebook_travels_beside_it() -> None:
     function = eval("lambda x: x + 1", {"__name__": "__main__"})
     assert decode(encode((function, LONG)))[0](2) == 3
+
+
+def in_main(monkeypatch: pytest.MonkeyPatch) -> type:
+    """A class that plain pickle writes by a name which no other process knows."""
+    point = type("Point", (), {"__module__": "__main__"})
+    monkeypatch.setattr(sys.modules["__main__"], "Point", point, raising=False)
+    return point
+
+
+@pytest.mark.parametrize(
+    "ballast", [list(range(LONG_BYTES_MIN)), 1 << 8 * LONG_BYTES_MIN], ids=["many parts", "one long frame"]
+)
+def test_a_class_of_the_notebook_is_found_in_a_long_pickle_beside_it(
+    ballast: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sent = encode((LONG, in_main(monkeypatch)(), ballast))
+    monkeypatch.undo()
+    text, point, rest = decode(sent)
+    assert (text == LONG, type(point).__name__, rest == ballast) == (True, "Point", True)
 
 
 def test_what_it_says_of_names_is_no_name() -> None:

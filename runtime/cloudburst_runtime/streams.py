@@ -10,9 +10,8 @@ sent from, and once more where it is read.
 from __future__ import annotations
 
 import pickle
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import cache
-from itertools import groupby
 from typing import Any
 
 from . import tensors
@@ -63,7 +62,7 @@ class _File:
 
 
 def pieces(value: object, collect: Callable[[pickle.PickleBuffer], Any]) -> list[Any]:
-    """The pickle of a value as bytes-like objects: what is long, and between these what lies between them.
+    """The pickle of a value as bytes-like objects: what is long at the odd places, and all else at the even.
 
     It takes and raises what ``pickle.dumps`` does with ``buffer_callback``.
 
@@ -75,16 +74,20 @@ def pieces(value: object, collect: Callable[[pickle.PickleBuffer], Any]) -> list
     """
     written: list[Any] = []
     tensors.pickler(_File(written.append), collect).dump(value)
-    return list(_joined(written))
-
-
-def _joined(written: list[Any]) -> Iterator[Any]:
-    """What is not long, as far as it follows one another, in one piece."""
-    for is_long, some in groupby(written, lambda piece: len(piece) >= LONG_BYTES_MIN):
-        if is_long:
-            yield from some
+    found: list[Any] = []
+    between: list[Any] = []
+    for piece in written:
+        if len(piece) >= LONG_BYTES_MIN and between and _announces(between[-1], len(piece)):
+            found += b"".join(between), piece
+            between = []
         else:
-            yield b"".join(some)
+            between.append(piece)
+    return [*found, b"".join(between)]
+
+
+def _announces(before: Any, size: int) -> bool:
+    """Whether what was written ends with the length of a text or bytes object; else a frame follows."""
+    return bytes(before[-8:]).endswith((size.to_bytes(8, "little"), size.to_bytes(8, "little")[:4]))
 
 
 # ---------------------------------------------------------------- as the buffers of a value

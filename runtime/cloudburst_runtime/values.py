@@ -116,7 +116,7 @@ def encode(value: object) -> Value:
     try:
         if has_long(value):
             pieces = streams.pieces(value, _collector(buffers))
-            data = b"".join(piece for piece in pieces if len(piece) < LONG_BYTES_MIN)
+            data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
         else:
             data = _dumps(value, buffers)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
