@@ -434,7 +434,12 @@ class Slow:
         return Slow, ()
 
 
-@pytest.mark.parametrize("value", [Slow(), lambda: 0], ids=["by name", "by value"])
+@pytest.mark.usefixtures("beside")
+@pytest.mark.parametrize(
+    "value",
+    [Slow(), lambda: 0, (Slow(), "beside_the_notebook")],
+    ids=["by name", "by value", "with a module's name in it"],
+)
 def test_what_the_handler_of_an_alarm_raises_is_not_laid_on_the_value(value: object) -> None:
     def late(number: int, frame: object) -> None:
         nonlocal alarms

@@ -27,12 +27,21 @@ def refers_to(data: bytes, modules: Iterable[str]) -> bool:
     >>> refers_to(data, ["numbers"]), refers_to(data, ["numbers", "fractions"])
     (False, True)
     """
-    reader = _Reader(io.BytesIO(data), buffers=repeat(b""))
     try:
-        reader.load()
+        found = _modules_in(data)
     except Exception:
-        return True
-    return any(name == module or name.startswith(f"{module}.") for module in modules for name in reader.found)
+        try:
+            _modules_in(data)
+        except Exception:  # it does that each time
+            return True
+        raise  # a signal handler has raised it, which may be at any time
+    return any(name == module or name.startswith(f"{module}.") for module in modules for name in found)
+
+
+def _modules_in(data: bytes) -> set[str]:
+    reader = _Reader(io.BytesIO(data), buffers=repeat(b""))
+    reader.load()
+    return reader.found
 
 
 class _Reader(pickle.Unpickler):
