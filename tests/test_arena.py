@@ -145,7 +145,7 @@ def test_a_large_array_goes_to_shared_memory_and_comes_back_read_only(arena: Are
 
 
 @pytest.mark.parametrize(
-    "value", [1, "text", np.zeros(100), np.zeros(60_000, np.uint8), {1, 2}, [b"x" * MILLION]]
+    "value", [1, "text", np.zeros(100), np.zeros(60_000, np.uint8), {1, 2}, [b"x" * 131_000]]
 )
 def test_small_values_and_other_lattices_stay_in_the_message(
     arena: Arena, runtime: str, value: object

@@ -8,12 +8,12 @@ from typing import Any
 
 import numpy as np
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, has_long, load, pieces
-from cloudburst_runtime.values import decode, decode_own, encode
+from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, has_long, load, pieces, pieces_in
+from cloudburst_runtime.values import Value, decode, decode_own, encode
 
 LONG = bytes(range(256)) * (LONG_BYTES_MIN // 256)
 
@@ -76,10 +76,39 @@ def test_what_is_read_is_no_view_of_the_pieces() -> None:
 
 def test_arrays_beside_it_stay_out_of_the_pickle() -> None:
     sent = encode({"image": LONG, "mask": np.arange(10_000)})
-    assert [buffer.nbytes for buffer in sent.buffers] == [80_000]
+    _, image, _, mask = sent.buffers
+    assert (image.obj is LONG, mask.nbytes, pieces_in(sent.data)) == (True, 80_000, 3)
     there = decode_own(sent.frozen())
     assert there["image"] == LONG
     assert there["mask"].flags.writeable
+
+
+@given(
+    st.lists(st.sampled_from(["text", "array", "locked", "code", "numbers"]), min_size=1, max_size=2 * FEW),
+    st.sampled_from([-1, 0, 1]),
+)
+@settings(max_examples=40, deadline=None)
+def test_texts_and_arrays_come_back_in_any_order(kinds: list[str], more: int) -> None:
+    def made(kind: str, place: int) -> Any:
+        array = np.full(1_000, place)
+        array.flags.writeable = kind != "locked"
+        others = {"text": chr(65 + place) * (LONG_BYTES_MIN + more), "numbers": [place + 0.5] * 20_000}
+        return (lambda: place) if kind == "code" else others.get(kind, array)
+
+    value = [made(kind, place) for place, kind in enumerate(kinds)]
+    sent = encode(value).copied()
+    assert len(sent.data) < LONG_BYTES_MIN
+    for there, is_own in ((decode(sent), False), (decode_own(sent), True)):
+        for place, (kind, before, after) in enumerate(zip(kinds, value, there, strict=True)):
+            assert after() == place if kind == "code" else np.array_equal(after, before)
+            if isinstance(after, np.ndarray):
+                assert after.flags.writeable == (is_own and kind == "array")
+
+
+def test_a_value_in_pieces_that_was_stored_before_arrays_could_be_beside_them_is_read() -> None:
+    data = b"\x80\x05\x8c\x1acloudburst_runtime.streams\x8c\x04load\x93\x97\x98\x85R."
+    stored = Value(data, [memoryview(pickle.dumps(LONG, 5))])
+    assert decode(stored) == decode_own(stored) == LONG
 
 
 def test_code_of_the_notebook_travels_beside_it() -> None:

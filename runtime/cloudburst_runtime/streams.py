@@ -10,13 +10,13 @@ sent from, and once more where it is read.
 from __future__ import annotations
 
 import pickle
-from collections.abc import Callable
-from functools import cache
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from . import tensors
 
-LONG_BYTES_MIN = 1 << 20
+LONG_BYTES_MIN = 1 << 17
+"""From here on the C library takes new memory from the system for each copy, and shared memory is quicker."""
 PIECES_MAX = 15
 """In more pieces a pickle is not sent."""
 
@@ -93,37 +93,45 @@ def _announces(before: Any, size: int) -> bool:
 # ---------------------------------------------------------------- as the buffers of a value
 
 
-class _Stream:
-    """A value of whose pickle these many pieces are the buffers."""
-
-    def __init__(self, count: int) -> None:
-        self._count = count
-
-    def __reduce__(self) -> Any:
-        return load, tuple(pickle.PickleBuffer(b"") for _ in range(self._count))
+_CALL = b"".join(
+    (pickle.PROTO, b"\5", pickle.GLOBAL, f"{__name__}\nload_first\n".encode(), pickle.MARK, pickle.BININT1)
+)
+"""How a `stream` begins. No pickler names a function in this way at protocol 5."""
 
 
-@cache
-def stream(count: int) -> bytes:
-    """The pickle that goes with a value's pieces if these are its buffers."""
-    return pickle.dumps(_Stream(count), 5, buffer_callback=lambda _: False)
+def stream(count: int, arrays: int) -> bytes:
+    """The pickle that goes with buffers of which ``count`` are a value's pieces, and the others its own.
+
+    Examples
+    --------
+    >>> pickle.loads(stream(1, 0), buffers=[pickle.dumps("a")]), pieces_in(stream(3, 1000))
+    ('a', 3)
+    """
+    buffers = pickle.NEXT_BUFFER * (count + arrays)
+    return b"".join((_CALL, bytes([count]), buffers, pickle.TUPLE, pickle.REDUCE, pickle.STOP))
 
 
-@cache
-def streams() -> frozenset[bytes]:
-    """All of them."""
-    return frozenset(map(stream, range(1, PIECES_MAX + 1)))
+def pieces_in(data: bytes) -> int:
+    """How many of the buffers that go with a pickle are pieces: none, unless it is a `stream`."""
+    return data[len(_CALL)] if data.startswith(_CALL) else 0
 
 
-def load(*pieces: Any) -> Any:
-    """The value of a pickle in pieces.
+def load_first(count: int, *buffers: Any) -> Any:
+    """What a `stream` calls."""
+    return load(*buffers[:count], buffers=buffers[count:])
+
+
+def load(*pieces: Any, buffers: Sequence[Any] = ()) -> Any:
+    """The value of a pickle in pieces; its arrays are views of ``buffers``.
 
     Examples
     --------
     >>> load(*pieces({"n": 3}, lambda buffer: True))
     {'n': 3}
     """
-    return pickle.loads(pieces[0]) if len(pieces) == 1 else pickle.Unpickler(_Reader(pieces)).load()
+    if len(pieces) == 1:
+        return pickle.loads(pieces[0], buffers=buffers)
+    return pickle.Unpickler(_Reader(pieces), buffers=buffers).load()
 
 
 class _Reader:

@@ -150,13 +150,10 @@ def _dumps(value: object, buffers: list[memoryview]) -> bytes:
 
 
 def _long(pieces: list[Any], buffers: list[memoryview]) -> Value:
-    """A long pickle: its pieces are buffers themselves, which go by way of shared memory, unless there are
-    arrays, which would be copied with them."""
-    if buffers:
-        return Value(b"".join(pieces), buffers)
+    """A long pickle: its pieces are buffers themselves, which go by way of shared memory."""
     if len(pieces) > streams.PIECES_MAX:
         pieces = [b"".join(pieces)]
-    return Value(streams.stream(len(pieces)), [memoryview(piece) for piece in pieces])
+    return Value(streams.stream(len(pieces), len(buffers)), [memoryview(piece) for piece in pieces] + buffers)
 
 
 def encode_numbers(args: tuple[Any, ...]) -> Value:
@@ -186,10 +183,13 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            return Value(ValuePickler.dumps(value, _collector(buffers)), buffers)
+            data = ValuePickler.dumps(value, _collector(buffers))
         except Unsteady:
+            data = b""
+        if not data:
             buffers.clear()
-        return Value(dumps_by_value(value, _collector(buffers)), buffers)
+            data = dumps_by_value(value, _collector(buffers))
+    return _long([data], buffers) if len(data) >= LONG_BYTES_MIN else Value(data, buffers)
 
 
 def fails(act: Callable[[Any], object], value: object) -> bool:
@@ -230,10 +230,9 @@ def decode_own(value: Value) -> Any:
     buffers = value.buffers if value.shared is None else value.shared.views()
     if not buffers:
         return pickle.loads(value.data)
-    if value.data in streams.streams():  # all that comes of it is new
-        return streams.load(*buffers)
-    own = [_copy(buffer) if buffer.readonly else buffer for buffer in buffers]
-    return arrays.load(value.data, own)
+    count = streams.pieces_in(value.data)  # all that comes of these is new
+    own = [_copy(buffer) if buffer.readonly else buffer for buffer in buffers[count:]]
+    return streams.load(*buffers[:count], buffers=own) if count else arrays.load(value.data, own)
 
 
 def _copy(buffer: memoryview) -> Any:

@@ -52,6 +52,11 @@ def files(client) -> set[str]:
     return set(os.listdir(path)) - {arena_file.LINK}
 
 
+def stored(client, key: str) -> list:
+    """What the store has under a key, as it arrives."""
+    return client._shell.store("read", [key], timeout=LIMIT)
+
+
 # ---------------------------------------------------------------- reading and writing
 
 
@@ -87,6 +92,35 @@ def test_an_array_that_a_function_puts_is_read_by_others_by_reference_too(client
     assert any(name.startswith("e") for name in files(client))
     assert total(cb.ref("arena/b")).get(LIMIT) == 3 * MILLION + 3
     assert float(cb.get("arena/b")["x"][-1]) == 3
+
+
+@pytest.mark.parametrize(
+    "value",
+    [bytes(200_000), {"text": "é" * 100_000, "mask": np.arange(1_000)}],
+    ids=["bytes", "beside an array"],
+)
+def test_a_long_text_lies_there_too(client, value):
+    cb.put("arena/text", value)
+    [lattice] = stored(client, "arena/text")
+    assert lattice.value.shared.nbytes > 200_000
+    np.testing.assert_equal(
+        cb.function(lambda value: value, name="same")(cb.ref("arena/text")).get(LIMIT), value
+    )
+
+
+def test_causal_values_lie_there_side_by_side(client):
+    @cb.function
+    def write(cloudburst, number):
+        cloudburst.put("arena/causal", np.full(100_000, number))
+
+    for number in (1, 2):
+        write(number, consistency="sk").get(LIMIT)
+    [lattice] = stored(client, "arena/causal")
+    assert [value.shared.nbytes for value in lattice.values] == [800_000, 800_000]
+    with cb.session("sk"):
+        assert [int(array[-1]) for array in cb.get("arena/causal", siblings=True)] == [2, 1]
+        cb.put("arena/causal", np.full(100_000, 3))
+    assert [int(array[-1]) for array in cb.get("arena/causal", siblings=True)] == [3]
 
 
 def test_arguments_and_results_lie_there_too_and_belong_to_who_gets_them(client):

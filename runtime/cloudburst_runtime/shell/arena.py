@@ -21,7 +21,7 @@ import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, Causal
 from cloudburst_runtime.lattices.wrap import detached, is_view
 from cloudburst_runtime.segments import SHARED_BYTES_MIN, Pool, Segment
 from cloudburst_runtime.shared import Shared, spans
@@ -92,17 +92,21 @@ class Arena:
 
     def moved(self, lattice: AnyLattice, soon: Callable[[], None] = lambda: None) -> AnyLattice:
         """The same element without a view of the writer's memory: in shared memory, if it is a large
-        last-writer-wins pair, or with a copy.
+        last-writer-wins pair or causal value, or with a copy.
 
         ``soon`` is called when what takes long is nearly done.
         """
-        if type(lattice) is not LWW:
-            return detached(lattice) if is_view(lattice) else lattice
-        value = lattice.value
-        if not value.buffers:
+        if type(lattice) is LWW:
+            value = lattice.value
+            return LWW(lattice.stamp, lattice.writer, self._moved(value, soon)) if value.buffers else lattice
+        if not is_view(lattice):
             return lattice
-        shared = self._written(value, soon, SHARED_BYTES_MIN)
-        return LWW(lattice.stamp, lattice.writer, shared or copied(value))
+        if type(lattice) is Causal:
+            return lattice.changed(lambda value: self._moved(value, soon) if value.buffers else value)
+        return detached(lattice)
+
+    def _moved(self, value: Value, soon: Callable[[], None]) -> Value:
+        return self._written(value, soon, SHARED_BYTES_MIN) or copied(value)
 
     def shared(self, value: Value, soon: Callable[[], None] = lambda: None) -> Value | None:
         """The same value, which a call is to get or has given, with its buffers in shared memory; None if
