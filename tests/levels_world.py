@@ -12,7 +12,7 @@ from typing import Any
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received, Send, SetTimer, Timer
+from cloudburst_runtime.effects import Hand, Received, Send, SetTimer, Timer
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.releases import TIMER as RELEASES_TIMER
 from cloudburst_runtime.executor.tasks import Op, Outcome, Ran, Reply, Task
@@ -91,7 +91,7 @@ class Cluster:
 
     def perform(self, name: str, effects: list[Any]) -> None:
         for effect in effects:
-            if isinstance(effect, Send):
+            if isinstance(effect, Send | Hand):
                 self.wires.append((name, effect.peer, effect.message))
             elif isinstance(effect, Reply):
                 self.replies[effect.number] = effect.result

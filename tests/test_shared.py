@@ -9,16 +9,19 @@ from itertools import count
 import numpy as np
 import pytest
 
+from cloudburst_runtime.anna import durable, transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received, Send
+from cloudburst_runtime.effects import Hand, Received, Send
 from cloudburst_runtime.errors import RuntimeUnavailable
+from cloudburst_runtime.executor.outgoing import handover, sending
+from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.lattices import LWW, Atomic, MapLattice
 from cloudburst_runtime.lattices.wrap import is_lost, is_shared, plain, private_bytes, reveal
 from cloudburst_runtime.messages import (
     Claimed,
@@ -31,6 +34,7 @@ from cloudburst_runtime.messages import (
     Heard,
     Members,
     Message,
+    Probe,
     Pull,
     Put,
     PutReply,
@@ -38,6 +42,8 @@ from cloudburst_runtime.messages import (
     Resync,
     Ring,
     Told,
+    Trigger,
+    Unknown,
     Unwatch,
     Update,
     Want,
@@ -380,3 +386,86 @@ def test_what_another_step_has_read_is_claimed_plain_if_its_memory_cannot_be_rea
     cluster.held = unreachable(memory, Claimed)
     np.testing.assert_array_equal(cluster.get("e2", "k"), ARRAY)
     assert cluster.executors["e2"].operations.snapshots.pending == 0
+
+
+# ---------------------------------------------------------------- what a call at "atomic" has written
+
+
+def having_written(memory: Memory) -> Cluster:
+    """The first step of a chain has put an array, which waits in its session."""
+    cluster = Cluster()
+    cluster.start("atomic", CHAIN)
+    cluster.ask("e1", "write", "k", memory.moved(ARRAY, 1, 7))
+    return cluster
+
+
+def test_a_write_that_goes_along_with_a_trigger_is_kept_until_that_was_read(memory: Memory) -> None:
+    cluster = having_written(memory)
+    ran = Ran([cluster.running("e1")], [Outcome(encode(0), None, 0.0, 0.0)])
+    effects = cluster.executors["e1"].handle(ran, 0.0)
+    assert [type(each) for each in effects if type(getattr(each, "message", None)) is Trigger] == [Hand]
+
+
+def test_and_no_longer(memory: Memory) -> None:
+    cluster = having_written(memory)
+    cluster.end("e1")
+    np.testing.assert_array_equal(cluster.get("e2", "k"), ARRAY)
+    cluster.replies.clear()
+    gc.collect()
+    assert memory.holds == [1]
+
+
+def test_if_such_a_trigger_is_lost_the_client_is_told_when_it_asks(memory: Memory) -> None:
+    cluster = having_written(memory)
+    header = cluster.running("e1").header
+    cluster.held = lambda sender, receiver, message: isinstance(message, Trigger)
+    cluster.end("e1")
+    cluster.tell("c1", "e1", Probe(header, 0, asked=2))
+    assert cluster.told == [Unknown(1, 0, 1)]
+
+
+def test_a_trigger_whose_write_was_lost_on_its_way_is_unknown(memory: Memory) -> None:
+    cluster = having_written(memory)
+    cluster.held = unreachable(memory, Trigger)
+    cluster.end("e1")
+    assert cluster.told == [Unknown(1, 0, 1)]
+    assert not cluster.executors["e2"].running
+
+
+def test_so_it_is_with_a_task_that_is_handed_over(memory: Memory) -> None:
+    cluster = having_written(memory)
+    cluster.end("e1")
+    effect = sending("e4", handover(cluster.running("e2")))
+    assert type(effect) is Hand
+    memory.segments.clear()
+    cluster.tell("e2", "e4", effect.message)
+    assert cluster.told == [Unknown(1, 0, 1)]
+
+
+def record_with(part: LWW, result: LWW) -> MapLattice:
+    return transactions.record_of(
+        {"k": Atomic(7, "w", part.value, "c1.1", ("k",))}, LWW(0, "w", result.value)
+    )
+
+
+def test_a_record_lies_on_disk_with_its_values(memory: Memory) -> None:
+    place = durable.version_place("result/atomic/c1.1", 1)
+    record = record_with(memory.moved(ARRAY, 1, 7), memory.moved(-ARRAY, 2, 7))
+    data = durable.pack(place, durable.Stored(record, 0, 1))
+    memory.segments.clear()
+    back = durable.unpack(place, data).lattice
+    np.testing.assert_array_equal(reveal(transactions.parts_of(back)["k"]), ARRAY)
+    np.testing.assert_array_equal(reveal(transactions.result_of(back)), -ARRAY)
+
+
+def test_a_record_whose_memory_the_store_cannot_reach_is_sent_again_with_its_values(memory: Memory) -> None:
+    cluster = Cluster()
+    cluster.start("atomic", CHAIN)
+    cluster.end("e1")
+    cluster.end("e2")
+    cluster.ask("e3", "write", "k", memory.moved(ARRAY, 1, 7))
+    cluster.held = unreachable(memory, Put)
+    cluster.end("e3")
+    record = cluster.stored("result/atomic/c1.1").lattice
+    np.testing.assert_array_equal(reveal(transactions.parts_of(record)["k"]), ARRAY)
+    np.testing.assert_array_equal(reveal(cluster.stored("k").lattice), ARRAY)

@@ -153,6 +153,22 @@ def test_large_arrays_go_from_function_to_function(client):
         assert set(future.get(LIMIT)) == {5 * n}
 
 
+def test_large_writes_at_atomic_go_from_function_to_function(client):
+    @cb.function
+    def write(cloudburst, number):
+        cloudburst.put(f"arena/atomic/{number % 4}", np.full(100_000, number))
+        return number, bytes(70_000)  # too long to be kept for a repetition, which would hold the array, too
+
+    def read(cloudburst, number, _):
+        sum(range(200_000))  # meanwhile its executor reads nothing
+        return int(cloudburst.get(f"arena/atomic/{number % 4}")[-1])
+
+    left, right = cb.function(read, name="left"), cb.function(read, name="right")
+    pipe = cb.dag("written", write >> [left, right] >> cb.function(lambda *both: both, name="pair"))
+    futures = [pipe(number, consistency="atomic") for number in range(40)]
+    assert cb.gather(futures, timeout=LIMIT) == [(number, number) for number in range(40)]
+
+
 def test_a_result_outlives_the_executor_that_gave_it(client):
     @cb.function
     def give():

@@ -13,6 +13,7 @@ from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.lattices.wrap import seen_of
 from cloudburst_runtime.messages import Due, Entry, Fix, Session
+from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector, covers, joined
 
 SEEN_MAX = 1024
@@ -34,6 +35,11 @@ def begun(session: Session) -> Session:
         mine.writes, mine.due, mine.waits = dict(session.writes), dict(session.due), session.waits
         mine.noted = dict(session.noted)
     return mine
+
+
+def written(session: Session | None) -> list[Value]:
+    """The values that wait in a session to be published."""
+    return [] if session is None else [write.value for write in session.writes.values()]
 
 
 def join(session: Session, other: Session) -> None:

@@ -11,12 +11,9 @@ from __future__ import annotations
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.canonical import canonical, from_canonical
 from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, Causal, MapLattice
-from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
+from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX, RESULT
 from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import Due, Entry
-
-_RESULT = canonical(("result",))
-"""Where a record has the call's result."""
 
 
 def order_of(entry: Entry) -> Order:
@@ -91,13 +88,13 @@ def record_of(parts: dict[str, Atomic], result: LWW) -> MapLattice:
     told of that one, and a later one was made in its place: so of all that they have, the latest's counts.
     """
     entries: dict[bytes, AnyLattice] = {_place(key, result.stamp): part for key, part in parts.items()}
-    entries[_RESULT] = result
+    entries[RESULT] = result
     return MapLattice(dict(sorted(entries.items())))
 
 
 def result_of(record: MapLattice) -> LWW:
     """What the attempt has returned whose record this is."""
-    result = record.entries[_RESULT]
+    result = record.entries[RESULT]
     assert isinstance(result, LWW), result
     return result
 
@@ -115,7 +112,7 @@ def parts_of(record: MapLattice) -> dict[str, Atomic]:
 
 
 def _attempt(record: MapLattice) -> int:
-    result = record.entries.get(_RESULT)
+    result = record.entries.get(RESULT)
     return result.stamp if isinstance(result, LWW) else 0
 
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.operations import Operations
@@ -220,7 +221,9 @@ class Endings:
         floor = joined(task.floor, self._operations.cache.floor)
         sent = outputs(task, value, failure, targets, self._clock.last, floor)
         leg = self._cut_trail(task, [each for _, each in sent if type(each) is Trigger]) if targets else []
-        is_kept = self._is_kept(value) and not self._is_with_others(task, targets, sent)
+        is_kept = self._is_kept(value) and not (
+            self._is_with_others(task, targets, sent) or self._takes_much_along(task, targets)
+        )
         self._past.finish(task.id, sent if is_kept else None)
         effects = self._deliver(sent, now) + leg
         kept_by = [] if targets else keepers(task)
@@ -256,6 +259,12 @@ class Endings:
         return all(peer == self._name for peer, _ in sent) and all(
             nodes[each].invalid is None for each in targets
         )
+
+    def _takes_much_along(self, task: Task, targets: tuple[int, ...]) -> bool:
+        """Whether the writes that go with a task's triggers are too large to be kept for a repetition."""
+        if task.session is None or not targets:
+            return False
+        return sum(value.nbytes for value in sessions.written(task.session)) > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""

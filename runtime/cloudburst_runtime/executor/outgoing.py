@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.effects import Hand, Send
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Micros, PeerName
@@ -74,13 +75,21 @@ def last_result(
 
 def sending(peer: PeerName, message: Message) -> Send | Hand:
     """What sends an output, or a task with its inputs."""
-    if type(message) is Result or type(message) is Trigger:
+    if type(message) is Result or (type(message) is Trigger and message.header.session is None):
         shares = message.value is not None and message.value.shared is not None
-    elif type(message) is Handover:
-        shares = any(each.value is not None and each.value.shared is not None for each in message.inputs)
+    elif type(message) is Trigger or type(message) is Handover:
+        shares = any(value.shared is not None for value in carried(message))
     else:
         shares = False
     return Hand(peer, message) if shares else Send(peer, message)
+
+
+def carried(message: Trigger | Handover) -> list[Value]:
+    """The values in a message that nobody but executors holds: inputs, and writes that wait."""
+    values = sessions.written(message.header.session)
+    if isinstance(message, Handover):
+        return values + [value for each in message.inputs for value in carried(each)]
+    return values if message.value is None else [*values, message.value]
 
 
 def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Result:

@@ -15,7 +15,7 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.catalog import Catalog, Ready
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.operations import Operations
-from cloudburst_runtime.executor.outgoing import Outputs, probes_behind, sending
+from cloudburst_runtime.executor.outgoing import Outputs, carried, probes_behind, sending
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.runner import Runner
 from cloudburst_runtime.executor.tasks import Task, is_plain, sole_recipient
@@ -203,7 +203,7 @@ class Reception:
     def on_trigger(self, message: Trigger, now: Millis) -> Effects:
         """A function of a DAG has run: here is what it gives to the next one."""
         header = message.header
-        if is_lost(message.value):
+        if is_lost(message.value) if header.session is None else any(map(is_lost, carried(message))):
             return [Send(header.client, Unknown(header.number, header.attempt, message.target))]
         # one that is sent again may be of a task that was done and forgotten: `_answer` knows
         if message.failure is None and not (
@@ -252,7 +252,7 @@ class Reception:
     def on_handover(self, message: Handover, now: Millis) -> Effects:
         """Another executor hands over a task that had waited there."""
         task_id = message.header.task(message.node)
-        if any(is_lost(trigger.value) for trigger in message.inputs):
+        if any(map(is_lost, carried(message))):
             return [Send(task_id.client, Unknown(task_id.number, task_id.attempt, task_id.node))]
         task = self._tasks.get(task_id)
         if task is None:

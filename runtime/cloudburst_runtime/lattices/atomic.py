@@ -13,6 +13,7 @@ from typing import Any, ClassVar
 
 import msgspec
 
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.values import Value
 
@@ -22,6 +23,8 @@ from .basic import LWW
 RECORDS_PREFIX = "result/atomic/"
 """Where the records of transactions lie, among what `keys` does not show."""
 _RECORD = re.compile(RECORDS_PREFIX + r"c[0-9a-f]+\.[0-9]+")
+RESULT = canonical(("result",))
+"""Where a record has the call's result."""
 
 
 def is_record(key: str) -> bool:

@@ -21,7 +21,7 @@ from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.lattices.atomic import Atomic
+from cloudburst_runtime.lattices.atomic import RESULT, Atomic
 from cloudburst_runtime.lattices.base import Lattice
 from cloudburst_runtime.lattices.basic import (
     LWW,
@@ -245,8 +245,6 @@ def brought(part: AnyLattice, whole: AnyLattice, merged: AnyLattice) -> AnyLatti
 
 def detached(lattice: AnyLattice) -> AnyLattice:
     """The same element without a view of anybody's memory: later changes of an array do not reach it."""
-    if isinstance(lattice, MapLattice):
-        return MapLattice({key: detached(part) for key, part in lattice.entries.items()})
     return _with_values(lattice, lambda value: value.copied() if value.buffers else value)
 
 
@@ -260,7 +258,7 @@ def is_view(lattice: AnyLattice) -> bool:
 
 
 def is_shared(lattice: AnyLattice | None) -> bool:
-    """Whether a value of an element lies in shared memory. Values inside maps never do."""
+    """Whether a value of an element lies in shared memory. Of maps, only records have such values."""
     if type(lattice) is LWW:
         return lattice.value.shared is not None
     return type(lattice) not in WITHOUT_VALUES and any(value.shared is not None for value in _values(lattice))
@@ -296,6 +294,8 @@ def _values(lattice: AnyLattice | None) -> list[Value]:
         return [lattice.value]
     if isinstance(lattice, Mixed):
         return [value for part in lattice.parts.values() for value in _values(part)]
+    if isinstance(lattice, MapLattice) and RESULT in lattice.entries:  # others may be long, and have none
+        return [value for part in lattice.entries.values() for value in _values(part)]
     return lattice.contents if isinstance(lattice, Causal) else []
 
 
@@ -311,6 +311,8 @@ def _with_values(lattice: AnyLattice, change: Callable[[Value], Value]) -> AnyLa
         return Custom(lattice.kind, lattice.parts.changed(change))
     if isinstance(lattice, Mixed):
         return Mixed({kind: _with_values(part, change) for kind, part in lattice.parts.items()})
+    if isinstance(lattice, MapLattice):
+        return MapLattice({key: _with_values(part, change) for key, part in lattice.entries.items()})
     return lattice.changed(change) if isinstance(lattice, Causal) else lattice
 
 
