@@ -15,7 +15,8 @@ from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_runtime.messages import Args, Inline, Ref
-from cloudburst_runtime.values import NUMBERS, Value, encode, encode_numbers, explain
+from cloudburst_runtime.spelling import NUMBERS
+from cloudburst_runtime.values import Value, encode, encode_numbers, explain
 
 if TYPE_CHECKING:
     from cloudburst_nb.calling import Caller

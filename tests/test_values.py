@@ -27,9 +27,9 @@ from cloudburst_runtime.canonical import canonical, from_canonical
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Put
+from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN
 from cloudburst_runtime.streams import LONG_BYTES_MIN
 from cloudburst_runtime.values import (
-    OUT_OF_BAND_BYTES_MIN,
     decode,
     decode_own,
     encode,

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import pickle
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from cloudburst_runtime.imported import imported
+from cloudburst_runtime.spelling import is_of_an_array, is_read_only
 
 FORMS_MAX = 1_000
 """So many are known at a time."""
@@ -20,7 +22,7 @@ FORM_BYTES_MAX = 256
 """Longer pickles are not of mere arrays."""
 
 _forms: dict[bytes, tuple[Any, ...]] = {}
-"""By pickle: what makes arrays, their type of elements, their shape unless it has one dimension, their order.
+"""By pickle: what makes arrays, their type of elements, their shape unless that says it, their order.
 
 Made by NumPy's ``frombuffer``, not by its ``ndarray``: that keeps alive what a buffer is a view of, and not
 the buffer itself, so that others could write to shared memory which an array still shows."""
@@ -53,16 +55,27 @@ def _learn(data: bytes, value: Any) -> None:
     numpy = imported("numpy", "ndarray")
     if numpy is None or type(value) is not numpy.ndarray:
         return
+    if is_of_an_array(data):
+        maker = partial(_read_only, numpy.frombuffer) if is_read_only(data) else numpy.frombuffer
+        _remember(data, maker, numpy.dtype((value.dtype, value.shape[1:])), None, "C")
+        return
     elements = numpy.dtype(value.dtype.type)
     if elements != value.dtype:  # of another byte order, or with a unit, a length or fields
         return
     order = "C" if value.flags.c_contiguous else "F"
     like = numpy.empty(value.shape, elements, order)
     if pickle.dumps(like, 5, buffer_callback=_beside) == data:
-        if len(_forms) >= FORMS_MAX:
-            _forms.clear()
-        shape = None if value.ndim == 1 else value.shape
-        _forms[data] = numpy.frombuffer, elements, shape, order
+        _remember(data, numpy.frombuffer, elements, None if value.ndim == 1 else value.shape, order)
+
+
+def _read_only(array_over: Any, buffer: Any, elements: Any) -> Any:
+    return array_over(memoryview(buffer).toreadonly(), elements)
+
+
+def _remember(data: bytes, *form: Any) -> None:
+    if len(_forms) >= FORMS_MAX:
+        _forms.clear()
+    _forms[data] = form
 
 
 def _beside(_: pickle.PickleBuffer) -> None:

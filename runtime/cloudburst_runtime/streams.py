@@ -10,7 +10,7 @@ sent from, and once more where it is read.
 from __future__ import annotations
 
 import pickle
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any
 
 from . import tensors
@@ -29,8 +29,9 @@ _LONG = frozenset((bytes, str, bytearray))
 _LOOKED_INTO = frozenset((tuple, list, dict))
 
 
-def has_long(value: Any, depth: int = DEEP) -> bool:
-    """Whether there is a long text or bytes object in a value, as far as that is quickly found out.
+def has_long(value: Any, or_of: Container[type] = (), depth: int = DEEP) -> bool:
+    """Whether there is a long text or bytes object in a value, or an object of one of these types, as far as
+    that is quickly found out.
 
     Examples
     --------
@@ -41,13 +42,13 @@ def has_long(value: Any, depth: int = DEEP) -> bool:
     if kind in _LONG:
         return len(value) >= LONG_BYTES_MIN
     if kind not in _LOOKED_INTO or len(value) > FEW or not depth:
-        return False
+        return kind in or_of
     for part in value.values() if kind is dict else value:  # each value that is sent comes by here
         kind = type(part)
         if kind in _LONG:
             if len(part) >= LONG_BYTES_MIN:
                 return True
-        elif kind in _LOOKED_INTO and part and has_long(part, depth - 1):
+        elif (part and has_long(part, or_of, depth - 1)) if kind in _LOOKED_INTO else kind in or_of:
             return True
     return False
 

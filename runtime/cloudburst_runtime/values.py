@@ -28,17 +28,13 @@ from .makeup import Unsteady
 from .named import refers_to
 from .segments import HUGE_BYTES
 from .shared import Shared
+from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, learn, spelled
 from .streams import LONG_BYTES_MIN, has_long
-
-OUT_OF_BAND_BYTES_MIN = 4096
-"""A buffer below this is copied into the pickle: cheaper than a frame of its own."""
 
 NAMED = pickle.STACK_GLOBAL[0]
 """The byte that is in every pickle, of protocol 4 or later, that refers to something by name."""
-NUMBERS = frozenset((type(None), bool, int, float))
-"""Types whose pickle has neither names nor buffers."""
 Numbers = tuple[float | None, ...]
-"""Arguments of these types: nobody can change them."""
+"""Arguments that are `NUMBERS`: nobody can change them."""
 REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
 """What pickle itself raises; all else comes from code that it calls, or that is called amid it."""
 _NO_BUFFERS: list[memoryview] = []
@@ -111,10 +107,15 @@ def encode(value: object) -> Value:
     """
     if type(value) in NUMBERS:
         return Value(_NONE if value is None else pickle.dumps(value, 5), _NO_BUFFERS)
+    if not KINDS and "numpy" in sys.modules:
+        learn()
+    stands_out = has_long(value, KINDS)
+    if stands_out and (found := spelled(value)) is not None:
+        return _whole(*found)
     buffers: list[memoryview] = []
     pieces: list[Any] = []
     try:
-        if has_long(value):
+        if stands_out and has_long(value):
             pieces = streams.pieces(value, _collector(buffers))
             data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
         else:
@@ -135,9 +136,12 @@ def encode(value: object) -> Value:
                 if mark is MAIN or pieces or refers_to(data, BY_VALUE.tops):
                     return encode_by_value(value)
                 break  # modules are often called as something that is in many values
-    if pieces or len(data) >= LONG_BYTES_MIN:
-        return _long(pieces or [data], buffers)
-    return Value(data, buffers or _NO_BUFFERS)
+    return _long(pieces, buffers) if pieces else _whole(data, buffers)
+
+
+def _whole(data: bytes, buffers: list[memoryview]) -> Value:
+    """The value of a pickle that is in one piece."""
+    return Value(data, buffers or _NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers)
 
 
 def _dumps(value: object, buffers: list[memoryview]) -> bytes:
@@ -189,7 +193,7 @@ def _encoded_by_value(value: object) -> Value:
         if not data:
             buffers.clear()
             data = dumps_by_value(value, _collector(buffers))
-    return _long([data], buffers) if len(data) >= LONG_BYTES_MIN else Value(data, buffers)
+    return _whole(data, buffers)
 
 
 def fails(act: Callable[[Any], object], value: object) -> bool:

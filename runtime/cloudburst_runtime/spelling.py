@@ -1,0 +1,124 @@
+"""Pickles of NumPy's arrays and numbers, spelled out here: NumPy's own take several times as long.
+
+Law: ``pickle.loads`` makes of them what it makes of NumPy's own, and they name nothing but NumPy.
+
+NumPy and pickle import five modules to write one array, and two to read it; of a call with a small array that
+is nearly half. Only what is most common is spelled: arrays of numbers in C's order, and single numbers, by
+themselves or among a few simple values in tuples, lists and dicts, as arguments and results are.
+"""
+
+from __future__ import annotations
+
+import pickle
+from functools import lru_cache
+from itertools import chain
+from typing import Any
+
+from .imported import imported
+from .streams import DEEP, FEW, LONG_BYTES_MIN
+
+OUT_OF_BAND_BYTES_MIN = 4096
+"""A buffer below this is copied into the pickle: cheaper than a frame of its own."""
+ARRAY_BYTES_MAX = 1 << 30
+"""A row of an array is read as one element, and NumPy has none of 2 GB."""
+
+NUMBERS = frozenset((type(None), bool, int, float))
+"""Types whose pickle has neither names nor buffers."""
+KINDS: dict[type, bytes] = {}
+"""NumPy's types that are spelled, and what names the function that makes each; see `learn`."""
+
+_SCALARS = "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float32 float64"
+_BEGIN = pickle.PROTO + b"\5"
+_ARRAY = pickle.GLOBAL + b"numpy\nfrombuffer\n"
+_ENDS: dict[type, bytes] = {tuple: pickle.TUPLE, list: pickle.LIST, dict: pickle.DICT}
+
+
+def learn() -> None:
+    """Fill `KINDS`, if NumPy is imported."""
+    numpy = imported("numpy", "ndarray")
+    names = _SCALARS.split()
+    if all(hasattr(numpy, name) for name in names):
+        scalars = {getattr(numpy, name): pickle.GLOBAL + f"numpy\n{name}\n".encode() for name in names}
+        KINDS.update(scalars | {numpy.ndarray: _ARRAY})
+
+
+def spelled(value: Any) -> tuple[bytes, list[memoryview]] | None:
+    """The pickle of a value and its out-of-band buffers; None if it is not of those that are spelled.
+
+    Examples
+    --------
+    >>> import numpy
+    >>> learn()
+    >>> data, buffers = spelled({"x": numpy.arange(3), "n": 2})
+    >>> pickle.loads(data), spelled([numpy.arange(3), range(3)])
+    ({'x': array([0, 1, 2]), 'n': 2}, None)
+    """
+    parts: list[bytes] = [_BEGIN]
+    buffers: list[memoryview] = []
+    if not _spell(value, parts, buffers, set(), DEEP):
+        return None
+    parts.append(pickle.STOP)
+    return b"".join(parts), buffers
+
+
+def is_of_an_array(data: bytes) -> bool:
+    """Whether a pickle is that of one array, and was spelled: it says all but how many rows there are."""
+    return data.startswith(_BEGIN + _ARRAY)
+
+
+def is_read_only(data: bytes) -> bool:
+    """Whether that array, whose data lie beside it, is never to be written to."""
+    return data.startswith(_BEGIN + _ARRAY + pickle.NEXT_BUFFER + pickle.READONLY_BUFFER)
+
+
+def _spell(value: Any, parts: list[bytes], buffers: list[memoryview], met: set[int], depth: int) -> bool:
+    """Add the parts of a value; False if it cannot be spelled, as when it has one object in two places."""
+    kind = type(value)
+    if kind in NUMBERS or (kind is str and len(value) < LONG_BYTES_MIN):
+        parts.append(_bare(value))
+        return True
+    maker = KINDS.get(kind)
+    if maker is not None and maker is not _ARRAY:
+        parts += maker, _bare(value.item()), pickle.TUPLE1, pickle.REDUCE
+        return bool(value == value)  # a NaN might come back as another one
+    if kind is not tuple:
+        if id(value) in met:
+            return False
+        met.add(id(value))
+    if maker is not None:
+        return _spell_array(value, parts, buffers)
+    if kind not in _ENDS or len(value) > FEW or (not depth and value):
+        return False
+    parts.append(pickle.MARK)
+    for part in chain.from_iterable(value.items()) if kind is dict and value else value:
+        if not _spell(part, parts, buffers, met, depth - 1):
+            return False
+    parts.append(_ENDS[kind])
+    return True
+
+
+def _spell_array(array: Any, parts: list[bytes], buffers: list[memoryview]) -> bool:
+    elements, flags, size = array.dtype, array.flags, array.nbytes
+    is_plain = elements.kind in "biufc" and elements.isnative and elements.metadata is None
+    if not (is_plain and flags.c_contiguous and array.ndim and 0 < size <= ARRAY_BYTES_MAX):
+        return False
+    parts.append(_ARRAY)
+    if size >= OUT_OF_BAND_BYTES_MIN:
+        buffers.append(pickle.PickleBuffer(array).raw())
+        parts.append(pickle.NEXT_BUFFER if flags.writeable else pickle.NEXT_BUFFER + pickle.READONLY_BUFFER)
+    else:
+        kind = pickle.BYTEARRAY8 if flags.writeable else pickle.BINBYTES8
+        parts += kind, size.to_bytes(8, "little"), array.tobytes()
+    parts.append(_rows(elements, array.shape[1:]))
+    return True
+
+
+@lru_cache(maxsize=1_000)
+def _rows(elements: Any, shape: tuple[int, ...]) -> bytes:
+    """The end of an array's pickle: its rows are elements of this type, or have this shape of them."""
+    return _bare((elements.str, shape) if shape else elements.str) + pickle.TUPLE2 + pickle.REDUCE
+
+
+def _bare(value: object) -> bytes:
+    """A pickle without its beginning and end. At this protocol it has no frames."""
+    return pickle.dumps(value, 3)[2:-1]

@@ -1,0 +1,150 @@
+"""What is spelled comes back as it does from NumPy's own pickles."""
+
+from __future__ import annotations
+
+import pickle
+import subprocess
+import sys
+from typing import Any
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime import spelling
+from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN, spelled
+from cloudburst_runtime.values import Value, decode, decode_own, encode
+
+TYPES = "?", "i1", "u2", "i4", "i8", "u8", "f2", "f4", "f8", "g", "c16", ">f8", "M8[ns]", "S3", "U2", "i4,f8"
+
+
+@pytest.fixture(autouse=True, scope="module")
+def learnt() -> None:
+    spelling.learn()
+
+
+@st.composite
+def arrays(draw: st.DrawFn) -> Any:
+    shape = draw(st.lists(st.sampled_from([0, 1, 2, 3, 24]), max_size=3))
+    elements = np.dtype(draw(st.sampled_from(TYPES)))
+    numbers = np.random.default_rng(draw(st.integers(0, 9))).integers(0, 100, shape)
+    array = np.array(numbers, order=draw(st.sampled_from("CCF"))).astype(elements)
+    if array.ndim and draw(st.integers(0, 4)) == 0:
+        array = array[..., ::2]
+    array.flags.writeable = draw(st.booleans())
+    return array
+
+
+@st.composite
+def scalars(draw: st.DrawFn) -> Any:
+    elements = np.dtype(draw(st.sampled_from(["i1", "u2", "i4", "i8", "u8", "f2", "f4", "f8", "c16"])))
+    return np.frombuffer(draw(st.binary(min_size=elements.itemsize, max_size=elements.itemsize)), elements)[0]
+
+
+simple = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(max_size=3)
+nested = st.recursive(
+    arrays() | scalars() | st.booleans().map(np.bool_) | simple,
+    lambda parts: (
+        st.lists(parts, max_size=3)
+        | st.lists(parts, max_size=3).map(tuple)
+        | st.dictionaries(simple, parts, max_size=3)
+    ),
+    max_leaves=6,
+)
+
+
+def facts(value: Any) -> Any:
+    if isinstance(value, np.ndarray):
+        flags = value.flags
+        layout = (flags.c_contiguous, flags.f_contiguous, flags.writeable, flags.aligned)
+        return type(value), value.dtype, value.dtype.metadata, value.shape, layout, value.tobytes()
+    if isinstance(value, np.generic):
+        return type(value), value.tobytes()
+    if isinstance(value, tuple | list | dict):
+        return type(value), [facts(part) for part in (value.items() if isinstance(value, dict) else value)]
+    return type(value), repr(value)
+
+
+def pickled(value: object) -> Value:
+    """As NumPy and pickle have it."""
+    buffers: list[memoryview] = []
+
+    def is_within(buffer: pickle.PickleBuffer) -> bool:
+        if buffer.raw().nbytes >= OUT_OF_BAND_BYTES_MIN:
+            buffers.append(buffer.raw())
+        return buffer.raw().nbytes < OUT_OF_BAND_BYTES_MIN
+
+    return Value(pickle.dumps(value, 5, buffer_callback=is_within), buffers)
+
+
+@given(nested)
+def test_a_value_comes_back_as_from_its_own_pickle(value: Any) -> None:
+    ours, theirs = encode(value).copied(), pickled(value).copied()
+    for _ in range(2):  # the second time, the form of an array is known
+        assert facts(decode(ours)) == facts(pickle.loads(theirs.data, buffers=theirs.buffers))
+        own = theirs.copied(writable=True)
+        assert facts(decode_own(ours)) == facts(pickle.loads(own.data, buffers=own.buffers))
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        np.ones(3),
+        np.ones((1_000, 1)),
+        np.float64(2),
+        ((np.ones((2, 3)), 0.1, "mean"), {"axis": np.int64(0), "keys": []}),
+        {"weights": np.ones(10_000, np.float32), "done": np.True_},
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_what_is_common_is_spelled(value: Any) -> None:
+    found = spelled(value)
+    assert found is not None
+    assert encode(value).data == found[0]
+
+
+def test_arrays_with_rows_of_one_shape_have_as_many_as_they_had() -> None:
+    for rows in (1_000, 2_000, 500):
+        assert decode(encode(np.ones((rows, 2, 3)))).shape == (rows, 2, 3)
+
+
+def test_a_large_array_that_was_read_only_is_so_each_time() -> None:
+    array = np.ones((1_000, 2))
+    array.flags.writeable = False
+    assert [decode_own(encode(array)).flags.writeable for _ in range(3)] == [False] * 3
+
+
+@pytest.mark.parametrize("part", [np.ones(3), np.ones(1_000), [], {}], ids=repr)
+def test_what_was_one_object_stays_one(part: Any) -> None:
+    first, second, _ = decode(encode((part, part, np.int64(1))))
+    assert first is second
+
+
+def test_a_list_that_is_in_itself_stays_so() -> None:
+    value: list[Any] = [np.ones(3)]
+    value.append(value)
+    there = decode(encode(value))
+    assert there[1] is there
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        np.ones(3, np.dtype(float, metadata={"unit": "m"})),
+        np.ma.masked_array(np.ones(3), [0, 1, 0]),
+        np.frombuffer(b"\1\0\x80\x7f", np.float32)[0],
+    ],
+    ids=["with metadata", "of another class", "a NaN that signals"],
+)
+def test_what_is_out_of_the_ordinary_loses_nothing(value: Any) -> None:
+    assert facts(decode(encode(value))) == facts(pickle.loads(pickle.dumps(value, 5)))
+
+
+def test_anybody_with_numpy_reads_it() -> None:
+    script = (
+        "import pickle, sys; sys.modules['cloudburst_runtime'] = None; print(pickle.load(sys.stdin.buffer))"
+    )
+    data = encode([np.arange(3), 7]).data
+    done = subprocess.run([sys.executable, "-c", script], input=data, capture_output=True, check=True)
+    assert done.stdout == b"[array([0, 1, 2]), 7]\n"
