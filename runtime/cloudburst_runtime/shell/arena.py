@@ -1,7 +1,7 @@
 """The arena that this process writes its large values to, and the arenas of those that are gone.
 
 Law: a segment is written only under its exclusive lock, and named to others only when it is complete. What
-does not fit (the arenas' limit, a full ``/dev/shm``, more segments than the table has lines) stays in the
+does not fit (the arenas' limit, a full ``/dev/shm``, more segments than there may be) stays in the
 message: it is slower, and takes more memory; if there is none for that either, it is an error.
 
 What lies here already need not be written again: who gives one array to fifty calls has it here once.
@@ -106,7 +106,7 @@ class Arena:
         return detached(lattice)
 
     def _moved(self, value: Value, soon: Callable[[], None]) -> Value:
-        return self._written(value, soon, SHARED_BYTES_MIN) or copied(value)
+        return self._written(value, soon, stays=True) or copied(value)
 
     def shared(self, value: Value, soon: Callable[[], None] = lambda: None) -> Value | None:
         """The same value, which a call is to get or has given, with its buffers in shared memory; None if
@@ -115,17 +115,17 @@ class Arena:
         if shared is not None:
             soon()
             return Value(value.data, [], shared)
-        written = self._written(value, soon, TRAVELLING_BYTES_MIN)
+        written = self._written(value, soon, stays=False)
         if written is not None:
             self._remember(written.shared)
         return written
 
-    def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+    def _written(self, value: Value, soon: Callable[[], None], stays: bool) -> Value | None:
         lengths = [buffer.nbytes for buffer in value.buffers]
         starts, size = spans(lengths)
-        if size < bytes_min or not self._usable:
+        if size < (SHARED_BYTES_MIN if stays else TRAVELLING_BYTES_MIN) or not self._usable:
             return None
-        shared = self._write(Copy(value.buffers, starts), lengths, size, soon)
+        shared = self._write(Copy(value.buffers, starts), lengths, size, stays, soon)
         return None if shared is None else Value(value.data, [], shared)
 
     def close(self) -> None:
@@ -160,11 +160,13 @@ class Arena:
 
     # ------------------------------------------------------------ writing
 
-    def _write(self, copy: Copy, lengths: list[int], size: int, soon: Callable[[], None]) -> Shared | None:
+    def _write(
+        self, copy: Copy, lengths: list[int], size: int, stays: bool, soon: Callable[[], None]
+    ) -> Shared | None:
         segment: Segment | None = None
         try:
             with self._section():
-                segment = self._take(size)
+                segment = self._take(size, stays)
             if segment is None:
                 return None
             self._fill(segment, copy, size, soon)
@@ -179,10 +181,10 @@ class Arena:
                 with self._section():
                     self._give_back(segment)
 
-    def _take(self, size: int) -> Segment | None:
+    def _take(self, size: int, stays: bool) -> Segment | None:
         if self._pool is None:
             self._open()
-        return None if self._pool is None else self._pool.take(size)
+        return None if self._pool is None else self._pool.take(size, stays)
 
     def _open(self) -> None:
         try:
