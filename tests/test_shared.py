@@ -238,6 +238,19 @@ def test_the_cache_counts_only_what_is_its_own(memory: Memory) -> None:
     assert memory.holds == []
 
 
+def test_it_holds_no_more_shared_memory_than_the_store_may(memory: Memory) -> None:
+    core = CacheCore(
+        Config(memory_bytes_max=2 * ARRAY.nbytes + 1_000), "e1", HybridClock(0), True, count(1).__next__
+    )
+    epoch = 0
+    for number in range(1, 6):
+        sends = sent(core.read(number, [f"k{number}"], 0, 0.0))
+        epoch = getattr(sends[0], "epoch", epoch) or epoch
+        reply = GetReply(sends[-1].req, [Entry(0, memory.moved(ARRAY, number, 7))], 1, 0, epoch)
+        core.handle(Received("node", reply), 0.0)
+    assert memory.holds == [4, 5]
+
+
 def test_a_write_whose_memory_the_store_cannot_reach_is_sent_again_plain(memory: Memory) -> None:
     core = cache()
     [put] = sent(core.write(5, "k", memory.moved(ARRAY, 1, 7), 0.0))

@@ -63,7 +63,7 @@ class CacheCore:
     Parameters
     ----------
     config
-        For ``cache_bytes_max`` and ``resend_ms``.
+        For ``cache_bytes_max``, ``memory_bytes_max`` and ``resend_ms``.
     name
         The writer's name; no other process may ever write to the same store under it.
     clock
@@ -109,7 +109,7 @@ class CacheCore:
         self._next_req = next_req
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
-        self._shelf = shelf = Shelf(config.cache_bytes_max)
+        self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max)
         self._held = shelf.entries
         self._subscription = Subscription(shelf, sources, outbox, clock, next_req, config.resend_ms)
         self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription)

@@ -9,7 +9,7 @@ from collections import OrderedDict
 
 from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices import lub
-from cloudburst_runtime.lattices.wrap import private_bytes
+from cloudburst_runtime.lattices.wrap import private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import joined
 
@@ -27,6 +27,8 @@ class Shelf:
     ----------
     bytes_max
         How much it may hold after `evict`.
+    shared_bytes_max
+        And how much in shared memory, which is kept thereby; None: any amount.
 
     Examples
     --------
@@ -37,12 +39,14 @@ class Shelf:
     (Max(value=3), [])
     """
 
-    def __init__(self, bytes_max: int) -> None:
+    def __init__(self, bytes_max: int, shared_bytes_max: int | None = None) -> None:
         self.entries: OrderedDict[str, Entry] = OrderedDict()
         self.nbytes = 0
         self._bytes_max = bytes_max
         self._sizes: dict[str, int] = {}
         self._generations: dict[str, Micros] = {}
+        self._shared_max = shared_bytes_max
+        self._shared = 0
 
     def put(self, key: str, entry: Entry) -> None:
         """Hold this entry from now on."""
@@ -51,6 +55,8 @@ class Shelf:
         )
         self.nbytes += size - self._sizes.get(key, 0)
         self._sizes[key] = size
+        if self._shared_max is not None:
+            self._shared += _shared_in(entry) - _shared_in(self.entries.get(key))
         self.entries[key] = entry
 
     def absorb(self, key: str, entry: Entry) -> Entry:
@@ -65,23 +71,24 @@ class Shelf:
 
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""
-        del self.entries[key]
+        entry = self.entries.pop(key)
+        if self._shared:
+            self._shared -= _shared_in(entry)
         self.nbytes -= self._sizes.pop(key)
 
     def evict(self) -> list[str]:
         """Drop the least recently used entries until the rest fits; return their keys."""
         gone: list[str] = []
-        while self.nbytes > self._bytes_max:
-            key, _ = self.entries.popitem(last=False)
-            self.nbytes -= self._sizes.pop(key)
-            gone.append(key)
+        while self.nbytes > self._bytes_max or self._shared > (self._shared_max or 0):
+            gone.append(next(iter(self.entries)))
+            self.drop(gone[-1])
         return gone
 
     def clear(self) -> None:
         """Drop everything but the generations."""
         self.entries.clear()
         self._sizes.clear()
-        self.nbytes = 0
+        self.nbytes = self._shared = 0
 
     def generation(self, key: str) -> Micros:
         """The latest generation of the key that was heard of."""
@@ -95,6 +102,10 @@ class Shelf:
             self._generations[key] = generation
             if len(self._generations) > GENERATIONS_MAX:
                 del self._generations[next(iter(self._generations))]
+
+
+def _shared_in(entry: Entry | None) -> int:
+    return 0 if entry is None or entry.lattice is None else shared_bytes(entry.lattice)
 
 
 def later(mine: Entry, theirs: Entry) -> Entry:
