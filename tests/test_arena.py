@@ -582,3 +582,14 @@ def test_an_arena_leaves_memory_to_others(arena: Arena, monkeypatch: pytest.Monk
     """``/dev/shm`` may have more room than the container has memory: it is killed if it takes that."""
     monkeypatch.setattr("cloudburst_runtime.shell.arena.spare", lambda: MILLION)
     assert arena.shared(encode(np.arange(MILLION))) is None
+
+
+def test_values_in_more_arenas_than_may_be_open_are_lost(runtime: str, holding: Holding) -> None:
+    arenas = [new_arena(runtime, name) for name in ("c1", "c2", "c3")]
+    values = [put(arena, 1) for arena in arenas]
+    Installed.memory = store = Holding()
+    store.arenas_max = 2
+    arrived = [unpack(pack(Put(1, "k", value))).lattice for value in (*values, values[0])]
+    assert [is_lost(each) for each in arrived] == [False, False, True, False]
+    for closed in (*arenas, *store._arenas.values()):
+        closed.close()

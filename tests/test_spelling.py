@@ -121,6 +121,16 @@ def test_what_was_one_object_stays_one(part: Any) -> None:
     assert first is second
 
 
+def test_a_text_that_is_there_many_times_travels_once() -> None:
+    assert encode([np.float64(1), ["a" * 100_000] * 8]).nbytes < 101_000
+
+
+@pytest.mark.filterwarnings("error")
+def test_an_array_that_numpy_warns_to_write_to_is_sent_in_silence() -> None:
+    row, _ = np.broadcast_arrays(np.arange(3), np.ones((1, 3)))
+    assert facts(decode(encode(row))) == facts(decode(pickled(row)))
+
+
 def test_a_list_that_is_in_itself_stays_so() -> None:
     value: list[Any] = [np.ones(3)]
     value.append(value)

@@ -15,6 +15,7 @@ from typing import Any
 
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.spelling import is_of_an_array, is_read_only
+from cloudburst_runtime.streams import pieces_in
 
 FORMS_MAX = 1_000
 """So many are known at a time."""
@@ -53,7 +54,7 @@ def load(data: bytes, buffers: Sequence[Any]) -> Any:
 def _learn(data: bytes, value: Any) -> None:
     """Remember the form of an array, if its pickle is that of any array of this form."""
     numpy = imported("numpy", "ndarray")
-    if numpy is None or type(value) is not numpy.ndarray:
+    if numpy is None or type(value) is not numpy.ndarray or pieces_in(data):
         return
     if is_of_an_array(data):
         maker = partial(_read_only, numpy.frombuffer) if is_read_only(data) else numpy.frombuffer

@@ -15,10 +15,12 @@ from itertools import chain
 from typing import Any
 
 from .imported import imported
-from .streams import DEEP, FEW, LONG_BYTES_MIN
+from .streams import DEEP, FEW
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""
+TEXT_CHARACTERS_MAX = 256
+"""A text is spelled as often as it is there; pickle writes it once."""
 ARRAY_BYTES_MAX = 1 << 30
 """A row of an array is read as one element, and NumPy has none of 2 GB."""
 
@@ -74,7 +76,7 @@ def is_read_only(data: bytes) -> bool:
 def _spell(value: Any, parts: list[bytes], buffers: list[memoryview], met: set[int], depth: int) -> bool:
     """Add the parts of a value; False if it cannot be spelled, as when it has one object in two places."""
     kind = type(value)
-    if kind in NUMBERS or (kind is str and len(value) < LONG_BYTES_MIN):
+    if kind in NUMBERS or (kind is str and len(value) <= TEXT_CHARACTERS_MAX):
         parts.append(_bare(value))
         return True
     maker = KINDS.get(kind)
@@ -98,17 +100,17 @@ def _spell(value: Any, parts: list[bytes], buffers: list[memoryview], met: set[i
 
 
 def _spell_array(array: Any, parts: list[bytes], buffers: list[memoryview]) -> bool:
-    elements, flags, size = array.dtype, array.flags, array.nbytes
+    elements, size = array.dtype, array.nbytes
     is_plain = elements.kind in "biufc" and elements.isnative and elements.metadata is None
-    if not (is_plain and flags.c_contiguous and array.ndim and 0 < size <= ARRAY_BYTES_MAX):
+    if not (is_plain and array.flags.c_contiguous and array.ndim and 0 < size <= ARRAY_BYTES_MAX):
         return False
-    parts.append(_ARRAY)
+    raw = pickle.PickleBuffer(array).raw()
     if size >= OUT_OF_BAND_BYTES_MIN:
-        buffers.append(pickle.PickleBuffer(array).raw())
-        parts.append(pickle.NEXT_BUFFER if flags.writeable else pickle.NEXT_BUFFER + pickle.READONLY_BUFFER)
+        buffers.append(raw)
+        parts += _ARRAY, pickle.NEXT_BUFFER, pickle.READONLY_BUFFER if raw.readonly else b""
     else:
-        kind = pickle.BYTEARRAY8 if flags.writeable else pickle.BINBYTES8
-        parts += kind, size.to_bytes(8, "little"), array.tobytes()
+        kind = pickle.BINBYTES8 if raw.readonly else pickle.BYTEARRAY8
+        parts += _ARRAY, kind, size.to_bytes(8, "little"), raw.tobytes()
     parts.append(_rows(elements, array.shape[1:]))
     return True
 

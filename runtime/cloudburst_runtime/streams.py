@@ -29,26 +29,30 @@ _LONG = frozenset((bytes, str, bytearray))
 _LOOKED_INTO = frozenset((tuple, list, dict))
 
 
-def has_long(value: Any, or_of: Container[type] = (), depth: int = DEEP) -> bool:
-    """Whether there is a long text or bytes object in a value, or an object of one of these types, as far as
-    that is quickly found out.
+def has_long(value: Any) -> bool:
+    """Whether there is a long text or bytes object in a value, as far as that is quickly found out.
 
     Examples
     --------
     >>> has_long(({"name": "a", "image": bytes(LONG_BYTES_MIN)},)), has_long(["a", "b"])
     (True, False)
     """
+    return stands_out(value, ())
+
+
+def stands_out(value: Any, kinds: Container[type], depth: int = DEEP) -> bool:
+    """Whether a value `has_long`, or an object of one of these types: most have neither, and one look."""
     kind = type(value)
     if kind in _LONG:
         return len(value) >= LONG_BYTES_MIN
     if kind not in _LOOKED_INTO or len(value) > FEW or not depth:
-        return kind in or_of
+        return kind in kinds
     for part in value.values() if kind is dict else value:  # each value that is sent comes by here
         kind = type(part)
         if kind in _LONG:
             if len(part) >= LONG_BYTES_MIN:
                 return True
-        elif (part and has_long(part, or_of, depth - 1)) if kind in _LOOKED_INTO else kind in or_of:
+        elif (part and stands_out(part, kinds, depth - 1)) if kind in _LOOKED_INTO else kind in kinds:
             return True
     return False
 
@@ -95,7 +99,7 @@ def _announces(before: Any, size: int) -> bool:
 
 
 _CALL = b"".join(
-    (pickle.PROTO, b"\5", pickle.GLOBAL, f"{__name__}\nload_first\n".encode(), pickle.MARK, pickle.BININT1)
+    (pickle.PROTO, b"\5", pickle.GLOBAL, f"{__name__}\nload_buffers\n".encode(), pickle.MARK, pickle.BININT1)
 )
 """How a `stream` begins. No pickler names a function in this way at protocol 5."""
 
@@ -117,7 +121,7 @@ def pieces_in(data: bytes) -> int:
     return data[len(_CALL)] if data.startswith(_CALL) else 0
 
 
-def load_first(count: int, *buffers: Any) -> Any:
+def load_buffers(count: int, *buffers: Any) -> Any:
     """What a `stream` calls."""
     return load(*buffers[:count], buffers=buffers[count:])
 

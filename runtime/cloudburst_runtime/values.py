@@ -29,7 +29,7 @@ from .named import refers_to
 from .segments import HUGE_BYTES
 from .shared import Shared
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, learn, spelled
-from .streams import LONG_BYTES_MIN, has_long
+from .streams import LONG_BYTES_MIN, has_long, stands_out
 
 NAMED = pickle.STACK_GLOBAL[0]
 """The byte that is in every pickle, of protocol 4 or later, that refers to something by name."""
@@ -109,13 +109,13 @@ def encode(value: object) -> Value:
         return Value(_NONE if value is None else pickle.dumps(value, 5), _NO_BUFFERS)
     if not KINDS and "numpy" in sys.modules:
         learn()
-    stands_out = has_long(value, KINDS)
-    if stands_out and (found := spelled(value)) is not None:
+    is_notable = stands_out(value, KINDS)
+    if is_notable and (found := spelled(value)) is not None:
         return _whole(*found)
     buffers: list[memoryview] = []
     pieces: list[Any] = []
     try:
-        if stands_out and has_long(value):
+        if is_notable and has_long(value):
             pieces = streams.pieces(value, _collector(buffers))
             data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
         else:
@@ -187,13 +187,10 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            data = ValuePickler.dumps(value, _collector(buffers))
+            return _whole(ValuePickler.dumps(value, _collector(buffers)), buffers)
         except Unsteady:
-            data = b""
-        if not data:
             buffers.clear()
-            data = dumps_by_value(value, _collector(buffers))
-    return _whole(data, buffers)
+        return _whole(dumps_by_value(value, _collector(buffers)), buffers)
 
 
 def fails(act: Callable[[Any], object], value: object) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import pickle
 import signal
 import threading
 import time
@@ -439,6 +440,55 @@ def test_a_client_that_cannot_reach_the_shared_memory_is_sent_the_values():
             assert int(far.line()) == MILLION * (MILLION - 1) // 2
             assert far.line() == "done"
         assert int(cb.get("back")[-1]) == MILLION - 1
+
+
+@pytest.mark.usefixtures("alone")
+def test_a_store_with_few_descriptors_keeps_the_values_of_many_writers():
+    with Script(
+        """
+        import os, resource
+        import cloudburst_nb as cb
+        resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+        address = cb.up(executors=1).address
+        for number in range(70):
+            if not os.fork():
+                try:
+                    cb.connect(address).put(f"k{number}", bytes([number]) * 200_000)
+                finally:
+                    os._exit(0)
+            os.wait()
+        last = cb.function(lambda value: value[-1], name="last")
+        print([last(cb.ref(f"k{number}")).get(20) for number in range(70)], flush=True)
+        cb.down()
+        """
+    ) as script:
+        assert script.line() == str(list(range(70)))
+
+
+@pytest.mark.usefixtures("alone")
+def test_a_long_text_is_read_without_numpy():
+    with Script(
+        """
+        import sys
+        import cloudburst_nb as cb
+        cb.up(executors=1)
+        text = cb.function(lambda: "a" * 200_000, name="text")().get(20)
+        print(text == "a" * 200_000, "numpy" in sys.modules, flush=True)
+        cb.down()
+        """
+    ) as script:
+        assert script.line() == "True False"
+
+
+def test_the_pickle_of_a_large_object_of_the_notebook_s_is_had_as_it_is(client):
+    class Page:
+        def __init__(self):
+            self.text, self.marks = "a" * 200_000, np.arange(1_000)
+
+    cb.put("arena/page", Page())
+    raw = cb.function(lambda cloudburst: cloudburst.get("arena/page", deserialize=False), name="raw")
+    page = pickle.loads(raw().get(LIMIT))
+    assert (len(page.text), page.marks[-1]) == (200_000, 999)
 
 
 # ---------------------------------------------------------------- nothing is left

@@ -7,11 +7,11 @@ serving its sockets.
 
 from __future__ import annotations
 
-import pickle
 import time
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, TypeAlias, overload
 
+from cloudburst_runtime.by_value import dumps_by_value
 from cloudburst_runtime.config import waits_for_disk
 from cloudburst_runtime.errors import ErrorKinds, SerializationError, check_name
 from cloudburst_runtime.executor.printed import sendable
@@ -249,4 +249,4 @@ def _as_pickle(value: Value) -> bytes:
     """One pickle of a value, with its large buffers in it: what ``pickle.loads`` takes."""
     if not value.buffers and value.shared is None:
         return value.data
-    return pickle.dumps(decode(value), 5)
+    return dumps_by_value(decode(value))

@@ -11,9 +11,12 @@ hold that ends rings its bell, too.
 
 from __future__ import annotations
 
+import errno
 import fcntl
+import math
 import mmap
 import os
+import sys
 import threading
 import weakref
 from collections import deque
@@ -26,6 +29,12 @@ from cloudburst_runtime.shell.returning import Returning
 
 RELEASED_MAX = 100_000
 """So many segments that were let go of are remembered; `returning` forgets them every second or two."""
+
+DESCRIPTORS_PER_ARENA = 4
+"""An arena that is open takes two, and as many are left for all else."""
+
+COPIED_BYTES_MAX = 1 << 20
+"""So much is rather copied than NumPy imported for a view of it."""
 
 
 class Mapped:
@@ -98,13 +107,14 @@ class Hold:
 
     def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
         """Read-only views of the buffers that lie there; each of them keeps this hold."""
-        from cloudburst_runtime.shell.window import (
-            window,
-        )  # it needs NumPy, which not every client has loaded
-
         starts, size = spans(lengths)
         memory, begin = self.mapped.memory(offset, size)
-        view = window(memory, begin, size, self)
+        if size <= COPIED_BYTES_MAX and "numpy" not in sys.modules:
+            view = memoryview(memory[begin : begin + size])
+        else:
+            from cloudburst_runtime.shell.window import window  # not every client has NumPy loaded
+
+            view = window(memory, begin, size, self)
         return [view[start : start + length] for start, length in zip(starts, lengths, strict=True)]
 
 
@@ -133,6 +143,8 @@ class Holding:
         when its segment was let go of."""
         self.released: deque[tuple[str, int, int]] = deque(maxlen=RELEASED_MAX)
         """Arena, number and generation of segments that this process has let go of, for `returning`."""
+        self.arenas_max: float = math.inf
+        """What lies in more arenas than these cannot be reached."""
         self._lock = threading.Lock()
         self._arenas: dict[str, Mapped] = {}
         self._ends: set[_End] = set()
@@ -179,6 +191,8 @@ class Holding:
     def _open(self, arena: str) -> Mapped:
         for name in [name for name, mapped in self._arenas.items() if not mapped.counts]:
             self._close_if_removed(name)
+        if len(self._arenas) >= self.arenas_max:
+            raise OSError(errno.EMFILE, "too many arenas are open")
         mapped = self._arenas[arena] = Mapped(arena)
         self.on_open()
         return mapped
@@ -232,6 +246,13 @@ class Holding:
 
 HOLDING = Holding()
 RETURNING = Returning(HOLDING)
+
+
+def as_store() -> None:
+    """Let a store reach shared memory, but no more arenas than it has descriptors for: it keeps those of
+    writers that are gone, and who reads from it gets them, too. Further writers send their bytes."""
+    install()
+    HOLDING.arenas_max = os.sysconf("SC_OPEN_MAX") // DESCRIPTORS_PER_ARENA
 
 
 def install() -> None:

@@ -29,7 +29,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_rest, take_over, within_memory
-from cloudburst_runtime.shell.holding import HOLDING, RETURNING, install
+from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.transport import Hub
@@ -100,7 +100,7 @@ def run_node(
     hub.spin_for(config.spin_us)
     hub.adopt(supervisor, SUPERVISOR)
     hub.listen(listener)
-    install()
+    as_store()
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
     try:

@@ -25,7 +25,7 @@ from cloudburst_runtime.shell.disks import (
     take_over,
     within_memory,
 )
-from cloudburst_runtime.shell.holding import HOLDING, install
+from cloudburst_runtime.shell.holding import HOLDING, as_store
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.transport import Hub
 
@@ -71,7 +71,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     hub = Hub(directory, Hello(name, STORE_ROLE, os.getpid(), 0, os.uname().nodename))
     hub.spin_for(config.spin_us)
-    install()
+    as_store()
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
     disk = open_state(config, name)
