@@ -114,8 +114,8 @@ class Contender:
         """The sum of ten arrays of so many bytes by a function; ``"cold"``: new ones each time."""
         return None
 
-    def there_and_back(self, size: int) -> Probe | None:
-        """A call that is given an array of so many bytes, and returns it."""
+    def there_and_back(self, size: int, as_bytes: bool = False) -> Probe | None:
+        """A call that is given an array of so many bytes, or these themselves, and returns it."""
         return None
 
     def counter(self) -> Probe | None:

@@ -286,9 +286,9 @@ cb.down()
         store()
         return lambda: total(*[self.cb.ref(key) for key in kept]), store
 
-    def there_and_back(self, size: int) -> Probe:
-        same, array = self.same, work.value_of(size)
-        return timed(lambda: same(array).get().nbytes, expect=array.nbytes)
+    def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
+        same, value = self.same, work.value_of(size, as_bytes)
+        return timed(lambda: memoryview(same(value).get()).nbytes, expect=size)
 
     def counter(self) -> Probe:
         call = self.counting()

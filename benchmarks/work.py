@@ -63,9 +63,9 @@ def item() -> Any:
     return Item(1, "one")
 
 
-def value_of(size: int) -> Any:
-    """A value of about so many bytes: small ones are bytes, others an array."""
-    return bytes(size) if size < BYTES_MAX_PLAIN else numpy.ones(size // 8)
+def value_of(size: int, as_bytes: bool = False) -> Any:
+    """A value of about so many bytes: small ones are bytes, others an array unless ``as_bytes``."""
+    return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)
 
 
 def new_arrays(size: int) -> list[Any]:

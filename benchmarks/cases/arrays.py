@@ -39,16 +39,19 @@ def around_the_sum(effort: Effort) -> list[Case]:
 
 @cases_of
 def one_array(effort: Effort) -> list[Case]:
-    """An array as argument and result; the limit is one copy of it."""
+    """An array as argument and result, or bytes, as of a picture; the limit is one copy, or a message."""
+    values = [(8_000_000, False)]
+    if not effort.quick:
+        values = [(1_000, False), (100_000, False), (1_000_000, False), *values, (500_000, True)]
     return [
         Case(
             "An array as argument and result",
-            f"{size_text(size)} there and back",
+            f"{size_text(size)}{' of bytes' if as_bytes else ''} there and back",
             "there_and_back",
-            (size,),
-            limit=("copy", (size,)),
+            (size, as_bytes),
+            **({"limit": ("copy", (size,))} if size >= 100_000 else messages_limit("ping_pong")),
         )
-        for size in ((8_000_000,) if effort.quick else (100_000, 1_000_000, 8_000_000))
+        for size, as_bytes in values
     ]
 
 

@@ -129,9 +129,9 @@ cluster.close()
         """Calls from several client processes."""
         return shared(self, "dask", self._stations, clients, count)
 
-    def there_and_back(self, size: int) -> Probe:
-        submit, array = self.client.submit, work.value_of(size)
-        return timed(lambda: submit(work.same, array, pure=False).result().nbytes, expect=array.nbytes)
+    def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
+        submit, value = self.client.submit, work.value_of(size, as_bytes)
+        return timed(lambda: memoryview(submit(work.same, value, pure=False).result()).nbytes, expect=size)
 
     def arrays(self, size: int, state: str) -> Probe:
         client, arrays = self.client, work.new_arrays(size)

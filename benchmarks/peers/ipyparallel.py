@@ -131,9 +131,9 @@ cluster.stop_cluster_sync()
         """Calls from several client processes."""
         return shared(self, "ipyparallel", self._stations, clients, count)
 
-    def there_and_back(self, size: int) -> Probe:
-        engine, array = self.engines[0], work.value_of(size)
-        return timed(lambda: engine.apply_sync(work.same, array).nbytes, expect=array.nbytes)
+    def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
+        engine, value = self.engines[0], work.value_of(size, as_bytes)
+        return timed(lambda: memoryview(engine.apply_sync(work.same, value)).nbytes, expect=size)
 
     def arrays(self, size: int, state: str) -> Probe:
         engine, arrays = self.engines[0], work.new_arrays(size)

@@ -73,9 +73,9 @@ class Pool(Contender):
             each=count,
         )
 
-    def there_and_back(self, size: int) -> Probe:
-        submit, array = self.pool.submit, work.value_of(size)
-        return timed(lambda: submit(work.same, array).result().nbytes, expect=array.nbytes)
+    def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
+        submit, value = self.pool.submit, work.value_of(size, as_bytes)
+        return timed(lambda: memoryview(submit(work.same, value).result()).nbytes, expect=size)
 
     def arrays(self, size: int, state: str) -> Probe:
         submit, arrays = self.pool.submit, work.new_arrays(size)

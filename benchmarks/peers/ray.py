@@ -202,9 +202,9 @@ ray.shutdown()
         """Calls from several client processes."""
         return shared(self, "ray", self._stations, clients, count)
 
-    def there_and_back(self, size: int) -> Probe:
-        get, actor, array = self.ray.get, self.actors[0], work.value_of(size)
-        return timed(lambda: get(actor.same.remote(array)).nbytes, expect=array.nbytes)
+    def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
+        get, actor, value = self.ray.get, self.actors[0], work.value_of(size, as_bytes)
+        return timed(lambda: memoryview(get(actor.same.remote(value))).nbytes, expect=size)
 
     def arrays(self, size: int, state: str) -> Probe:
         arrays, actor = work.new_arrays(size), self.actors[0]
