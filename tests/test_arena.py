@@ -19,6 +19,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from cloudburst_runtime import segments
 from cloudburst_runtime.lattices import LWW, SetLattice
 from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal
 from cloudburst_runtime.messages import Put
@@ -593,3 +594,42 @@ def test_values_in_more_arenas_than_may_be_open_are_lost(runtime: str, holding: 
     assert [is_lost(each) for each in arrived] == [False, False, True, False]
     for closed in (*arenas, *store._arenas.values()):
         closed.close()
+
+
+def test_an_arena_goes_on_in_further_files(
+    runtime: str, holding: Holding, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(segments, "FILE_SEGMENTS_MAX", 3)
+    directory = arena_file.directory_name(runtime)
+    arena, other = new_arena(runtime, "c1"), new_arena(runtime, "c11")
+    kept, others = [put(arena, number) for number in range(7)], put(other, 9)
+    places = [(each.value.shared.arena.removeprefix(directory), segment_of(each)) for each in kept]
+    assert places == [(f"/c1{file}", line) for file in ("", "+1", "+2") for line in (1, 2, 3)][:7]
+    assert [int(reveal(unpack(received(each)).lattice)[-1]) for each in kept] == list(range(7))
+    heir = Heir(runtime, holding.segments)
+    holding.on_release = heir.free
+    arena.close()
+    heir.inherit("c1")
+    assert int(reveal(kept[-1])[0]) == 6
+    kept.clear()
+    gc.collect()
+    holding.settle()
+    assert arena_file.others(f"{directory}/") == [others.value.shared.arena]
+    other.close()
+
+
+def test_arrays_that_are_held_never_change_in_further_files_either(
+    arena: Arena, holding: Holding, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(segments, "FILE_SEGMENTS_MAX", 2)
+    assert violations(arena, holding, 300) == 0
+    assert len(arena._files) > 2
+
+
+def test_without_a_further_file_values_stay_in_the_message(
+    arena: Arena, runtime: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(segments, "FILE_SEGMENTS_MAX", 1)
+    Path(arena_file.ROOT, arena_file.directory_name(runtime), "c1+1").touch()
+    first, second = put(arena, 1), put(arena, 2)
+    assert (is_shared(first), is_shared(second), int(reveal(second)[0])) == (True, False, 2)

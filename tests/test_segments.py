@@ -238,24 +238,3 @@ def test_whatever_happens_nothing_is_given_out_that_is_held(seed: int) -> None:
                 world.held.discard(random.choice(sorted(world.held)))
         assert not world.held & world.locked
     assert world.locked == {segment.number for segment in writing}
-
-
-@pytest.mark.parametrize(("nbytes", "most"), [(65_536, 256), (200_000, 1_024)])
-def test_small_segments_are_not_worth_a_long_list_of_locks(
-    pool: Pool, world: World, nbytes: int, most: int
-) -> None:
-    numbers = [put(pool, world, nbytes) for _ in range(most + 10)]
-    assert numbers == [*range(1, most + 1), *[None] * 10]
-    assert put(pool, world, 4 * nbytes) == most + 1
-    world.held.clear()
-    assert put(pool, world, nbytes) is not None
-
-
-def test_values_that_are_stored_leave_segments_to_those_of_calls(pool: Pool, world: World) -> None:
-    for _ in range(300):
-        assert put(pool, world, 65_536, held=False) == 1
-        if (segment := pool.take(65_536, stays=True)) is not None:
-            segment.resident = 65_536
-            pool.give_out(segment)
-            world.held.add(segment.number)
-    assert pool.count == 257

@@ -14,22 +14,20 @@ that its memory can be had for what is wanted now.
 A segment begins at a multiple of its size, up to that of a huge page: in one, arrays are read and written a
 quarter faster. What lies between two segments takes no memory.
 
-The system looks through all locks on an arena whenever one is taken or given up, so each segment makes all
-others slower, and a small one gains little: the smaller they are, the fewer there may be. Values that *stay*,
-in the store, have segments apart from those that calls get and give, which they would else use up.
+The system goes through all locks on a file whenever one is taken or given up. So an arena with many segments
+goes on in further files: among 12,000 in one, a put took seven times as long.
 """
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import deque
 from typing import Protocol
 
 SHARED_BYTES_MIN = 65_536
 """A value whose buffers are smaller than this together travels in the message: that is as fast."""
 
 SEGMENTS_MAX = 16_383
-BYTES_PER_PEER = 256
-"""A segment has so many bytes, at least, for each one of its kind: 256 have 64 KB, 4,096 have 1 MB."""
+FILE_SEGMENTS_MAX = 512
 LOOKS_MAX = 4
 """Young segments that are tried before an old or a new one is taken."""
 
@@ -43,8 +41,6 @@ PAGE_BYTES = 4096
 HUGE_BYTES = 1 << 21
 """A huge page; where the system's are larger, there are none in an arena."""
 
-Kind = tuple[int, bool]
-
 
 class Segment:
     """A part of an arena.
@@ -52,24 +48,25 @@ class Segment:
     Attributes
     ----------
     number
-        From 1; which lock and which line of the arena's table are its own.
+        From 1.
+    file, line
+        In which of the arena's files it is, from 0; its lock and its line of the table there, from 1.
     offset, size
-        Where it is in the file.
-    kind
-        Its size, and whether it is for values that stay.
+        Where it is in that file.
     generation
         How often it was given out.
     resident
         How many bytes of it, from its beginning, have memory behind them.
     """
 
-    __slots__ = ("generation", "kind", "number", "offset", "resident", "size")
+    __slots__ = ("file", "generation", "line", "number", "offset", "resident", "size")
 
-    def __init__(self, number: int, offset: int, kind: Kind) -> None:
+    def __init__(self, number: int, offset: int, size: int) -> None:
         self.number = number
+        self.file, before = divmod(number - 1, FILE_SEGMENTS_MAX)
+        self.line = before + 1
         self.offset = offset
-        self.kind = kind
-        self.size = kind[0]
+        self.size = size
         self.generation = 0
         self.resident = 0
 
@@ -113,61 +110,61 @@ class Pool:
     owner
         Does what is decided here.
     start
-        Where in the file the first segment begins.
+        Where in a file the first segment begins.
     """
 
     def __init__(self, owner: Owner, start: int) -> None:
         self.end = start
-        """Where in the file the last segment ends."""
+        """Where in its file the last segment ends."""
+        self._start = start
         self.count = 0
         self._owner = owner
-        self._made: Counter[Kind] = Counter()
-        self._young: dict[Kind, deque[Segment]] = {}
-        self._old: dict[Kind, deque[Segment]] = {}
-        self._looks: dict[Kind, int] = {}  # how many old ones may be tried
-        self._hollow: dict[Kind, list[Segment]] = {}  # without memory: no better than new ones
+        self._young: dict[int, deque[Segment]] = {}
+        self._old: dict[int, deque[Segment]] = {}
+        self._looks: dict[int, int] = {}  # how many old ones may be tried
+        self._hollow: dict[int, list[Segment]] = {}  # without memory: no better than new ones
 
-    def take(self, nbytes: int, stays: bool = False) -> Segment | None:
+    def take(self, nbytes: int) -> Segment | None:
         """A segment for a value of that size, locked for us; None if there is no room."""
-        kind = size_class(nbytes), stays
-        segment = self._recycled(kind)
-        if segment is None and self._has_enough(kind) and not self._hollow.get(kind):
+        size = size_class(nbytes)
+        segment = self._recycled(size)
+        if segment is None and self.count >= SEGMENTS_MAX and not self._hollow.get(size):
             return None
         more = -(-nbytes // PAGE_BYTES) * PAGE_BYTES - (0 if segment is None else segment.resident)
         if more > 0 and not self._owner.room(more) and not self._make_room(more):
             if segment is not None:
                 self.give_back(segment)
             return None
-        return segment or self._refilled(kind) or self._new(kind)
+        return segment or self._refilled(size) or self._new(size)
 
     def give_out(self, segment: Segment) -> None:
         """The segment is written: unlocked from now on, and whoever is told of it may hold it."""
         self._owner.unlock(segment)
-        self._young[segment.kind].append(segment)
+        self._young[segment.size].append(segment)
 
     def give_back(self, segment: Segment) -> None:
         """The segment was not used: if there is memory behind it, it is the next to be taken."""
         self._owner.unlock(segment)
         if segment.resident:
-            self._young[segment.kind].appendleft(segment)
+            self._young[segment.size].appendleft(segment)
         else:
-            self._hollow.setdefault(segment.kind, []).append(segment)
+            self._hollow.setdefault(segment.size, []).append(segment)
 
-    def _recycled(self, kind: Kind) -> Segment | None:
-        young = self._young.setdefault(kind, deque())
-        old = self._old.setdefault(kind, deque())
-        self._looks[kind] = min(self._looks.get(kind, 0) + OLD_LOOKS, len(old) + OLD_LOOKS)
+    def _recycled(self, size: int) -> Segment | None:
+        young = self._young.setdefault(size, deque())
+        old = self._old.setdefault(size, deque())
+        self._looks[size] = min(self._looks.get(size, 0) + OLD_LOOKS, len(old) + OLD_LOOKS)
         for _ in range(min(LOOKS_MAX, len(young))):
             segment = young.popleft()
             if self._owner.recycle(segment):
                 return segment
             old.append(segment)
-        return self._search(kind, old)
+        return self._search(size, old)
 
-    def _search(self, kind: Kind, old: deque[Segment]) -> Segment | None:
+    def _search(self, size: int, old: deque[Segment]) -> Segment | None:
         """Try old segments: the first that is free is taken, the others are young again."""
-        looks = min(self._looks[kind], SEARCH_MAX, len(old))
-        self._looks[kind] -= looks
+        looks = min(self._looks[size], SEARCH_MAX, len(old))
+        self._looks[size] -= looks
         found = None
         for _ in range(looks):
             segment = old.popleft()
@@ -179,25 +176,21 @@ class Pool:
                 self.give_back(segment)
         return found
 
-    def _refilled(self, kind: Kind) -> Segment | None:
-        hollow = self._hollow.get(kind)
+    def _refilled(self, size: int) -> Segment | None:
+        hollow = self._hollow.get(size)
         if not hollow or not self._owner.recycle(hollow[-1]):
             return None
         return hollow.pop()
 
-    def _has_enough(self, kind: Kind) -> bool:
-        return self.count >= SEGMENTS_MAX or self._made[kind] >= kind[0] // BYTES_PER_PEER
-
-    def _new(self, kind: Kind) -> Segment | None:
-        if self._has_enough(kind):
+    def _new(self, size: int) -> Segment | None:
+        if self.count >= SEGMENTS_MAX:
             return None
-        size, _ = kind
         step = min(size, HUGE_BYTES)
-        segment = Segment(self.count + 1, -(-self.end // step) * step, kind)
+        after = self.end if self.count % FILE_SEGMENTS_MAX else self._start
+        segment = Segment(self.count + 1, -(-after // step) * step, size)
         if not self._owner.recycle(segment):
             return None
         self.count += 1
-        self._made[kind] += 1
         self.end = segment.offset + size
         return segment
 

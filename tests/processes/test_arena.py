@@ -466,6 +466,30 @@ def test_a_store_with_few_descriptors_keeps_the_values_of_many_writers():
 
 
 @pytest.mark.usefixtures("alone")
+def test_no_write_is_left_for_a_store_in_a_file_that_it_cannot_open():
+    with Script(
+        """
+        import resource
+        import cloudburst_nb as cb
+        from cloudburst_runtime import segments
+        segments.FILE_SEGMENTS_MAX = 1
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (64, limits[1]))
+        cb.up(executors=1)
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+        for number in range(4):
+            cb.put("hot", bytes([number]) * 200_000)
+        for number in range(40):
+            cb.put(f"k{number}", bytes(200_000))
+        cb.put("hot", b"z" * 900_000)
+        print(chr(cb.get("hot")[-1]), flush=True)
+        cb.down()
+        """
+    ) as script:
+        assert script.line() == "z"
+
+
+@pytest.mark.usefixtures("alone")
 def test_a_long_text_is_read_without_numpy():
     with Script(
         """

@@ -18,7 +18,6 @@ from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
 from cloudburst_runtime.lattices import LWW, AnyLattice, SetLattice, lub
 from cloudburst_runtime.lattices.compound import newest
-from cloudburst_runtime.lattices.wrap import is_shared
 from cloudburst_runtime.messages import Put, PutReply
 from cloudburst_runtime.vectors import Vector
 
@@ -46,15 +45,20 @@ class Left(Record, frozen=True):
 class _Trust:
     """A key that this writer was entrusted with."""
 
-    __slots__ = ("generation", "kind", "seq", "shared", "stamp", "value")
+    __slots__ = ("arena", "generation", "kind", "seq", "stamp", "value")
 
     def __init__(self, put: Put, seq: int) -> None:
         self.seq = seq
         self.generation: Micros = put.generation
         self.kind = type(put.lattice)
-        self.shared = is_shared(put.lattice)  # the store can reach this writer's memory
+        self.arena = _arena_of(put.lattice)  # the store can reach this part of the writer's memory
         self.stamp = newest(put.lattice)  # of the latest plain value
         self.value: AnyLattice | None = None  # of the key, if it is known and short
+
+
+def _arena_of(lattice: AnyLattice) -> str | None:
+    shared = lattice.value.shared if type(lattice) is LWW else None
+    return None if shared is None else shared.arena
 
 
 class Own:
@@ -131,7 +135,7 @@ class Own:
         held, draft, large = self._shelf.entries.get(key), None, False
         if type(delta) is LWW:
             large = delta.value.shared is not None
-            if delta.stamp <= trust.stamp or (large and not trust.shared):
+            if delta.stamp <= trust.stamp or (large and _arena_of(delta) != trust.arena):
                 return None  # of two threads the later one was faster, or the store cannot reach our memory
             trust.stamp = delta.stamp
             value: AnyLattice | None = delta

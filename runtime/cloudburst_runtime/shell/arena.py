@@ -1,7 +1,7 @@
 """The arena that this process writes its large values to, and the arenas of those that are gone.
 
 Law: a segment is written only under its exclusive lock, and named to others only when it is complete. What
-does not fit (the arenas' limit, a full ``/dev/shm``, more segments than there may be) stays in the
+does not fit (the arenas' limit, a full ``/dev/shm``, more segments than the table has lines) stays in the
 message: it is slower, and takes more memory; if there is none for that either, it is an error.
 
 What lies here already need not be written again: who gives one array to fifty calls has it here once.
@@ -54,8 +54,34 @@ COMPARED_BYTES = 1 << 16
 Section = Callable[[], AbstractContextManager[object]]
 
 
+class _File:
+    """A file of an arena, as its writer has it."""
+
+    def __init__(self, arena: str, fd: int) -> None:
+        self.arena = arena
+        self.fd = fd
+        self.backing = Backing(fd)
+        self._map: mmap.mmap | None = None
+
+    def memory(self, segment: Segment) -> mmap.mmap:
+        """A mapping that has the segment."""
+        length = os.fstat(self.fd).st_size if self._map is None else len(self._map)
+        while length < segment.offset + segment.size:
+            length *= 2
+        if self._map is None or len(self._map) < length:
+            os.ftruncate(self.fd, length)
+            self._map = mapped(self.fd, length)
+        return self._map
+
+    def close(self) -> None:
+        """From now on, all that is done with it fails."""
+        fd, self.fd, self._map = self.fd, -1, None
+        if fd >= 0:
+            os.close(fd)
+
+
 class Arena:
-    """One process's arena; its file is made when the first large value is put.
+    """One process's arena; its first file is made when the first large value is put.
 
     Parameters
     ----------
@@ -78,11 +104,8 @@ class Arena:
         self._name = name
         self._bytes_max = bytes_max
         self._section = section
-        self._arena = ""
-        self._fd = -1
-        self._backing: Backing | None = None
+        self._files: list[_File] = []
         self._pool: Pool | None = None
-        self._map: mmap.mmap | None = None
         self._usable = bytes_max != 0
         self._reclaimed_at = 0.0
         self._spare = 0
@@ -106,7 +129,7 @@ class Arena:
         return detached(lattice)
 
     def _moved(self, value: Value, soon: Callable[[], None]) -> Value:
-        return self._written(value, soon, stays=True) or copied(value)
+        return self._written(value, soon, SHARED_BYTES_MIN) or copied(value)
 
     def shared(self, value: Value, soon: Callable[[], None] = lambda: None) -> Value | None:
         """The same value, which a call is to get or has given, with its buffers in shared memory; None if
@@ -115,26 +138,24 @@ class Arena:
         if shared is not None:
             soon()
             return Value(value.data, [], shared)
-        written = self._written(value, soon, stays=False)
+        written = self._written(value, soon, TRAVELLING_BYTES_MIN)
         if written is not None:
             self._remember(written.shared)
         return written
 
-    def _written(self, value: Value, soon: Callable[[], None], stays: bool) -> Value | None:
+    def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         lengths = [buffer.nbytes for buffer in value.buffers]
         starts, size = spans(lengths)
-        if size < (SHARED_BYTES_MIN if stays else TRAVELLING_BYTES_MIN) or not self._usable:
+        if size < bytes_min or not self._usable:
             return None
-        shared = self._write(Copy(value.buffers, starts), lengths, size, stays, soon)
+        shared = self._write(Copy(value.buffers, starts), lengths, size, soon)
         return None if shared is None else Value(value.data, [], shared)
 
     def close(self) -> None:
         """Write no more. What was written stays for those who hold it."""
         self._usable = False
-        self._map = None
-        if self._fd >= 0:
-            os.close(self._fd)
-            self._fd = -1
+        for file in self._files:
+            file.close()
 
     def disown(self) -> None:
         """In a forked child: the arena is the parent's."""
@@ -160,13 +181,11 @@ class Arena:
 
     # ------------------------------------------------------------ writing
 
-    def _write(
-        self, copy: Copy, lengths: list[int], size: int, stays: bool, soon: Callable[[], None]
-    ) -> Shared | None:
+    def _write(self, copy: Copy, lengths: list[int], size: int, soon: Callable[[], None]) -> Shared | None:
         segment: Segment | None = None
         try:
             with self._section():
-                segment = self._take(size, stays)
+                segment = self._take(size)
             if segment is None:
                 return None
             self._fill(segment, copy, size, soon)
@@ -181,45 +200,41 @@ class Arena:
                 with self._section():
                     self._give_back(segment)
 
-    def _take(self, size: int, stays: bool) -> Segment | None:
+    def _take(self, size: int) -> Segment | None:
         if self._pool is None:
             self._open()
-        return None if self._pool is None else self._pool.take(size, stays)
+        return None if self._pool is None else self._pool.take(size)
 
     def _open(self) -> None:
-        try:
-            self._arena, self._fd = arena_file.create(self._runtime, self._name)
-        except OSError:
+        if self._add_file():
+            self._pool = Pool(self, arena_file.TABLE_BYTES)
+        else:
             self._usable = False
-            return
-        self._backing = Backing(self._fd)
-        self._pool = Pool(self, arena_file.TABLE_BYTES)
+
+    def _add_file(self) -> bool:
+        try:
+            self._files.append(_File(*arena_file.create(self._runtime, self._name, len(self._files))))
+        except OSError:
+            return False
+        return True
 
     def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
-        memory = self._memory(segment.offset + segment.size)
+        file = self._files[segment.file]
+        memory = file.memory(segment)
         if segment.resident < size:
-            assert self._backing is not None
-            segment.resident = self._backing.populate(memory, segment.offset, size)
+            segment.resident = file.backing.populate(memory, segment.offset, size)
         copy.into(memory, segment.offset, soon)
-
-    def _memory(self, end: int) -> mmap.mmap:
-        length = os.fstat(self._fd).st_size if self._map is None else len(self._map)
-        while length < end:
-            length *= 2
-        if self._map is None or len(self._map) < length:
-            os.ftruncate(self._fd, length)
-            self._map = mapped(self._fd, length)
-        return self._map
 
     def _give_out(self, segment: Segment, lengths: list[int]) -> Shared | None:
         assert self._pool is not None
         self._pool.give_out(segment)
-        shared = Shared(self._arena, segment.number, segment.generation, segment.offset, lengths)
+        arena = self._files[segment.file].arena
+        shared = Shared(arena, segment.line, segment.generation, segment.offset, lengths)
         return None if shared.held is None else shared
 
     def _give_back(self, segment: Segment) -> None:
         """What was to be written was not: there may be memory behind parts of the segment."""
-        if self._pool is not None and self._fd >= 0:
+        if self._pool is not None and self._files[segment.file].fd >= 0:
             with contextlib.suppress(OSError):
                 self.discard(segment)
             self._pool.give_back(segment)
@@ -228,23 +243,26 @@ class Arena:
 
     def recycle(self, segment: Segment) -> bool:
         """Begin the segment's next generation, if nobody holds it; locked for us from then on."""
-        if not arena_file.lock(self._fd, segment.number, fcntl.F_WRLCK):
+        if segment.file == len(self._files) and not (self._usable and self._add_file()):
             return False
-        found = arena_file.read_line(self._fd, segment.number).generation
+        fd = self._files[segment.file].fd
+        if not arena_file.lock(fd, segment.line, fcntl.F_WRLCK):
+            return False
+        found = arena_file.read_line(fd, segment.line).generation
         if found != segment.generation:  # somebody has reclaimed its memory
             segment.resident = 0
         segment.generation = found + 1
         line = Line(segment.generation, segment.offset, segment.size)
-        arena_file.write_line(self._fd, segment.number, line)
+        arena_file.write_line(fd, segment.line, line)
         return True
 
     def unlock(self, segment: Segment) -> None:
         """Let others hold the segment again."""
-        arena_file.lock(self._fd, segment.number, fcntl.F_UNLCK)
+        arena_file.lock(self._files[segment.file].fd, segment.line, fcntl.F_UNLCK)
 
     def discard(self, segment: Segment) -> None:
         """Give the segment's memory back to the system."""
-        memory = self._memory(segment.offset + segment.size)
+        memory = self._files[segment.file].memory(segment)
         memory.madvise(mmap.MADV_REMOVE, segment.offset, segment.size)
         segment.resident = 0
 
@@ -256,12 +274,12 @@ class Arena:
         if now < self._reclaimed_at + RECLAIM_SECONDS:
             return False
         self._reclaimed_at = now
-        for arena in arena_file.others(self._arena):
+        for arena in arena_file.others(self._files[0].arena):
             reclaim(arena)
         return self._has_room(nbytes)
 
     def _has_room(self, nbytes: int) -> bool:
-        used, free = arena_file.usage(self._arena)
+        used, free = arena_file.usage(self._files[0].arena)
         limit = (used + free) * 3 // 4 if self._bytes_max is None else self._bytes_max
         return nbytes <= free and used + nbytes <= limit and USED_COPIES * nbytes <= self._left(nbytes)
 
@@ -350,10 +368,10 @@ class Heir:
 
     def inherit(self, name: str) -> None:
         """The process ``name`` is gone: what it has written is now ours to free."""
-        arena = f"{self._directory}/{name}"
-        held = self._segments(arena)
-        self._orphans[arena] = [number for number in reclaim(arena) if number not in held]
-        self._bury(arena)
+        for arena in arena_file.with_further(f"{self._directory}/{name}"):
+            held = self._segments(arena)
+            self._orphans[arena] = [number for number in reclaim(arena) if number not in held]
+            self._bury(arena)
 
     def free(self, released: list[tuple[str, int]]) -> None:
         """The store has dropped the values in these segments: free what belongs to nobody any more."""

@@ -7,6 +7,7 @@ Law: all that processes must agree on about arenas stands here. ::
         c1f9…, e3, …                      one arena per process that writes large values
             0        the table: a line per segment (generation, offset, size); line 0 tells what the file is
             TABLE_BYTES …                 the segments
+        e3+1, e3+2, …                     where it goes on if it has many: to readers, arenas like all others
 
 Segment ``n`` is held by a shared lock on byte ``n`` of the file, and recycled under an exclusive one. The
 locks belong to an open file description and the kernel keeps them: those of a process that was killed are
@@ -32,6 +33,7 @@ from typing import NamedTuple
 
 ROOT = "/dev/shm"
 LINK = "runtime"
+FURTHER = "+"
 MAGIC = 0x43425F4152454E41
 TABLE_BYTES = 1 << 20
 FILE_BYTES_MIN = 1 << 30
@@ -116,15 +118,15 @@ def _is_abandoned(path: str) -> bool:
 # ---------------------------------------------------------------- files
 
 
-def create(runtime: str, name: str) -> tuple[str, int]:
-    """Create the arena of the process ``name``; what a `Shared` calls it, and a descriptor.
+def create(runtime: str, name: str, file: int = 0) -> tuple[str, int]:
+    """Create a file of the arena of the process ``name``; what a `Shared` calls it, and a descriptor.
 
     Raises
     ------
     OSError
         If there can be none.
     """
-    arena = f"{directory_name(runtime)}/{name}"
+    arena = f"{directory_name(runtime)}/{name}" + (f"{FURTHER}{file}" if file else "")
     fd = os.open(_path(arena), os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     os.ftruncate(fd, FILE_BYTES_MIN)
     os.pwrite(fd, _line.pack(MAGIC, 0, 0, 0), 0)
@@ -175,6 +177,11 @@ def others(arena: str) -> list[str]:
         names = sorted(os.listdir(os.path.join(ROOT, directory)))
         return [f"{directory}/{name}" for name in names if name not in (own, LINK)]
     return []
+
+
+def with_further(arena: str) -> list[str]:
+    """The first file of an arena, and those in which it goes on."""
+    return [arena, *(other for other in others(arena) if other.startswith(arena + FURTHER))]
 
 
 def usage(arena: str) -> tuple[int, int]:
