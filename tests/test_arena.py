@@ -633,3 +633,13 @@ def test_without_a_further_file_values_stay_in_the_message(
     Path(arena_file.ROOT, arena_file.directory_name(runtime), "c1+1").touch()
     first, second = put(arena, 1), put(arena, 2)
     assert (is_shared(first), is_shared(second), int(reveal(second)[0])) == (True, False, 2)
+
+
+def test_what_is_copied_for_want_of_numpy_is_not_kept(arena: Arena, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A store, which has none, would keep a copy of all that it has written to disk."""
+    shared = put(arena, 7).value.shared
+    with monkeypatch.context() as patch:
+        patch.delitem(sys.modules, "numpy")
+        [view] = shared.views()
+        assert (view[-1], shared.views()[0].obj is view.obj) == (7, False)
+    assert shared.views() is shared.views()

@@ -14,6 +14,7 @@ from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
+from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Received, Send
@@ -66,6 +67,9 @@ class Held:
         starts, _ = spans(lengths)
         data = memoryview(self.data)
         return [data[start : start + length] for start, length in zip(starts, lengths, strict=True)]
+
+    def copies(self, nbytes: int) -> bool:
+        return False
 
     def __del__(self) -> None:
         self.memory.holds.remove(self.segment)
@@ -249,6 +253,15 @@ def test_it_holds_no_more_shared_memory_than_the_store_may(memory: Memory) -> No
         reply = GetReply(sends[-1].req, [Entry(0, memory.moved(ARRAY, number, 7))], 1, 0, epoch)
         core.handle(Received("node", reply), 0.0)
     assert memory.holds == [4, 5]
+
+
+def test_small_values_do_not_make_room_in_shared_memory(memory: Memory) -> None:
+    shelf = Shelf(10**6, ARRAY.nbytes + 1_000)
+    shelf.put("small", Entry(0, LWW(1, "w", encode(1))))
+    for number, key in enumerate(("first", "second", "replaced"), 1):
+        shelf.put(key, Entry(0, memory.moved(ARRAY, number, 7)))
+    shelf.put("replaced", Entry(0, LWW(8, "w", encode(1))))
+    assert (shelf.evict(), list(shelf.entries)) == (["first"], ["small", "second", "replaced"])
 
 
 def test_a_write_whose_memory_the_store_cannot_reach_is_sent_again_plain(memory: Memory) -> None:

@@ -27,7 +27,8 @@ SHARED_BYTES_MIN = 65_536
 """A value whose buffers are smaller than this together travels in the message: that is as fast."""
 
 SEGMENTS_MAX = 16_383
-FILE_SEGMENTS_MAX = 512
+FILE_SEGMENTS_MAX = 1_024
+"""Fewer would be quicker to lock; but each file takes two descriptors of whoever reads in it."""
 LOOKS_MAX = 4
 """Young segments that are tried before an old or a new one is taken."""
 

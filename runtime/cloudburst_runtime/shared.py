@@ -28,7 +28,11 @@ class Held(Protocol):
     """A hold on one segment: the memory does not change while this object lives."""
 
     def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
-        """Read-only views of the buffers that lie there; each of them keeps the hold."""
+        """Read-only views of the buffers that lie there; each of them keeps the hold, or is a copy."""
+        ...
+
+    def copies(self, nbytes: int) -> bool:
+        """Whether the views of so many bytes are copies."""
         ...
 
 
@@ -86,7 +90,7 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         return sum(self.lengths)
 
     def views(self) -> list[memoryview]:
-        """Read-only views of the buffers; the same ones each time.
+        """Read-only views of the buffers; the same ones each time, unless they are copies.
 
         Raises
         ------
@@ -99,7 +103,10 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
                 raise RuntimeUnavailable(
                     f"the shared memory {self.arena!r} no longer has this value: read its key again"
                 )
-            views = self.__dict__["_views"] = self.held.views(self.offset, self.lengths)
+            keeps = not self.held.copies(self.nbytes)
+            views = self.held.views(self.offset, self.lengths)
+            if keeps:
+                self.__dict__["_views"] = views
         return views
 
 

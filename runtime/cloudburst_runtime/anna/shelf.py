@@ -28,7 +28,7 @@ class Shelf:
     bytes_max
         How much it may hold after `evict`.
     shared_bytes_max
-        And how much in shared memory, which is kept thereby; None: any amount.
+        And how much in shared memory, where what came first goes first; None: any amount.
 
     Examples
     --------
@@ -46,7 +46,8 @@ class Shelf:
         self._sizes: dict[str, int] = {}
         self._generations: dict[str, Micros] = {}
         self._shared_max = shared_bytes_max
-        self._shared = 0
+        self._shared: OrderedDict[str, int] = OrderedDict()  # bytes by key, if there is such a bound
+        self._shared_bytes = 0
 
     def put(self, key: str, entry: Entry) -> None:
         """Hold this entry from now on."""
@@ -56,7 +57,10 @@ class Shelf:
         self.nbytes += size - self._sizes.get(key, 0)
         self._sizes[key] = size
         if self._shared_max is not None:
-            self._shared += _shared_in(entry) - _shared_in(self.entries.get(key))
+            self._shared_bytes -= self._shared.pop(key, 0)
+            if entry.lattice is not None and (shared := shared_bytes(entry.lattice)):
+                self._shared[key] = shared
+                self._shared_bytes += shared
         self.entries[key] = entry
 
     def absorb(self, key: str, entry: Entry) -> Entry:
@@ -71,16 +75,15 @@ class Shelf:
 
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""
-        entry = self.entries.pop(key)
-        if self._shared:
-            self._shared -= _shared_in(entry)
+        del self.entries[key]
+        self._shared_bytes -= self._shared.pop(key, 0)
         self.nbytes -= self._sizes.pop(key)
 
     def evict(self) -> list[str]:
         """Drop the least recently used entries until the rest fits; return their keys."""
         gone: list[str] = []
-        while self.nbytes > self._bytes_max or self._shared > (self._shared_max or 0):
-            gone.append(next(iter(self.entries)))
+        while self.nbytes > self._bytes_max or self._shared_bytes > (self._shared_max or 0):
+            gone.append(next(iter(self.entries if self.nbytes > self._bytes_max else self._shared)))
             self.drop(gone[-1])
         return gone
 
@@ -88,7 +91,8 @@ class Shelf:
         """Drop everything but the generations."""
         self.entries.clear()
         self._sizes.clear()
-        self.nbytes = self._shared = 0
+        self._shared.clear()
+        self.nbytes = self._shared_bytes = 0
 
     def generation(self, key: str) -> Micros:
         """The latest generation of the key that was heard of."""
@@ -102,10 +106,6 @@ class Shelf:
             self._generations[key] = generation
             if len(self._generations) > GENERATIONS_MAX:
                 del self._generations[next(iter(self._generations))]
-
-
-def _shared_in(entry: Entry | None) -> int:
-    return 0 if entry is None or entry.lattice is None else shared_bytes(entry.lattice)
 
 
 def later(mine: Entry, theirs: Entry) -> Entry:

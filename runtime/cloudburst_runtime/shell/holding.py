@@ -31,7 +31,7 @@ RELEASED_MAX = 100_000
 """So many segments that were let go of are remembered; `returning` forgets them every second or two."""
 
 DESCRIPTORS_PER_ARENA = 4
-"""An arena that is open takes two, and as many are left for all else."""
+"""A file that is read takes two, and as many are left for all else."""
 
 COPIED_BYTES_MAX = 1 << 20
 """So much is rather copied than NumPy imported for a view of it."""
@@ -106,16 +106,20 @@ class Hold:
         self.mapped = mapped
 
     def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
-        """Read-only views of the buffers that lie there; each of them keeps this hold."""
+        """Read-only views of the buffers that lie there; each of them keeps this hold, or is a copy."""
         starts, size = spans(lengths)
         memory, begin = self.mapped.memory(offset, size)
-        if size <= COPIED_BYTES_MAX and "numpy" not in sys.modules:
+        if self.copies(sum(lengths)):
             view = memoryview(memory[begin : begin + size])
         else:
             from cloudburst_runtime.shell.window import window  # not every client has NumPy loaded
 
             view = window(memory, begin, size, self)
         return [view[start : start + length] for start, length in zip(starts, lengths, strict=True)]
+
+    def copies(self, nbytes: int) -> bool:
+        """Whether the views of so many bytes are copies."""
+        return nbytes <= COPIED_BYTES_MAX and "numpy" not in sys.modules
 
 
 class _End(weakref.ref[Hold]):
