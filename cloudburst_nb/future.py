@@ -25,10 +25,11 @@ from cloudburst_nb.picture import Picture
 from cloudburst_nb.typed import T_co
 from cloudburst_runtime import inplace
 from cloudburst_runtime.anna.results import result_key
+from cloudburst_runtime.errors import fails
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Failure, Result, Running, Step
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.values import decode_own, fails
+from cloudburst_runtime.values import decode_own
 
 if TYPE_CHECKING:
     from cloudburst_nb.calling import Caller

@@ -26,10 +26,10 @@ import msgspec
 from cloudburst_runtime import bytecode, guards
 from cloudburst_runtime.annotated import signature
 from cloudburst_runtime.config import PYTHON
-from cloudburst_runtime.errors import SerializationError, check_name
+from cloudburst_runtime.errors import SerializationError, check_name, fails
 from cloudburst_runtime.messages import Context, FunctionSpec
 from cloudburst_runtime.seconds import limit
-from cloudburst_runtime.values import fails, type_name
+from cloudburst_runtime.values import type_name
 
 from . import beside
 from .asking import is_whole

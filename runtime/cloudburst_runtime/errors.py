@@ -26,7 +26,8 @@ take effect, ``False`` that it may have (the writes of a call that timed out may
 
 from __future__ import annotations
 
-from typing import ClassVar
+from collections.abc import Callable
+from typing import Any, ClassVar
 
 NAME_BYTES_MAX = 255
 
@@ -188,3 +189,19 @@ def check_name(name: object, what: str) -> str:
             f"a {what}'s name may have {NAME_BYTES_MAX} bytes; this one has {size}: {name:.40}…"
         )
     return name
+
+
+def fails(act: Callable[[Any], object], value: object) -> bool:
+    """Whether what has raised amid a value, packed or unpacked, does so again: else it was a signal handler,
+    which may raise at any time.
+
+    Examples
+    --------
+    >>> fails(int, "3")
+    False
+    """
+    try:
+        act(value)
+    except Exception:
+        return True
+    return False

@@ -14,6 +14,8 @@ from collections.abc import Iterable
 from itertools import repeat
 from typing import Any
 
+from .errors import fails
+
 
 def refers_to(data: bytes, modules: Iterable[str]) -> bool:
     """Whether a pickle refers to something in one of these modules, or in a module below them.
@@ -30,11 +32,9 @@ def refers_to(data: bytes, modules: Iterable[str]) -> bool:
     try:
         found = _modules_in(data)
     except Exception:
-        try:
-            _modules_in(data)
-        except Exception:  # it does that each time
-            return True
-        raise  # a signal handler has raised it, which may be at any time
+        if not fails(_modules_in, data):
+            raise  # a signal handler's
+        return True
     return any(name == module or name.startswith(f"{module}.") for module in modules for name in found)
 
 

@@ -22,7 +22,7 @@ import msgspec
 
 from . import arrays, streams, tensors
 from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
-from .errors import SerializationError
+from .errors import SerializationError, fails
 from .imported import imported
 from .makeup import Unsteady
 from .named import refers_to
@@ -191,22 +191,6 @@ def _encoded_by_value(value: object) -> Value:
         except Unsteady:
             buffers.clear()
         return _whole(dumps_by_value(value, _collector(buffers)), buffers)
-
-
-def fails(act: Callable[[Any], object], value: object) -> bool:
-    """Whether what has raised amid a value, packed or unpacked, does so again: else it was a signal handler,
-    which may raise at any time.
-
-    Examples
-    --------
-    >>> fails(pickle.dumps, 3)
-    False
-    """
-    try:
-        act(value)
-    except Exception:
-        return True
-    return False
 
 
 def decode(value: Value) -> Any:
