@@ -585,6 +585,9 @@ def test_an_arena_leaves_memory_to_others(arena: Arena, monkeypatch: pytest.Monk
     assert arena.shared(encode(np.arange(MILLION))) is None
 
 
+# ---------------------------------------------------------------- several files
+
+
 def test_values_in_more_arenas_than_may_be_open_are_lost(runtime: str, holding: Holding) -> None:
     arenas = [new_arena(runtime, name) for name in ("c1", "c2", "c3")]
     values = [put(arena, 1) for arena in arenas]
@@ -633,6 +636,9 @@ def test_without_a_further_file_values_stay_in_the_message(
     Path(arena_file.ROOT, arena_file.directory_name(runtime), "c1+1").touch()
     first, second = put(arena, 1), put(arena, 2)
     assert (is_shared(first), is_shared(second), int(reveal(second)[0])) == (True, False, 2)
+
+
+# ---------------------------------------------------------------- without NumPy
 
 
 def test_what_is_copied_for_want_of_numpy_is_not_kept(arena: Arena, monkeypatch: pytest.MonkeyPatch) -> None:
