@@ -19,6 +19,7 @@ from __future__ import annotations
 import contextlib
 import hmac
 import os
+import select
 import signal
 import socket
 import time
@@ -32,6 +33,7 @@ from zmq.utils.monitor import recv_monitor_message
 
 from cloudburst_runtime.config import PYTHON, Config
 from cloudburst_runtime.messages import Exited
+from cloudburst_runtime.shell import zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.relay import (
@@ -115,9 +117,11 @@ class Gateway:
         self._monitor = self._router.get_monitor_socket(zmq.EVENT_DISCONNECTED)
         self._router.bind(config.listen)
         self._write_ticket(client_secret)
-        self._poller = zmq.Poller()
-        for source in (supervisor.fileno(), self._zap, self._router, self._monitor):
-            self._poller.register(source, zmq.POLLIN)
+        self._chunk = memoryview(bytearray(CHUNK_BYTES))
+        self._asks, self._warns = zeromq.descriptor(self._zap), zeromq.descriptor(self._monitor)
+        self._poller = select.poll()
+        for fd in (supervisor.fileno(), zeromq.descriptor(self._router), self._asks, self._warns):
+            self._poller.register(fd, select.POLLIN)
 
     def _make_router(self, address: str, secret: bytes, silence_ms: int) -> zmq.Socket[bytes]:
         router = self._context.socket(zmq.ROUTER)
@@ -149,15 +153,20 @@ class Gateway:
 
     def run(self) -> None:
         """Relay until the supervisor is gone; what peers have said by then still arrives."""
-        while True:
-            ready = self._poller.poll(self._timeout_ms())
-            for source, flags in ready:
-                self._serve(source, flags)
-            self._retry()
-            self._look()
-            self._look_who_reads()
-            if any(source == self.supervisor.fileno() for source, _ in ready):
-                break
+        self._answer_zap()
+        self._note_departures()
+        supervisor, is_over = self.supervisor.fileno(), False
+        while not is_over:
+            has_more = self._read_clients()  # last of all that uses the router, before a sleep
+            for fd, flags in self._poller.poll(0 if has_more else self._timeout_ms()):
+                is_over |= fd == supervisor
+                self._serve(fd, flags)
+            if self.stuck:
+                self._retry()
+            if self.look_at:
+                self._look()
+            if self.attention.due is not None:
+                self._look_who_reads()
         self._finish()
 
     def _finish(self) -> None:
@@ -179,36 +188,39 @@ class Gateway:
             due.append(self.attention.due)
         return max(0, round(min(due) - time.monotonic() * 1000)) if due else None
 
-    def _serve(self, source: Any, flags: int) -> None:
-        if source is self._router:
-            self._read_clients()
-        elif source is self._zap:
+    def _serve(self, fd: int, flags: int) -> None:
+        if fd in self.links:
+            if flags & select.POLLOUT:
+                self._flush(fd)
+            if flags & ~select.POLLOUT:
+                self._read(fd)
+        elif fd == self._asks:
             self._answer_zap()
-        elif source is self._monitor:
-            recv_monitor_message(self._monitor)
-            now = time.monotonic()
-            self.look_at = sorted([*self.look_at, *(now + after / 1000 for after in LOOK_AFTER_MS)])
-        elif source in self.listeners:
-            self._handle(Called(self.listeners[source][0]))
-        elif source in self.links:
-            if flags & zmq.POLLOUT:
-                self._flush(source)
-            if flags & ~zmq.POLLOUT:
-                self._read(source)
+        elif fd == self._warns:
+            self._note_departures()
+        elif fd in self.listeners:
+            self._handle(Called(self.listeners[fd][0]))
 
     # ------------------------------------------------------------ who may come in
 
     def _answer_zap(self) -> None:
         """ZeroMQ asks whether a peer with this public key, whose secret it has proven, may connect."""
-        version, request, _, _, _, mechanism, *credentials = self._zap.recv_multipart()
-        known = z85.decode(self._client_key)
-        allowed = mechanism == b"CURVE" and credentials and hmac.compare_digest(credentials[0], known)
-        said = [b"200", b"OK"] if allowed else [b"400", b"unknown key"]
-        self._zap.send_multipart([version, request, *said, b"", b""])
+        while zeromq.has_input(self._zap):
+            version, request, _, _, _, mechanism, *credentials = self._zap.recv_multipart()
+            known = z85.decode(self._client_key)
+            allowed = mechanism == b"CURVE" and credentials and hmac.compare_digest(credentials[0], known)
+            said = [b"200", b"OK"] if allowed else [b"400", b"unknown key"]
+            self._zap.send_multipart([version, request, *said, b"", b""])
+
+    def _note_departures(self) -> None:
+        while zeromq.has_input(self._monitor):
+            recv_monitor_message(self._monitor)
+            now = time.monotonic()
+            self.look_at = sorted([*self.look_at, *(now + after / 1000 for after in LOOK_AFTER_MS)])
 
     def _look(self) -> None:
         """Say nothing to each client: ZeroMQ refuses that for those who are gone."""
-        if not self.look_at or self.look_at[0] > time.monotonic():
+        if self.look_at[0] > time.monotonic():
             return
         while self.look_at and self.look_at[0] <= time.monotonic():
             self.look_at.pop(0)
@@ -246,13 +258,14 @@ class Gateway:
             with contextlib.suppress(OSError):  # the supervisor is gone, and all is about to end
                 self.supervisor.sendall(frame(Exited(effect.name, effect.reason)))
 
-    def _read_clients(self) -> None:
+    def _read_clients(self) -> bool:
+        """Take what has come, or a turn's share of it; whether there may be more."""
         for _ in range(FRAMES_PER_TURN_MAX):
-            try:
-                route, *frames = self._router.recv_multipart(zmq.NOBLOCK)
-            except zmq.Again:
-                return
-            self._handle(Arrived(route, frames))
+            frames = zeromq.receive(self._router)
+            if frames is None:
+                return False
+            self._handle(Arrived(frames[0], frames[1:]))
+        return True
 
     def _tell(self, route: bytes, frames: list[bytes]) -> None:
         waiting = self.stuck.get(route)
@@ -265,9 +278,7 @@ class Gateway:
     def _send(self, route: bytes, frames: list[bytes]) -> bool:
         """False if the client's queue is full."""
         try:
-            self._router.send_multipart([route, *frames], zmq.NOBLOCK)
-        except zmq.Again:
-            return False
+            return zeromq.send(self._router, [route, *frames])
         except zmq.ZMQError as error:
             if error.errno != zmq.EHOSTUNREACH:
                 raise
@@ -289,8 +300,15 @@ class Gateway:
                 self._want(fd, connection, readable)
 
     def _want(self, fd: int, connection: Connection, readable: bool) -> None:
-        mask = (zmq.POLLIN if readable else 0) | (zmq.POLLOUT if connection.out else 0)
-        self._poller.register(fd, mask)  # which unregisters at 0
+        mask = (select.POLLIN if readable else 0) | (select.POLLOUT if connection.out else 0)
+        if mask:
+            self._poller.register(fd, mask)
+        else:  # a peer's end is reported whatever is asked for
+            self._ignore(fd)
+
+    def _ignore(self, fd: int) -> None:
+        with contextlib.suppress(KeyError):
+            self._poller.unregister(fd)
 
     # ------------------------------------------------------------ the peers
 
@@ -332,7 +350,7 @@ class Gateway:
             return
         (route, channel), connection = link
         try:
-            data = connection.sock.recv(CHUNK_BYTES)
+            data = bytes(self._chunk[: connection.sock.recv_into(self._chunk)])
         except (BlockingIOError, InterruptedError):
             return
         except OSError:
@@ -361,7 +379,7 @@ class Gateway:
         if connection is not None:
             fd = connection.sock.fileno()
             del self.links[fd]
-            self._poller.register(fd, 0)
+            self._ignore(fd)
             connection.sock.close()
 
     # ------------------------------------------------------------ stores on other hosts
@@ -375,7 +393,7 @@ class Gateway:
             return
         listener.setblocking(False)
         self.listeners[listener.fileno()] = (effect.route, listener)
-        self._poller.register(listener.fileno(), zmq.POLLIN)
+        self._poller.register(listener.fileno(), select.POLLIN)
 
     def _accept(self, effect: Accept) -> None:
         found = [listener for route, listener in self.listeners.values() if route == effect.route]
@@ -396,7 +414,7 @@ class Gateway:
         for fd, (route, listener) in list(self.listeners.items()):
             if route == effect.route:
                 del self.listeners[fd]
-                self._poller.register(fd, 0)
+                self._ignore(fd)
                 listener.close()
                 with contextlib.suppress(OSError):
                     os.unlink(os.path.join(self.directory, effect.name))

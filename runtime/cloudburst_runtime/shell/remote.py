@@ -12,7 +12,6 @@ what has arrived meanwhile is looked for.
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import socket
 import time
@@ -28,7 +27,7 @@ from cloudburst_runtime.effects import PeerLost
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import Hello
-from cloudburst_runtime.shell import relay
+from cloudburst_runtime.shell import relay, zeromq
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.relay import (
     ASK,
@@ -142,8 +141,9 @@ class RemoteHub(Hub):
         self._numbers = itertools.count(1)
         self._doubted: dict[Channel, None] = {}
         self._monitor = self._socket.get_monitor_socket(sum(_ENDED))
-        for each in (self._socket, self._monitor):
-            self._poller.add(int(each.getsockopt(zmq.FD)))
+        self._told, self._warned = zeromq.descriptor(self._socket), zeromq.descriptor(self._monitor)
+        self._poller.add(self._told)
+        self._poller.add(self._warned)
         try:
             self._socket.connect(ticket.address)
             self.config = self._greet()
@@ -154,12 +154,11 @@ class RemoteHub(Hub):
 
     def _greet(self) -> Config:
         """Introduce this client; wait for the configuration, or for the reason why there is none."""
-        with contextlib.suppress(zmq.Again):  # the connection has failed already
-            self._socket.send_multipart([relay.HELLO, PROTOCOL, PYTHON.encode()], zmq.NOBLOCK)
+        zeromq.send(self._socket, [relay.HELLO, PROTOCOL, PYTHON.encode()])  # or the monitor says why not
         deadline = time.monotonic() + CONNECT_SECONDS_MAX
         while True:
             why = self._monitored()
-            frames = self._receive_frames()
+            frames = zeromq.receive(self._socket)
             if frames is not None and frames[0] == WELCOME:
                 return msgspec.json.decode(frames[1], type=Config)
             if frames is not None and frames[0] == REFUSED:
@@ -214,8 +213,7 @@ class RemoteHub(Hub):
         """
         former = self.peers.pop(NODE, None)
         self.hello = hello
-        with contextlib.suppress(zmq.Again):  # the connection has ended; `collect` will say so
-            self._socket.send_multipart([SERVE, hello.name.encode()], zmq.NOBLOCK)
+        self._send([SERVE, hello.name.encode()])
         return former
 
     def disown(self) -> None:
@@ -269,23 +267,22 @@ class RemoteHub(Hub):
 
     def tell(self, kind: bytes, number: int, *frames: bytes | memoryview) -> None:
         """Send one frame of a channel to the gateway; nothing once that is gone, which `collect` tells."""
-        if self.broken:
-            return
-        try:
-            self._socket.send_multipart([kind, b"%d" % number, *frames], zmq.NOBLOCK)
-        except zmq.Again:  # there is no connection any more
-            self.wake()
-            return
-        if _has_input(self._socket):
+        self._send([kind, b"%d" % number, *frames])
+
+    def _send(self, frames: list[bytes | memoryview]) -> None:
+        if not self.broken and (not zeromq.send(self._socket, frames) or zeromq.has_input(self._socket)):
             self.wake()
 
     def collect(self, ready: list[tuple[int, int]]) -> list[Any]:
         """What has arrived on all channels, and which were lost."""
         events: list[Any] = []
+        why = ""
         for fd, _ in ready:
-            self._other(fd, events)
-        why = self._monitored()  # first: what was sent before the connection ended is there by now
-        while (frames := self._receive_frames()) is not None:
+            if fd == self._warned:
+                why = self._monitored()  # first: what was sent before the connection ended is there by now
+            elif fd != self._told:
+                self._other(fd, events)
+        while (frames := zeromq.receive(self._socket)) is not None:
             self._take(frames, events)
         if why:
             self._break(why)
@@ -293,12 +290,6 @@ class RemoteHub(Hub):
             events += self.lost
             self.lost = []
         return events
-
-    def _receive_frames(self) -> list[bytes] | None:
-        try:
-            return self._socket.recv_multipart(zmq.NOBLOCK)
-        except zmq.Again:
-            return None
 
     def _take(self, frames: list[bytes], events: list[Any]) -> None:
         kind = frames[0]
@@ -327,7 +318,7 @@ class RemoteHub(Hub):
     def _monitored(self) -> str:
         """Why there is no connection to the gateway any more; empty if there is one."""
         why = ""
-        while _has_input(self._monitor):
+        while zeromq.has_input(self._monitor):
             event = recv_monitor_message(self._monitor)["event"]
             why = why or _ENDED[event]
         return why
@@ -341,10 +332,6 @@ class RemoteHub(Hub):
 def _channel(connection: Connection) -> Channel:
     assert isinstance(connection.sock, Channel)
     return connection.sock
-
-
-def _has_input(source: zmq.Socket[bytes]) -> bool:
-    return bool(int(source.getsockopt(zmq.EVENTS)) & zmq.POLLIN)
 
 
 def _make_socket(context: zmq.Context[zmq.Socket[bytes]], ticket: Ticket) -> zmq.Socket[bytes]:
