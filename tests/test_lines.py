@@ -20,11 +20,13 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime.effects import PeerLost, Received
-from cloudburst_runtime.messages import Done, Hello
+from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.messages import Done, Hello, Put
 from cloudburst_runtime.shell import lines
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
-from cloudburst_runtime.shell.transport import Hub
+from cloudburst_runtime.shell.transport import COPIED_BYTES_MAX, Hub
+from cloudburst_runtime.values import Value
 from tests.amid import Amid
 
 pytestmark = pytest.mark.skipif(not lines.POSSIBLE, reason="these processors may reorder what is written")
@@ -112,6 +114,31 @@ def test_several_go_in_their_order_by_whatever_way(pair: Pair) -> None:
     look(here)
     there.send("e1", Done(6))
     assert arrive(here, 1) == [Received("c1", Done(6))]
+
+
+@pytest.mark.parametrize("batch", [False, True])
+def test_a_long_message_keeps_its_place_and_memory_is_used_again_after_it(
+    pair: Pair, monkeypatch: pytest.MonkeyPatch, batch: bool
+) -> None:
+    here, there = pair
+    long = Put(1, "k", LWW(1, "c1", Value(os.urandom(4 * COPIED_BYTES_MAX))))
+    messages, events = [Done(1), long, Done(2), long, long, Done(3)], []
+    look(here)
+    if batch:
+        there.begin_batch()
+    for message in messages:
+        there.send("e1", message)
+    there.end_batch()
+    while len(events) < len(messages):
+        there.collect(there.wait(0.0))
+        ready = here.wait(PATIENCE_MS)
+        assert ready, f"only {len(events)} came"
+        events += here.collect(ready)
+    assert events == [Received("c1", message) for message in messages]
+    sent = through_sockets(there, monkeypatch)
+    look(here)
+    there.send("e1", Done(4))
+    assert (sent, arrive(here, 1)) == ([], [Received("c1", Done(4))])
 
 
 def test_who_stops_looking_finds_what_came_last(pair: Pair) -> None:

@@ -226,6 +226,14 @@ class Connection:
             self.out.append(memoryview(data)[sent:])
         return True
 
+    def send_long(self, body: bytes) -> bool:
+        """As `send`, of a packed message that is too long to be copied for the sake of its frame."""
+        if self.line is not None:
+            self.line.sent += 4 + len(body)
+        first = length_bytes(len(body)) + body[:READ_BYTES]
+        self.out.extend((memoryview(first), memoryview(body)[READ_BYTES:]))
+        return self.flush()
+
     def flush(self) -> bool:
         """Send what is buffered as far as the kernel takes it; False if the peer is gone."""
         while self.out:

@@ -37,6 +37,9 @@ HELD_MESSAGES_MAX = 100_000
 BATCHED_BYTES_MAX = 16_384
 """A longer message is sent by itself: copying it would cost more than a system call."""
 
+COPIED_BYTES_MAX = 524_288
+"""A longer message is sent in two pieces: to put its length before it would cost more than that."""
+
 HANDED_MS = 500.0
 """How often to see, while there is nothing else, whether peers have taken what was handed to them."""
 
@@ -201,6 +204,9 @@ class Hub:
         if type(message) is Update and connection is not None and connection.out:
             message = message.brief()  # it has long not read: values would fill our memory until it does
         body = pack(message)
+        if len(body) > COPIED_BYTES_MAX and connection is not None:
+            self._send_long(connection, body)
+            return
         data = length_bytes(len(body)) + body  # as `frame`
         if connection is not None:
             line = connection.line
@@ -276,7 +282,20 @@ class Hub:
             self._poller.lines.use(connection.line)
         if not connection.send(data, near):
             self.drop(connection, "the connection broke")
-        elif connection.out and not connection.writing:
+        elif connection.out:
+            self._flush_later(connection)
+
+    def _send_long(self, connection: Connection, body: bytes) -> None:
+        if self._batches is not None:  # those were first
+            self.end_batch()
+            self.begin_batch()
+        if not connection.send_long(body):
+            self.drop(connection, "the connection broke")
+        elif connection.out:
+            self._flush_later(connection)
+
+    def _flush_later(self, connection: Connection) -> None:
+        if not connection.writing:
             connection.writing = True
             self._poller.want_write(connection.sock.fileno(), True)
             self.wake()
