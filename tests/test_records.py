@@ -190,6 +190,36 @@ def test_a_put_that_is_not_waited_for_is_written_soon() -> None:
     assert Store(store.disk).get("k") == Max(1)
 
 
+def test_a_version_stays_on_a_full_disk_until_one_after_it_is_there() -> None:
+    store = Store(Disk())
+    store.put("k", 1, "a" * 3_000)
+    store.disk.bytes_max = sum(map(len, store.disk.data.values()))
+    store.put("k", 2, "b" * 4_000, sync=False)
+    assert type(store.put("k", 3, "c" * 5_000)) is Failed
+    store.disk.bytes_max = 10**9
+    assert Store(store.disk).text("k") == "a" * 3_000
+    store.journal.handle(Timer(TIMER), 0.0)
+    assert Store(store.disk).text("k") == "b" * 4_000
+
+
+def test_a_put_that_brings_nothing_new_waits_until_what_includes_it_is_on_disk() -> None:
+    store = Store(Disk())
+    store.ask(Put, "k", Max(5), sync=False)
+    assert type(store.ask(Put, "k", Max(3))) is PutReply
+    assert Store(store.disk).get("k") == Max(5)
+    before = store.disk.writes
+    assert type(store.ask(Put, "k", Max(4))) is PutReply
+    assert store.disk.writes == before
+
+
+def test_a_put_that_brings_nothing_new_is_refused_with_the_one_that_includes_it() -> None:
+    store = Store(Disk())
+    store.disk.bytes_max = sum(map(len, store.disk.data.values()))
+    effects = store.journal.handle_all([Received(peer, Put(1, "k", Max(5))) for peer in ("c1", "c2")], 0.0)
+    assert [type(effect.message) for effect in effects if type(effect) is Send] == [Failed, Failed]
+    assert store.replica.key_count == 0
+
+
 OPERATIONS = st.lists(
     st.tuples(st.sampled_from(["put", "delete", "again"]), st.sampled_from("abcde"), st.integers(0, 900)),
     max_size=40,

@@ -105,7 +105,8 @@ class Persist(Record, frozen=True):
     What the same event has sent is sent when that is done, and so is everything after it. ``sync=False``: it
     need not be waited for, and is done soon. ``undo`` is the core's own: what it needs to take this back.
     ``moved``: another store has it already, so no limit but the disk's own may keep it from being here.
-    ``spare``: what the same event has sent holds without it.
+    ``spare``: what the same event has sent holds without it. ``again``: it was persisted before, and is only
+    waited for.
     """
 
     place: bytes
@@ -114,6 +115,7 @@ class Persist(Record, frozen=True):
     undo: Any = None
     moved: bool = False
     spare: bool = False
+    again: bool = False
 
 
 class Load(Record, frozen=True):

@@ -112,7 +112,8 @@ class Journal:
         """How often something could not be written."""
         self._open_storage = open_storage
         self._flush_ms = flush_ms
-        self._staged: dict[bytes, Any] = {}  # what is not on disk yet, the newest of each place
+        self._batch: dict[bytes, Any] = {}  # what the events at hand persist, the newest of each place
+        self._staged: dict[bytes, Any] = {}  # what earlier ones did, and is not on disk yet
         self._refused: dict[bytes, Any] = {}  # what was acknowledged, and then could not be written
         self._armed = False
 
@@ -157,9 +158,9 @@ class Journal:
                     sent.append(effect)
                 elif type(effect) is Load:
                     loads.append(effect)
-                else:
+                elif not effect.again or self._lacking(effect.place) is not None:
                     persists.append(effect)
-                    self._staged[effect.place] = effect.record
+                    self._batch[effect.place] = effect.record
             if not loads:
                 break
             effects = [again for load in loads for again in self._loaded(load, now)]
@@ -169,10 +170,14 @@ class Journal:
         found = {place: self._read(place) for place in load.places}
         return [*self.core.handle(Loaded(found), now), *self.core.handle(load.event, now)]
 
+    def _lacking(self, place: bytes) -> dict[bytes, Any] | None:
+        """Where the record of a place waits, if the disk does not have it yet."""
+        return next((each for each in (self._batch, self._staged, self._refused) if place in each), None)
+
     def _read(self, place: bytes) -> Any:
-        for unwritten in (self._staged, self._refused):
-            if place in unwritten:
-                return unwritten[place]
+        unwritten = self._lacking(place)
+        if unwritten is not None:
+            return unwritten[place]
         try:
             data = self._disk().read(place)
             return None if data is None else unpack(place, data)
@@ -190,12 +195,15 @@ class Journal:
     def _settle(self, groups: list[_Group], now: Millis, flush: bool = False) -> list[Any]:
         if flush and self._refused:
             self._write_most(_by_key(self._refused))
-        if self._staged:
+        batch, self._batch = self._batch, {}
+        if batch or self._staged:
             persists = [persist for group in groups for persist in group.persists]
             if flush or any(persist.sync or self._refused for persist in persists):
-                if self._write(self._staged) is not None:
+                if self._write({**self._staged, **batch}) is not None:
                     return self._one_by_one(groups, now)
                 self._staged.clear()
+            else:
+                self._staged.update(batch)
         if (self._staged or self._refused) and not self._armed:
             groups.append(self._later(now))
         if len(groups) == 1:
@@ -231,9 +239,7 @@ class Journal:
     def _one_by_one(self, groups: list[_Group], now: Millis) -> list[Any]:
         """The batch cannot be written: write what can be, in order; the rest is taken back, in reverse."""
         failed: list[tuple[int, Unwritten]] = []
-        ours = {persist.place for group in groups for persist in group.persists}
-        waiting = {place: record for place, record in self._staged.items() if place not in ours}
-        self._staged = {}
+        waiting, self._staged = self._staged, {}
         self._refused.update(self._write_most(_by_key(waiting)))
         for index, group in enumerate(groups):
             if not group.persists:

@@ -134,6 +134,11 @@ class Keeper:
             self._latest = (change,)  # until `shrink`
         return effects
 
+    def secured(self, key: str) -> list[Persist]:
+        """What is to wait until the current version of a key is on disk, which it may not be yet."""
+        record = self._records.live[key]
+        return [Persist(version_place(key, record.seq), record, again=True)] if self._durable else []
+
     def dropped(self, versions: Iterable[tuple[str, Stored]]) -> list[Persist]:
         """These versions are kept no more, for other stores have the key."""
         places = [version_place(key, version.seq) for key, version in versions]

@@ -336,10 +336,11 @@ class ReplicaCore:
 
     def _came_late(self, key: str, theirs: AnyLattice, sync: bool) -> list[Effect]:
         """A write that changes nothing, for what is there includes it, or is later."""
-        if type(theirs) is not LWW or type(self.records.live[key].lattice) is not LWW:
-            return []
-        met = meetings.late(theirs, self.records.versions(key), self._history_max)
-        return [] if met is None else [*self.keeper.changed(self.records.note(key, met), sync)]
+        if type(theirs) is LWW and type(self.records.live[key].lattice) is LWW:
+            met = meetings.late(theirs, self.records.versions(key), self._history_max)
+            if met is not None:
+                return [*self.keeper.changed(self.records.note(key, met), sync)]
+        return [*self.keeper.secured(key)] if sync else []
 
     def _delete(self, peer: PeerName, delete: Delete) -> list[Effect]:
         state = self.watches.peer(peer)
