@@ -441,6 +441,11 @@ cb.down()
 
         return timed(once, expect=8 * count, each=count)
 
+    def put_into_set(self, count: int) -> Probe:
+        """A new element into a set that begins with so many."""
+        self.cb.put(f"set{count}", {f"element {index}" for index in range(count)})
+        return timed(lambda: self.cb.put(f"set{count}", {next(self._names)}))
+
     def put_new(self) -> Probe:
         """Who writes a key once waits for the store, and who goes on writing it does not."""
         value = work.value_of(8)

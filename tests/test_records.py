@@ -86,7 +86,7 @@ class Store:
         self.disk = disk
         self.found = recover(disk.data.items(), 100)
         self.replica = ReplicaCore(config, name, self.found)
-        self.journal = Journal(self.replica, disk)
+        self.journal = Journal(self.replica, disk, logs=self.replica.keeper.logs)
         self.req = 0
         self.journal.start(0.0)
 

@@ -15,6 +15,7 @@ NODES, NODES_QUICK = (1, 10, 100, 1_000), (1, 10, 100)
 EXECUTORS, EXECUTORS_QUICK = (1, 2, 4, 8, 16), (1, 4, 16)
 FLIGHT, FLIGHT_QUICK = (1, 10, 100, 1_000, 10_000, 100_000), (1, 10, 100, 1_000, 10_000)
 READS = (10, 100, 1_000, 10_000)
+ELEMENTS = (10, 1_000, 10_000, 100_000, 1_000_000)
 PEERS_FLIGHT_MAX = 1_000
 """With all of them, some peers would take minutes for one sample."""
 
@@ -97,6 +98,14 @@ def reads(effort: Effort) -> list[Case]:
     name = "reads of one atomic call, per read"
     points = [_point(name, "atomic_reads", size, each="read") for size in (() if effort.quick else READS)]
     return [_alone(point, {"only_for": "atomic reads"}) for point in points]
+
+
+@cases_of
+def elements(effort: Effort) -> list[Case]:
+    """A put that waits for the disk, into a larger and larger set."""
+    name = "elements of a set on disk: a put of one more"
+    points = [_point(name, "put_into_set", size) for size in (() if effort.quick else ELEMENTS)]
+    return [_alone(point, {"only_for": "elements", "durable": True}) for point in points]
 
 
 def _point(

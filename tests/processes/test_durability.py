@@ -129,6 +129,30 @@ def test_every_acknowledged_put_survives_kill_9_of_any_process(tmp_path: Path) -
     assert acknowledged.all
 
 
+@pytest.mark.parametrize("stores", [1, 3])
+def test_large_sets_and_maps_that_grew_bit_by_bit_come_back_after_kill_9(tmp_path: Path, stores: int) -> None:
+    words = {f"word {number:020}" for number in range(15_000)}
+    weights = {layer: np.zeros(20_000) for layer in range(8)}
+    for run in range(3):
+        client = cb.up(executors=1, state_dir=tmp_path, stores=stores)
+        if not run:
+            cb.put("words", words)
+            cb.put("weights", weights, lattice="map")
+        assert cb.get("words") == words
+        np.testing.assert_equal(cb.get("weights"), weights)
+        for number in range(10 * run, 10 * run + 10):
+            words.add(str(number))
+            weights[number % 8] = np.full(20_000, float(number))
+            cb.put("words", {str(number)})
+            cb.put("weights", {number % 8: weights[number % 8]}, lattice="map")
+        directory = directory_of(client)
+        for pid in processes_of(directory):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        eventually(lambda directory=directory: not processes_of(directory))
+        cb.down()
+
+
 def test_functions_dags_and_state_come_back(tmp_path: Path) -> None:
     cb.up(executors=1, state_dir=tmp_path)
     cb.dag("twice", cb.function(lambda x: 2 * x, name="double"))

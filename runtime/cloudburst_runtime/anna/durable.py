@@ -7,6 +7,7 @@ known, and costs nothing but itself.
 Places, in bytes, by their first letter::
 
     k KEY SEQ     a version of a key: `Stored`, with the replica's number of the change (8 bytes)
+    p KEY N SEQ   the piece N (4 bytes) of a large value, of those that began with that change (`logs`)
     f NAME        the latest version of a function
     d NAME        a DAG
     r KEY         the replication factor of a key that has one of its own
@@ -37,8 +38,8 @@ from cloudburst_runtime.lattices.wrap import plain
 from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec, Met, Papers
 from cloudburst_runtime.vectors import Vector
 
-FORMAT = 1
-"""The version of all this; a store of another one is refused."""
+FORMAT = 2
+"""The version of all this; a store of a later one is refused. The first had no pieces."""
 
 WARM_BYTES_MAX = 65_536
 """A value larger than this stays on disk until it is asked for."""
@@ -48,7 +49,8 @@ HERE = b"m"
 _sums = struct.Struct(
     "<III"
 )  # checksum of what follows and the place, length of the head, checksum of the value
-_seq = struct.Struct(">Q")
+_seq, _piece = struct.Struct(">Q"), struct.Struct(">IQ")
+_ENDS = {b"k": -_seq.size, b"p": -_piece.size}
 _encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
 
 
@@ -105,14 +107,16 @@ class _Head(msgspec.Struct, array_like=True):
     writer: PeerName
     deps: Vector | None = None
     met: tuple[Met, ...] = ()
+    log: tuple[int, int] | None = None
 
 
-Kept: TypeAlias = Stored | FunctionSpec | DagSpec | Factor | Known | Here
+Kept: TypeAlias = Stored | FunctionSpec | DagSpec | Factor | Known | Here | AnyLattice
 """What may be kept."""
 
 _head = msgspec.msgpack.Decoder(_Head)
 _lattice: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(AnyLattice)
 _plain: dict[bytes, msgspec.msgpack.Decoder[Any]] = {
+    b"p": _lattice,
     b"f": msgspec.msgpack.Decoder(FunctionSpec),
     b"d": msgspec.msgpack.Decoder(DagSpec),
     b"r": msgspec.msgpack.Decoder(Factor),
@@ -130,6 +134,11 @@ def version_place(key: str, seq: int) -> bytes:
     'k'
     """
     return b"k" + key.encode() + _seq.pack(seq)
+
+
+def piece_place(key: str, first: int, index: int) -> bytes:
+    """Where a piece lies of the log of a key that began with the change ``first``."""
+    return b"p" + key.encode() + _piece.pack(index, first)
 
 
 def seq_of(place: bytes) -> int:
@@ -175,7 +184,7 @@ def known_identity(place: bytes) -> str | None:
 
 def key_of(place: bytes) -> str:
     """The key, function or DAG that a place is for, as a text for people too."""
-    return (place[1:-8] if place[:1] == b"k" else place[1:]).decode(errors="replace")
+    return place[1 : _ENDS.get(place[:1])].decode(errors="replace")
 
 
 def pack(place: bytes, record: Kept) -> bytes:
@@ -190,9 +199,11 @@ def pack(place: bytes, record: Kept) -> bytes:
     """
     if not isinstance(record, Stored):
         return _checked(place, b"", _encoder.encode(record))
-    kind, body = "", b""
-    if record.lattice is not None:
-        assert type(record.lattice) is not Cold, "a value that is on disk is written again"
+    kind, body, log = "", b"", None
+    if type(record.lattice) is Cold:
+        kind, log = record.lattice.name, record.lattice.log
+        assert log is not None, "a value that is on disk is written again"
+    elif record.lattice is not None:
         kind = type_of(record.lattice)
         body = _encoder.encode(plain(record.lattice))
     head = _Head(
@@ -204,6 +215,7 @@ def pack(place: bytes, record: Kept) -> bytes:
         record.writer,
         record.deps,
         tuple(record.met),
+        log,
     )
     return _checked(place, _encoder.encode(head), body)
 
@@ -215,6 +227,7 @@ def unpack(place: bytes, data: memoryview | bytes, warm_bytes_max: int | None = 
     ----------
     warm_bytes_max
         A value that takes more bytes is left where it is, unchecked, and `Cold` stands for it; None: none is.
+        One that lies in pieces always is.
 
     Raises
     ------
@@ -229,8 +242,8 @@ def unpack(place: bytes, data: memoryview | bytes, warm_bytes_max: int | None = 
         fields = _head.decode(head)
         (seq,) = _seq.unpack(place[-8:])
         lattice: AnyLattice | Cold | None = None
-        if fields.kind and warm_bytes_max is not None and len(body) > warm_bytes_max:
-            lattice = Cold(fields.kind)
+        if fields.log or (warm_bytes_max is not None and len(body) > warm_bytes_max):
+            lattice = Cold(fields.kind, fields.log)
         elif fields.kind:
             _check(body, total)
             lattice = _lattice.decode(bytes(body))
@@ -286,6 +299,8 @@ class Recovered:
         Which time this is that a runtime begins with it.
     versions
         Of each key, by the number of the change.
+    pieces
+        Of each key, by log and index, how many bytes they have.
     functions, dags
         By name.
     factors
@@ -302,6 +317,7 @@ class Recovered:
         self.here: Here | None = None
         self.life = 1
         self.versions: dict[str, dict[int, Stored]] = {}
+        self.pieces: dict[str, dict[tuple[int, int], int]] = {}
         self.functions: dict[str, FunctionSpec] = {}
         self.dags: dict[str, DagSpec] = {}
         self.factors: dict[str, int] = {}
@@ -318,6 +334,7 @@ class Recovered:
 
 KINDS = {
     b"k": "key",
+    b"p": "a piece of key",
     b"f": "function",
     b"d": "DAG",
     b"r": "replication of",
@@ -343,12 +360,23 @@ def recover(
     recovered = Recovered()
     for place, data in found:
         try:
-            record = unpack(place, data, warm_bytes_max)
+            if place[:1] == b"p":
+                _note_piece(recovered, place, data)
+            else:
+                _take(recovered, place, unpack(place, data, warm_bytes_max))
         except Damaged as damage:
             _say(recovered, place, str(damage))
-        else:
-            _take(recovered, place, record)
     return recovered
+
+
+def _note_piece(recovered: Recovered, place: bytes, data: memoryview | bytes) -> None:
+    """As of a large version, its value is checked when it is asked for."""
+    try:
+        index, first = _piece.unpack(place[1:][-_piece.size :])
+        recovered.pieces.setdefault(key_of(place), {})[first, index] = len(data)
+        _parts(place, memoryview(data))
+    except struct.error as error:
+        raise Damaged(str(error)) from None
 
 
 def _take(recovered: Recovered, place: bytes, record: Kept) -> None:
@@ -362,7 +390,7 @@ def _take(recovered: Recovered, place: bytes, record: Kept) -> None:
         recovered.factors[record.key] = record.copies
     elif isinstance(record, Known):
         recovered.known[record.identity] = record.estate
-    else:
+    elif isinstance(record, Here):
         recovered.here = record
         recovered.life = record.life + 1
 

@@ -22,7 +22,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import Recovered, version_place
+from cloudburst_runtime.anna.durable import Recovered, piece_place, version_place
 from cloudburst_runtime.anna.inherit import begin_anew
 from cloudburst_runtime.anna.past import BESIDE
 from cloudburst_runtime.anna.ring import PARTITIONS, Circle, Part, partition_of
@@ -281,6 +281,8 @@ def come_back(found: Recovered, name: PeerName, estate: Estate | None, anew: boo
     gone: list[bytes] = []
     for key in [key for key in found.versions if not held.has(key)]:
         gone += [version_place(key, seq) for seq in found.versions.pop(key)]
+    for key in [key for key in found.pieces if not held.has(key)]:
+        gone += [piece_place(key, first, index) for first, index in found.pieces.pop(key)]
     for key in [key for key in found.damaged if not held.has(key)]:
         gone += found.damaged.pop(key)
     return gone

@@ -18,9 +18,10 @@ makes one when it is first needed (for values that do not fit into memory).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
-from cloudburst_runtime.anna.durable import Damaged, key_of, pack, unpack
+from cloudburst_runtime.anna.durable import Damaged, key_of
+from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
 from cloudburst_runtime.effects import Core, Load, Loaded, Persist, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import Millis
@@ -33,30 +34,6 @@ LOADS_MAX = 10
 """How often one event may ask to load: what it needs is there after the first time."""
 
 _JOURNALED = frozenset((Persist, Load))
-
-
-class Storage(Protocol):
-    """What lies on disk, by place."""
-
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
-        """Write all of this, or, with an exception, nothing; it is on disk when this returns.
-
-        ``beyond``: also if that is more than it is to have.
-
-        Raises
-        ------
-        StorageFull, StorageError
-            If it cannot be done.
-        """
-        ...
-
-    def read(self, place: bytes) -> bytes | None:
-        """What was written under a place."""
-        ...
-
-    def close(self) -> None:
-        """Let go of it."""
-        ...
 
 
 class _Group(NamedTuple):
@@ -80,6 +57,8 @@ class Journal:
         Makes a storage when there is none and one is needed.
     flush_ms
         How long something that is not waited for may not be on disk.
+    logs
+        Those that were found in the storage.
 
     Examples
     --------
@@ -105,6 +84,7 @@ class Journal:
         storage: Storage | None = None,
         open_storage: Callable[[], Storage] | None = None,
         flush_ms: Millis = 100.0,
+        logs: Logs | None = None,
     ) -> None:
         self.core = core
         self.storage = storage
@@ -114,6 +94,8 @@ class Journal:
         self._flush_ms = flush_ms
         self._batch: dict[bytes, Any] = {}  # what the events at hand persist, the newest of each place
         self._staged: dict[bytes, Any] = {}  # what earlier ones did, and is not on disk yet
+        self._logs = Logs() if logs is None else logs
+        self._grown: dict[bytes, Growth] = {}  # how some of both came about
         self._refused: dict[bytes, Any] = {}  # what was acknowledged, and then could not be written
         self._armed = False
 
@@ -161,6 +143,8 @@ class Journal:
                 elif not effect.again or self._lacking(effect.place) is not None:
                     persists.append(effect)
                     self._batch[effect.place] = effect.record
+                    if effect.growth is not None:
+                        self._grown[effect.place] = effect.growth
             if not loads:
                 break
             effects = [again for load in loads for again in self._loaded(load, now)]
@@ -179,8 +163,7 @@ class Journal:
         if unwritten is not None:
             return unwritten[place]
         try:
-            data = self._disk().read(place)
-            return None if data is None else unpack(place, data)
+            return read(self._disk(), place)
         except (Damaged, StorageError) as error:
             return f"the value of key {key_of(place)!r} cannot be read from disk: {error}"
 
@@ -202,6 +185,7 @@ class Journal:
                 if self._write({**self._staged, **batch}) is not None:
                     return self._one_by_one(groups, now)
                 self._staged.clear()
+                self._grown.clear()
             else:
                 self._staged.update(batch)
         if (self._staged or self._refused) and not self._armed:
@@ -216,9 +200,8 @@ class Journal:
         return _Group(None, [SetTimer(TIMER, now + soon)], [])
 
     def _write(self, changes: dict[bytes, Any], beyond: bool = False) -> Failure | None:
-        packed = {place: None if record is None else pack(place, record) for place, record in changes.items()}
         try:
-            self._disk().write(packed, beyond)
+            self._logs.write(self._disk(), changes, self._grown, beyond)
         except StorageError as error:
             return Failure(type(error).__name__, str(error))
         if self._refused:
@@ -249,6 +232,7 @@ class Journal:
             if failure is not None:
                 event = None if all(persist.spare for persist in group.persists) else group.event
                 failed.append((index, Unwritten(event, group.persists, failure)))
+        self._grown.clear()
         for index, unwritten in reversed(failed):
             self.unwritten += 1
             kept = groups[index].effects

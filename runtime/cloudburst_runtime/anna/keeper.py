@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from cloudburst_runtime.anna import tiers
+from cloudburst_runtime.anna.deltas import goes_on, is_worth
 from cloudburst_runtime.anna.durable import (
     FORMAT,
     HERE,
@@ -26,11 +27,13 @@ from cloudburst_runtime.anna.durable import (
     seq_of,
     version_place,
 )
+from cloudburst_runtime.anna.logs import Growth, Logs
 from cloudburst_runtime.anna.past import in_order
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.stored import Change, Cold, Stored, type_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Loaded, Persist, Unwritten
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Papers
 
 
@@ -49,22 +52,26 @@ class Keeper:
     records
         Of the replica.
     config
-        For ``state_dir`` and ``memory_bytes_max``.
+        For ``state_dir``, ``memory_bytes_max`` and ``history_bytes_max``.
 
     Attributes
     ----------
     papers
         What is to be on disk of who this is, if anything is.
+    logs
+        Which values lie on disk in pieces; whoever writes there does so through them.
     unreadable
         By key, why its value cannot be had.
     """
 
     def __init__(self, records: Records, config: Config) -> None:
         self.papers: Papers | None = None
+        self.logs = Logs()
         self.unreadable: dict[str, str] = {}
         self._records = records
         self._durable = bool(config.state_dir)
         self._bytes_max = config.memory_bytes_max
+        self._whole_bytes_max = config.history_bytes_max
         self._used: dict[str, None] = {}
         self._written: dict[bytes, None] = {}  # without a state_dir: the places that are on disk
         self._damaged: dict[str, list[bytes]] = {}
@@ -81,6 +88,8 @@ class Keeper:
         self._life = found.life
         if found.here is not None:
             records.forgotten = found.here.forgotten
+        for key, places in self.logs.recover(found).items():
+            found.damaged.setdefault(key, []).extend(places)
         for key, versions in found.versions.items():
             for version in records.recall(key, in_order(versions)):
                 self._begun.append(Persist(version_place(key, version.seq), None))
@@ -107,15 +116,18 @@ class Keeper:
 
     # ------------------------------------------------------------ changes
 
-    def changed(self, change: Change, sync: bool, moved: bool = False) -> list[Persist]:
-        """What a change of a key means for the disk; ``moved`` as of `Persist`."""
+    def changed(
+        self, change: Change, sync: bool, moved: bool = False, part: AnyLattice | None = None
+    ) -> list[Persist]:
+        """What a change of a key means for the disk; ``moved`` as of `Persist`, ``part``: what it brought."""
         key, record = change.key, change.record
         self.unreadable.pop(key, None)
         self._full = False
         effects: list[Persist] = []
         if self._durable:
             if record is not change.before:
-                effects.append(Persist(version_place(key, record.seq), record, sync, (change,), moved))
+                place, growth = version_place(key, record.seq), self._growth(change, part)
+                effects.append(Persist(place, record, sync, (change,), moved, False, growth))
             effects += [
                 Persist(version_place(key, version.seq), version, sync, (change,), moved)
                 for version in change.beside
@@ -133,6 +145,16 @@ class Keeper:
         if self._bytes_max is not None and self._records.warm_bytes > self._bytes_max:
             self._latest = (change,)  # until `shrink`
         return effects
+
+    def _growth(self, change: Change, part: AnyLattice | None) -> Growth | None:
+        """Only of a value that is too large to be kept as an earlier version: others are written whole, so
+        that there is one to fall back on."""
+        before = change.before
+        if part is None or before is None or before.nbytes <= self._whole_bytes_max:
+            return None
+        if not goes_on(change) or not is_worth(part, change.record):
+            return None
+        return Growth(version_place(change.key, before.seq), part)
 
     def secured(self, key: str) -> list[Persist]:
         """What is to wait until the current version of a key is on disk, which it may not be yet."""

@@ -411,7 +411,7 @@ class ReplicaCore:
     ) -> list[Effect]:
         """Write a change, tell who watches the key, answer who waits for it; ``part``: what it brought."""
         key = change.key
-        effects: list[Effect] = [*self.keeper.changed(change, sync, moved)]
+        effects: list[Effect] = [*self.keeper.changed(change, sync, moved, part)]
         if self.watches.readers(key):
             effects += self._publish(key, *self._news(change, part))
         if new:

@@ -20,9 +20,14 @@ from cloudburst_runtime.vectors import Vector
 
 @final
 class Cold(msgspec.Struct, gc=False, frozen=True):
-    """Stands for a lattice element that is on disk: its type."""
+    """Stands for a lattice element that is on disk: its type.
+
+    ``log``, as it is read there, of one that lies in pieces (`logs`): the change with which they began, and
+    how many there are.
+    """
 
     name: str
+    log: tuple[int, int] | None = None
 
 
 def type_of(lattice: AnyLattice | Cold) -> str:

@@ -15,9 +15,9 @@ from typing import NamedTuple
 import msgspec
 
 from cloudburst_runtime.anna.commits import finish
-from cloudburst_runtime.anna.durable import FORMAT, Damaged, Recovered, is_whole, pack, recover, unpack
+from cloudburst_runtime.anna.durable import FORMAT, Damaged, Kept, Recovered, is_whole, recover
 from cloudburst_runtime.anna.inherit import begin_anew, inherit, written
-from cloudburst_runtime.anna.journal import Storage
+from cloudburst_runtime.anna.logs import Logs, Storage, read
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
@@ -66,7 +66,7 @@ def open_state(config: Config, name: PeerName, anew: bool = True) -> Disk | None
     _check_place(config.state_dir, name)
     storage = LmdbStorage(directory, config.disk_bytes_max, is_whole=is_whole)
     found = recover(storage.records())
-    if found.here is not None and found.here.format != FORMAT:
+    if found.here is not None and found.here.format > FORMAT:
         raise StorageError(
             f"the store in {directory} has format {found.here.format}, and this version of cloudburst-nb "
             f"reads format {FORMAT}: use the version that wrote it, or another state_dir"
@@ -136,10 +136,10 @@ def take_over(
         left = open_state(config, name, anew=estates is None)
         assert left is not None
         disk.found.said += left.found.said
-        read, read_left = functools.partial(_read, disk), functools.partial(_read, left)
-        changes = inherit(replica.records, read, left.found, read_left)
+        read_own, read_left = functools.partial(_read, disk), functools.partial(_read, left)
+        changes = inherit(replica.records, read_own, left.found, read_left)
         try:
-            _write(disk, written(replica, changes), beyond=True)
+            _write(disk, replica.keeper.logs, written(replica, changes), beyond=True)
         except StorageFull as error:
             raise StorageFull(f"what the store {name} has left cannot be taken over: {error}") from error
         finally:
@@ -153,20 +153,19 @@ def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
     Where there is no room for that, it is left to the next start.
     """
     with contextlib.suppress(StorageFull):
-        _write(disk, finish(replica, functools.partial(_read, disk)))
+        _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)))
 
 
-def _write(disk: Disk, pieces: Iterable[list[Persist]], beyond: bool = False) -> None:
-    """Write what a store has taken over, many pieces at a time; ``beyond``: its limit, if need be."""
-    changes: dict[bytes, bytes | None] = {}
-    for piece in pieces:
-        for each in piece:
-            changes[each.place] = None if each.record is None else pack(each.place, each.record)
+def _write(disk: Disk, logs: Logs, units: Iterable[list[Persist]], beyond: bool = False) -> None:
+    """Write what a store has taken over, much at a time; ``beyond``: its limit, if need be."""
+    changes: dict[bytes, Kept | None] = {}
+    for unit in units:
+        changes.update((each.place, each.record) for each in unit)
         if len(changes) >= BATCH_MAX:
-            disk.storage.write(changes, beyond)
+            logs.write(disk.storage, changes, {}, beyond)
             changes = {}
     if changes:
-        disk.storage.write(changes, beyond)
+        logs.write(disk.storage, changes, {}, beyond)
 
 
 def _left_behind(state_dir: str) -> list[PeerName]:
@@ -193,9 +192,8 @@ def remove_state(config: Config, name: PeerName) -> None:
 
 
 def _read(disk: Disk, place: bytes) -> Stored | None:
-    data = disk.storage.read(place)
     try:
-        record = None if data is None else unpack(place, data)
+        record = read(disk.storage, place)
     except Damaged:
         return None
     return record if isinstance(record, Stored) else None

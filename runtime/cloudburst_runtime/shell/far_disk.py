@@ -14,7 +14,7 @@ import uuid
 import msgspec
 
 from cloudburst_runtime.anna.estates import come_back
-from cloudburst_runtime.anna.journal import Storage
+from cloudburst_runtime.anna.logs import Storage
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.errors import StorageError

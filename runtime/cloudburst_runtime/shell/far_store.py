@@ -29,7 +29,8 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from cloudburst_runtime.anna.journal import Journal, Storage
+from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import Storage
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
@@ -144,7 +145,9 @@ class FarStore:
             raise
         self.served = _Served(StoreCore(self.config, replica), say)
         storage = None if self._disk is None else self._disk.storage
-        self._journal = Journal(self.served, storage, self._open_scratch, self.config.flush_ms)
+        self._journal = Journal(
+            self.served, storage, self._open_scratch, self.config.flush_ms, replica.keeper.logs
+        )
         together = None if self._disk is None else self._journal.handle_all
         self.loop = Loop(self._journal, self.hub, {}, together=together)
 

@@ -125,6 +125,7 @@ def run_node(
         None if disk is None else disk.storage,
         lambda: open_scratch(directory, config, NODE),
         config.flush_ms,
+        replica.keeper.logs,
     )
     supervised.at_end = core.flush
     loop = Loop(

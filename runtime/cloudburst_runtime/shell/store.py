@@ -84,6 +84,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
         None if disk is None else disk.storage,
         lambda: open_scratch(directory, config, name),
         config.flush_ms,
+        replica.keeper.logs,
     )
     served.at_end = core.flush
     loop = Loop(core, hub, {}, together=None if disk is None else core.handle_all)

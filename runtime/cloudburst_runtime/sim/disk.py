@@ -12,7 +12,7 @@ Changes = dict[bytes, bytes | None]
 
 
 class Disk:
-    """A disk, as `anna.journal.Storage`.
+    """A disk, as `anna.logs.Storage`.
 
     Examples
     --------

@@ -11,10 +11,11 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from cloudburst_runtime.anna.durable import Recovered, pack, recover, unpack
+from cloudburst_runtime.anna.durable import Recovered, recover
 from cloudburst_runtime.anna.entrusted import Entrusted, in_order, lasting
 from cloudburst_runtime.anna.inherit import begin_anew, written
 from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.logs import read
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored
@@ -44,7 +45,8 @@ class ServingProcess(Process):
 
     def serve(self) -> None:
         """Stand before the core, which is there."""
-        self._journal = Journal(self.core, self.disk, flush_ms=self.world.config.flush_ms)
+        flush_ms, logs = self.world.config.flush_ms, self.replica.keeper.logs
+        self._journal = Journal(self.core, self.disk, flush_ms=flush_ms, logs=logs)
 
     def start(self) -> None:
         """Bring the core to life."""
@@ -87,7 +89,7 @@ class NodeProcess(ServingProcess):
             self.replica.keeper.papers = Papers("runtime", "runtime", f"start {world.lives}")
         if self.disk is not None:
             take_over(world, self.disk, self.replica)
-            _write(self.disk, world.mutant.finish(self.replica, partial(_read, self.disk)))
+            _write(self.disk, self.replica, world.mutant.finish(self.replica, partial(_read, self.disk)))
         mutant, uniform = world.mutant, world.random("node").random
         self.core = mutant.node(world.config, self.replica, uniform, found, mutant.store)
         self.carry[Spawn] = lambda effect: world.spawn(effect.name, effect.estates)
@@ -163,7 +165,7 @@ def take_over(
     """What `shell.disks` does before a store serves; without ``estates``, all that stores have left."""
     for name in [each for each in world.disks if each != replica.name] if estates is None else estates:
         if name in world.disks:
-            _write(disk, _pieces(world, disk, replica, world.disks[name], estates is None))
+            _write(disk, replica, _pieces(world, disk, replica, world.disks[name], estates is None))
             del world.disks[name]
             world.met["begun with several" if estates is None else "taken over"] += 1
 
@@ -175,7 +177,7 @@ def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...],
     replica = ReplicaCore(world.config, name)
     for estate in [estate for estate in estates if estate in world.disks]:
         pieces = list(_pieces(world, disk, replica, world.disks[estate], False))
-        _write(disk, islice(pieces, int(share * len(pieces))))
+        _write(disk, replica, islice(pieces, int(share * len(pieces))))
         world.met["died taking over"] += bool(pieces)
         return
 
@@ -183,9 +185,9 @@ def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...],
 def _pieces(
     world: World, disk: Disk, replica: ReplicaCore, left: Disk, anew: bool
 ) -> Iterator[list[Persist]]:
-    read, read_left = partial(_read, disk), partial(_read, left)
+    read_own, read_left = partial(_read, disk), partial(_read, left)
     found = _found(left) if anew else recover(left.records())
-    return written(replica, world.mutant.take_over(replica.records, read, found, read_left))
+    return written(replica, world.mutant.take_over(replica.records, read_own, found, read_left))
 
 
 def _found(disk: Disk) -> Recovered:
@@ -195,14 +197,13 @@ def _found(disk: Disk) -> Recovered:
     return found
 
 
-def _write(disk: Disk, pieces: Iterable[list[Persist]]) -> None:
+def _write(disk: Disk, replica: ReplicaCore, pieces: Iterable[list[Persist]]) -> None:
     for persists in pieces:
-        disk.write({each.place: each.record and pack(each.place, each.record) for each in persists})
+        replica.keeper.logs.write(disk, {each.place: each.record for each in persists}, {})
     disk.sync(disk.written)
 
 
 def _read(disk: Disk, place: bytes) -> Stored | None:
-    data = disk.read(place)
-    record = None if data is None else unpack(place, data)
+    record = read(disk, place)
     assert record is None or isinstance(record, Stored)
     return record

@@ -1,0 +1,238 @@
+"""Large sets and maps on disk: a change writes what it brought, and all is found again whatever happens."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime.anna import logs
+from cloudburst_runtime.anna.durable import key_of, recover, unpack
+from cloudburst_runtime.anna.estates import come_back
+from cloudburst_runtime.anna.journal import TIMER
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.lattices import AnyLattice, below, lub
+from cloudburst_runtime.lattices.wrap import delta, reveal
+from cloudburst_runtime.messages import Delete, Entry, Failed, Put, PutReply
+from tests.test_records import Disk, Store
+
+CONFIG = Config(state_dir="somewhere", history_max=3, history_bytes_max=2_000)
+WORDS = {f"word {number:035}" for number in range(500)}
+
+
+class CountingDisk(Disk):
+    """It knows how many bytes it was given."""
+
+    given = 0
+
+    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+        super().write(changes, beyond)
+        self.given += sum(len(data or b"") for data in changes.values())
+
+    @property
+    def nbytes(self) -> int:
+        return sum(map(len, self.data.values()))
+
+
+def element(value: Any, lattice: str = "set", stamp: int = 1) -> AnyLattice:
+    return delta(value, lattice, "c1", stamp)
+
+
+def pieces(disk: Disk) -> list[bytes]:
+    return sorted(place for place in disk.data if place[:1] == b"p")
+
+
+def grown(disk: Disk, puts: int = 4, config: Config = CONFIG) -> Store:
+    """A store with a large set under ``k``, to which the numbers below ``puts`` were added."""
+    store = Store(disk, config)
+    for value in (WORDS, *({number} for number in range(puts))):
+        assert type(store.ask(Put, "k", element(value))) is PutReply
+    return store
+
+
+@pytest.mark.parametrize(
+    ("lattice", "whole", "change"),
+    [
+        ("set", lambda size: {f"word {n:015}" for n in range(size)}, lambda n: {n}),
+        ("map", lambda size: dict.fromkeys(range(size), "old"), lambda n: {n % 7: n}),
+        ("map", lambda size: {n: bytes(1000) for n in range(size // 100)}, lambda n: {n % 7: n}),
+        ("map[set]", lambda size: {"all": {f"word {n:015}" for n in range(size)}}, lambda n: {"all": {n}}),
+    ],
+    ids=["set", "map", "few and large", "nested"],
+)
+def test_what_a_change_writes_does_not_grow_with_the_value(lattice: str, whole: Any, change: Any) -> None:
+    for size in (2_000, 50_000):
+        disk = CountingDisk()
+        store, expected = Store(disk, CONFIG), element(whole(size), lattice)
+        store.ask(Put, "k", expected)
+        alone, before = disk.nbytes, disk.given
+        for number in range(2_000):
+            part = element(change(number), lattice, 2 + number)
+            store.ask(Put, "k", part)
+            expected = lub(expected, part)
+        assert disk.given - before - alone < 2_000 * 1_500
+        assert disk.nbytes < 1.6 * alone
+        assert reveal(Store(disk, CONFIG).get("k")) == reveal(expected)
+
+
+def test_a_log_goes_on_after_a_restart() -> None:
+    disk = CountingDisk()
+    grown(disk)
+    store, before = Store(disk, CONFIG), disk.given
+    store.ask(Put, "k", element({"more"}))
+    assert disk.given - before < 200
+    assert reveal(Store(disk, CONFIG).get("k")) == WORDS | {0, 1, 2, 3, "more"}
+
+
+def test_what_another_store_sends_is_added_too() -> None:
+    store = grown(Disk())
+    [written] = [
+        each for each in store.replica.absorb("k", Entry(0, element({"far"}), {"s2": 1})) if each.record
+    ]
+    assert written.growth.part == element({"far"})
+
+
+def test_a_value_that_may_be_an_earlier_version_is_written_whole() -> None:
+    disk = Disk()
+    grown(disk, config=msgspec.structs.replace(CONFIG, history_bytes_max=100_000))
+    assert pieces(disk) == []
+
+
+def test_a_version_in_pieces_stays_when_more_history_is_kept() -> None:
+    disk, roomy = Disk(), msgspec.structs.replace(CONFIG, history_bytes_max=100_000)
+    grown(disk)
+    Store(disk, roomy).ask(Put, "k", element({"more"}))
+    earlier = min(place for place in disk.data if place[:1] == b"k")
+    assert reveal(logs.read(disk, earlier).lattice) == WORDS | {0, 1, 2, 3}
+
+
+def test_a_deletion_leaves_no_piece() -> None:
+    disk = Disk()
+    grown(disk)
+    assert pieces(disk)
+    Store(disk, CONFIG).ask(Delete, "k", 9)
+    assert pieces(disk) == []
+
+
+def test_a_store_that_comes_back_drops_the_pieces_of_what_is_not_its_own() -> None:
+    disk = Disk()
+    grown(disk)
+    found = recover(disk.data.items())
+    disk.write(dict.fromkeys(come_back(found, "s2", None, True)))
+    assert (list(disk.data), found.pieces) == ([b"m"], {})
+
+
+def test_a_map_that_does_not_grow_is_not_refused_for_its_pieces() -> None:
+    disk = CountingDisk()
+    store = Store(disk, CONFIG)
+    store.ask(Put, "k", element(dict.fromkeys(range(20), bytes(2_000)), "map"))
+    disk.bytes_max = disk.nbytes + 3_000
+    for stamp in range(2, 40):
+        assert type(store.ask(Put, "k", element({0: bytes([stamp]) * 2_000}, "map", stamp))) is PutReply
+    assert reveal(Store(disk, CONFIG).get("k"))[0] == bytes([39]) * 2_000
+
+
+@pytest.mark.parametrize("index", [0, 2, -1])
+@pytest.mark.parametrize("harm", ["head", "value", "gone"])
+def test_a_value_with_a_damaged_piece_is_not_shown_without_it(index: int, harm: str) -> None:
+    disk = Disk()
+    grown(disk)
+    place = pieces(disk)[index]
+    data = bytearray(disk.data.pop(place))
+    if harm != "gone":
+        data[0 if harm == "head" else -1] ^= 1
+        disk.data[place] = bytes(data)
+    store = Store(disk, CONFIG)
+    assert bool(store.found.said) == (harm == "head")
+    answer = store.get("k")
+    assert type(answer) is Failed
+    assert "key 'k' cannot be read from disk" in answer.failure.message
+    store.ask(Put, "k", element({"anew"}))
+    assert (reveal(Store(disk, CONFIG).get("k")), pieces(disk)) == ({"anew"}, [])
+
+
+def test_pieces_without_their_version_are_damage_and_go_with_the_next_change() -> None:
+    disk = Disk()
+    grown(disk)
+    disk.data = {place: data for place, data in disk.data.items() if place[:1] != b"k"}
+    store = Store(disk, CONFIG)
+    assert "damaged" in store.get("k").failure.message
+    store.ask(Put, "k", element({"anew"}))
+    assert (reveal(Store(disk, CONFIG).get("k")), pieces(disk)) == ({"anew"}, [])
+
+
+@pytest.mark.parametrize("latest_is_lost", [False, True])
+def test_an_earlier_version_that_a_rescue_brings_back_takes_no_piece_away(latest_is_lost: bool) -> None:
+    disk = Disk()
+    store = grown(disk)
+    earlier = {place: data for place, data in disk.data.items() if place[:1] == b"k"}
+    store.ask(Put, "k", element({"latest"}))
+    disk.data = {place: data for place, data in disk.data.items() if place[:1] != b"k" or not latest_is_lost}
+    disk.data.update(earlier)
+    Store(disk, CONFIG).ask(Put, "k", element({"more"}))
+    expected = WORDS | {0, 1, 2, 3, "more"} | (set() if latest_is_lost else {"latest"})
+    assert reveal(Store(disk, CONFIG).get("k")) == expected
+    assert_no_piece_is_left_over(disk)
+
+
+def test_what_something_else_has_written_is_not_taken_for_pieces() -> None:
+    assert recover([(b"p", b"short"), (b"people/alice/address", b"somewhere in the town")]).is_strange
+
+
+def assert_no_piece_is_left_over(disk: Disk) -> None:
+    versions = [unpack(place, data) for place, data in disk.data.items() if place[:1] == b"k"]
+    lengths = [log[1] for each in versions if (log := getattr(each.lattice, "log", None))]
+    assert len(pieces(disk)) == sum(lengths)
+
+
+PUTS = st.tuples(st.sampled_from("ab"), st.sampled_from([1, 1, 1, 30, 600]), st.booleans())
+STEPS = st.one_of(
+    st.lists(PUTS, min_size=1, max_size=4),
+    st.lists(PUTS, min_size=1, max_size=1),
+    st.sampled_from(["flush", "restart", "delete", 0, 400, 3_000, 10**9]),
+)
+
+
+@given(steps=st.lists(STEPS, max_size=25), memory=st.sampled_from([None, 25_000]))
+def test_all_that_was_acknowledged_is_on_disk_whatever_was_refused(
+    steps: list[Any], memory: int | None
+) -> None:
+    """Batches of puts that are waited for or not, on a disk with so much room, and restarts."""
+    disk, config = CountingDisk(), msgspec.structs.replace(CONFIG, memory_bytes_max=memory)
+    store = Store(disk, config)
+    durable: dict[str, AnyLattice] = dict.fromkeys("ab", element(WORDS))
+    for key, value in durable.items():
+        store.ask(Put, key, value)
+    for number, step in enumerate(steps, 1):
+        if step == "flush":
+            store.journal.handle(Timer(TIMER), 0.0)
+        elif step == "restart":
+            disk.bytes_max = 10**9
+            store = Store(disk, config)
+        elif step == "delete":
+            if type(store.ask(Delete, "b", number)) is PutReply:
+                durable.pop("b", None)
+        elif isinstance(step, int):
+            disk.bytes_max = disk.nbytes + step
+        else:
+            for put in acknowledged(store, step, number):
+                durable[put.key] = lub(durable.get(put.key, put.lattice), put.lattice)
+        on_disk = {key_of(place): logs.read(disk, place) for place in sorted(disk.data) if place[:1] == b"k"}
+        assert all(below(value, on_disk[key].lattice) for key, value in durable.items())
+        assert_no_piece_is_left_over(disk)
+
+
+def acknowledged(store: Store, batch: list[tuple[str, int, bool]], number: int) -> list[Put]:
+    """Put new elements, all in one batch; those puts that were said to be on disk."""
+    generation = store.replica.records.generation
+    puts = [
+        Put(req, key, element({f"{number} {req} {n:030}" for n in range(size)}), generation(key), sync=sync)
+        for req, (key, size, sync) in enumerate(batch)
+    ]
+    effects = store.journal.handle_all([Received("c1", put) for put in puts], 0.0)
+    replies = [each.message for each in effects if type(each) is Send and type(each.message) is PutReply]
+    return [puts[reply.req] for reply in replies if puts[reply.req].sync]
