@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar, Self, TypeAlias
 
-from cloudburst_runtime.canonical import from_canonical
+from cloudburst_runtime.canonical import all_from_canonical
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.values import Value
 
@@ -99,7 +99,7 @@ class _Elements(Lattice, frozen=True, array_like=True, dict=True):
     def _distinct(self) -> set[Any]:
         """The elements as Python sees them: ``1``, ``1.0`` and ``True`` are one."""
         # In one order whatever order they came in: a set's own order depends on it where hashes collide.
-        return {from_canonical(element) for element in sorted(self.elements)}
+        return set(all_from_canonical(sorted(self.elements)))
 
     @property
     def nbytes(self) -> int:
@@ -129,7 +129,9 @@ class OrderedSet(_Elements, tag="ordered-set", frozen=True, array_like=True):
     name: ClassVar[str] = "ordered-set"
 
     def reveal(self) -> list[Any]:
-        return sorted(self._distinct(), key=rank)
+        elements = self._distinct()
+        is_plain = set(map(type, elements)) in ({int}, {str})  # these are in that order by themselves
+        return sorted(elements, key=None if is_plain else rank)
 
 
 def rank(element: object) -> tuple[Any, ...]:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
-from cloudburst_runtime.canonical import from_canonical
+from cloudburst_runtime.canonical import all_from_canonical, from_canonical
 from cloudburst_runtime.errors import LatticeMismatch, SerializationError
 from cloudburst_runtime.ids import Micros
 
@@ -89,11 +89,13 @@ def by_key(lattice: MapLattice) -> dict[Any, AnyLattice]:
     >>> by_key(MapLattice({canonical(1): Counter({"c1": (2, 0)}), canonical(True): Counter({"c1": (3, 1)})}))
     {1: Counter(totals={'c1': (5, 1)})}
     """
-    found = {from_canonical(key): part for key, part in sorted(lattice.entries.items())}
-    if len(found) < len(lattice.entries):
+    entries = flat(lattice.entries)
+    keys = sorted(entries)
+    names, parts = all_from_canonical(keys), [entries[key] for key in keys]
+    found = dict(zip(names, parts, strict=True))
+    if len(found) < len(entries):
         found = {}
-        for key, part in sorted(lattice.entries.items()):
-            name = from_canonical(key)
+        for name, part in zip(names, parts, strict=True):
             found[name] = _together(name, found[name], part) if name in found else part
     return found
 
@@ -167,6 +169,9 @@ AnyLattice: TypeAlias = (
 Stamped: TypeAlias = LWW | Atomic | Priority
 """Named, as each read asks for it: a union takes longer to make than to look at."""
 
+WITHOUT_VALUES = frozenset((Counter, Grow, SetLattice, OrderedSet, Max, Min, Bool, VectorClock))
+"""Types whose elements have no pickled value in them, and no stamp."""
+
 _above = {above for _, above in LIFTS}
 FAMILIES = {above.name: least.name for least, above in LIFTS if least not in _above}
 """Types that merge with another one, by the name of the least that they merge with."""
@@ -174,6 +179,8 @@ FAMILIES = {above.name: least.name for least, above in LIFTS if least not in _ab
 
 def newest(lattice: AnyLattice | None) -> Micros:
     """The latest stamp in an element, 0 if there is none: what a hybrid clock must not fall behind."""
+    if type(lattice) in WITHOUT_VALUES:
+        return 0
     if type(lattice) is LWW or isinstance(lattice, Stamped):
         return lattice.stamp
     if isinstance(lattice, Causal):

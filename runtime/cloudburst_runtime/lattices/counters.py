@@ -77,12 +77,15 @@ class Counter(Lattice, tag="counter", frozen=True, array_like=True):
         return True
 
     def reveal(self) -> Number:
+        if len(self.totals) == 1:  # as most of those in a large map
+            [(up, down)] = self.totals.values()
+            return up - down
         ups = [self.totals[writer] for writer in sorted(self.totals)]
         return sum(up for up, _ in ups) - sum(down for _, down in ups)
 
     @property
     def nbytes(self) -> int:
-        return sum(len(writer) + 16 for writer in self.totals)
+        return sum(map(len, self.totals)) + 16 * len(self.totals)
 
 
 class VectorClock(Lattice, tag="clock", frozen=True, array_like=True):

@@ -34,7 +34,7 @@ from cloudburst_runtime.lattices.basic import (
     SetLattice,
 )
 from cloudburst_runtime.lattices.causal import Causal, Context, draft, is_draft, numbered
-from cloudburst_runtime.lattices.compound import FAMILIES, MapLattice, Mixed, by_key, called
+from cloudburst_runtime.lattices.compound import FAMILIES, WITHOUT_VALUES, MapLattice, Mixed, by_key, called
 from cloudburst_runtime.lattices.counters import Counter, Grow, VectorClock
 from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
 from cloudburst_runtime.levels import CAUSAL
@@ -46,8 +46,6 @@ INTEGER_MAX = 2**63 - 1
 Pair: TypeAlias = LWW | Atomic
 Counting: TypeAlias = Counter | Grow
 """Named, as each read and write asks for them: a union takes longer to make than to look at."""
-WITHOUT_VALUES = frozenset((Counter, Grow, SetLattice, OrderedSet, Max, Min, Bool, VectorClock))
-"""Types whose elements have no pickled value in them."""
 
 
 def delta(
@@ -126,6 +124,8 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     if type(lattice) is LWW or type(lattice) is Atomic:  # mostly it is: `Pair` takes longer to ask
         value = lattice.value
         return decode(value.frozen() if value.buffers else value)
+    if type(lattice) in WITHOUT_VALUES:
+        return lattice.reveal()
     if isinstance(lattice, Causal):
         latest = lattice.reveal()
         return None if latest is None else decode(latest.frozen())
@@ -135,13 +135,12 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
         return lattice.priority, decode(lattice.value.frozen())
     if isinstance(lattice, MapLattice):
         return {name: _part(name, part, decode, key) for name, part in by_key(lattice).items()}
-    if isinstance(lattice, Mixed):
-        raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
-    return lattice.reveal()
+    assert isinstance(lattice, Mixed), lattice
+    raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
 
 
 def _part(name: Any, part: AnyLattice, decode: Callable[[Value], Any], key: str) -> Any:
-    if isinstance(part, Mixed):
+    if type(part) is Mixed:
         where = f"{name!r} of the map under " + (f"key {key!r}" if key else "this key")
         raise LatticeMismatch(part.told(where, "map[{}]"))
     return reveal(part, decode, key)
@@ -250,6 +249,8 @@ def detached(lattice: AnyLattice) -> AnyLattice:
 
 def is_view(lattice: AnyLattice) -> bool:
     """Whether values of an element have buffers, which may be somebody's arrays."""
+    if type(lattice) is LWW:
+        return bool(lattice.value.buffers)
     if type(lattice) in WITHOUT_VALUES:
         return False
     if isinstance(lattice, MapLattice):
@@ -339,7 +340,7 @@ def _map(value: object, name: str, inner: str | None, writer: PeerName, stamp: M
     parts = {canonical(key): delta(part, inner, writer, stamp) for key, part in value.items()}
     if any(map(is_causal_draft, parts.values())):
         raise ValueError("a map holds no causal values and none of your own lattices: put it as a whole")
-    return MapLattice(dict(sorted(parts.items())))
+    return MapLattice({key: parts[key] for key in sorted(parts)})
 
 
 def _lww(value: object, name: str, writer: PeerName, stamp: Micros) -> LWW:
@@ -367,7 +368,7 @@ def _ordered_set(value: object, name: str, writer: PeerName, stamp: Micros) -> O
 def _elements(value: object, name: str) -> dict[bytes, None]:
     if isinstance(value, str | bytes | dict) or not isinstance(value, Iterable):
         raise TypeError(f"lattice={name!r} takes a set or list of elements, not {type(value).__name__}")
-    return dict.fromkeys(sorted(canonical(element) for element in value))
+    return dict.fromkeys(sorted(map(canonical, value)))
 
 
 def _max(value: object, name: str, writer: PeerName, stamp: Micros) -> Max:
