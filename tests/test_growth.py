@@ -282,6 +282,21 @@ def test_a_put_into_a_map_costs_the_store_the_same_among_tens_of_thousands() -> 
     assert put(20_000) < EXTRA * put(2_000)
 
 
+@pytest.mark.parametrize("size", [20, 400], ids=["which stay", "which have left"])
+def test_to_let_values_leave_memory_costs_the_store_the_same_among_thousands_of_keys(size: int) -> None:
+    def cost(keys: int) -> int:
+        replica = ReplicaCore(Config(memory_bytes_max=4_000))
+
+        def put(prefix: str, count: int, text: str) -> None:
+            for number in range(count):
+                replica.handle(Received("c1", Put(1, f"{prefix}{number}", delta(text, None, "c1", 1))), 0.0)
+
+        put("old", keys, "a" * size)
+        return bytecodes(lambda: put("new", ROW, "b" * 400))
+
+    assert cost(2_000) <= EXTRA * cost(200)
+
+
 @pytest.mark.parametrize(("value", "package"), [((1, "text"), ""), (Fraction(1, 3), "project.")])
 def test_to_encode_a_value_costs_the_same_beside_hundreds_of_modules(value: object, package: str) -> None:
     """Those of a package are looked for at once; none is, where the value names nothing."""

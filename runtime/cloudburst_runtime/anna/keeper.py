@@ -44,6 +44,11 @@ class _Demotion(NamedTuple):
     warm: Stored
 
 
+def _is_heavy(version: Stored) -> bool:
+    """Whether its value is in memory, and worth a place on disk alone."""
+    return version.nbytes >= tiers.DEMOTED_BYTES_MIN and type(version.lattice) is not Cold
+
+
 class Keeper:
     """The disk's side of one replica's records.
 
@@ -73,6 +78,9 @@ class Keeper:
         self._bytes_max = config.memory_bytes_max
         self._whole_bytes_max = config.history_bytes_max
         self._used: dict[str, None] = {}
+        self._heavy: dict[str, None] = {}
+        """The keys that may have a value in memory that could leave it, the oldest first: there may be
+        millions of others, which are small or have left."""
         self._written: dict[bytes, None] = {}  # without a state_dir: the places that are on disk
         self._damaged: dict[str, list[bytes]] = {}
         self._begun: list[Persist] = []
@@ -93,6 +101,7 @@ class Keeper:
         for key, versions in found.versions.items():
             for version in records.recall(key, in_order(versions)):
                 self._begun.append(Persist(version_place(key, version.seq), None))
+            self._weigh(key)
         for places in found.damaged.values():  # a place is never used again while something else lies there
             records.seq = max(records.seq, *map(change_of, places))
         records.deleted = OrderedDict(sorted(records.deleted.items(), key=lambda item: item[1].seq))
@@ -123,6 +132,10 @@ class Keeper:
         key, record = change.key, change.record
         self.unreadable.pop(key, None)
         self._full = False
+        if record.nbytes >= tiers.DEMOTED_BYTES_MIN:
+            self._heavy[key] = None
+        elif record.lattice is None or change.beside:
+            self._weigh(key)
         effects: list[Persist] = []
         if self._durable:
             if record is not change.before:
@@ -163,7 +176,10 @@ class Keeper:
 
     def dropped(self, versions: Iterable[tuple[str, Stored]]) -> list[Persist]:
         """These versions are kept no more, for other stores have the key."""
-        places = [version_place(key, version.seq) for key, version in versions]
+        places = []
+        for key, version in versions:
+            places.append(version_place(key, version.seq))
+            self._weigh(key)
         if self._durable:
             return [Persist(place, None) for place in places]
         return [Persist(place, None) for place in places if self._written.pop(place, 0) is None]
@@ -176,6 +192,7 @@ class Keeper:
                     self._records.undo(done)
                 else:
                     self._bring_back(done)
+                self._weigh(done.key)
         if event.persists and all(persist.spare for persist in event.persists):
             self._full = True
             self.shrink()  # what is on disk leaves
@@ -223,6 +240,7 @@ class Keeper:
                     self._records.swap(key, version, found.lattice)
                 else:
                     self._lose(key, version, found or f"the value of key {key!r} is not on disk")
+            self._weigh(key)
 
     def _lose(self, key: str, version: Stored, why: str) -> None:
         """A value cannot be had: an earlier version takes its place, if there is one."""
@@ -249,18 +267,26 @@ class Keeper:
         for key in tiers.coldest(self._current(), self._used, left):
             effects += self._demote(key, self._records.live[key], undo, moved)
         self._used.clear()
+        for key in list(self._heavy):
+            self._weigh(key)
         return effects
 
+    def _weigh(self, key: str) -> None:
+        if any(map(_is_heavy, self._records.versions(key))):
+            self._heavy[key] = None
+        else:
+            self._heavy.pop(key, None)
+
     def _earlier(self) -> Iterator[tuple[str, Stored]]:
-        for key, versions in list(self._records.past.items()):
-            for version in list(versions):
-                small = version.nbytes < tiers.DEMOTED_BYTES_MIN
-                if not small and not isinstance(version.lattice, Cold) and self._may_leave(key, version):
+        for key in self._heavy:
+            for version in list(self._records.past.get(key, ())):
+                if _is_heavy(version) and self._may_leave(key, version):
                     yield key, version
 
     def _current(self) -> Iterator[tuple[str, int]]:
-        for key, record in self._records.live.items():
-            if not isinstance(record.lattice, Cold) and self._may_leave(key, record):
+        for key in self._heavy:
+            record = self._records.live[key]
+            if _is_heavy(record) and self._may_leave(key, record):
                 yield key, record.nbytes
 
     def _may_leave(self, key: str, version: Stored) -> bool:
