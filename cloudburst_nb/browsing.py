@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from cloudburst_nb.display.amounts import size
 from cloudburst_nb.display.html import faint
 from cloudburst_nb.display.preview import preview
-from cloudburst_nb.display.stores import Meeting, Row, Version, plain, whole
+from cloudburst_nb.display.stores import CUT, Meeting, Row, Version, plain, whole
 from cloudburst_nb.errors import CloudburstError, KeyNotFound, LatticeMismatch
+from cloudburst_nb.storing import is_shown
 from cloudburst_runtime.lattices.wrap import reveal
 
 if TYPE_CHECKING:
@@ -21,19 +22,29 @@ if TYPE_CHECKING:
 
 LOOK_S = 2.0
 """A display waits no longer for the store than this."""
+KEYS_MAX = 20_000
+"""So many are looked at: while the store lists more, it would answer nobody for seconds."""
 TEXT_ROWS_MAX = 200
 
 
 class Store:
-    """The keys of a store, as a table; made by `cloudburst_nb.browse`."""
+    """The keys of a store, as a table; made by `cloudburst_nb.browse`.
+
+    Attributes
+    ----------
+    is_cut
+        Whether there were more keys than `rows` gave last.
+    """
 
     def __init__(self, client: Keys, prefix: str = "") -> None:
         self.client = client
         self.prefix = prefix
+        self.is_cut = False
 
     def rows(self) -> list[Row]:
-        """The keys, with what is known of them."""
-        reply = self.client._keys(self.prefix, LOOK_S)
+        """The keys, with what is known of them: the first `KEYS_MAX` at most."""
+        reply = self.client._keys(self.prefix, LOOK_S, KEYS_MAX + 1)
+        self.is_cut = len(reply.keys) > KEYS_MAX
         mine = {self.client.name: "this notebook"}
         return [
             Row(
@@ -44,7 +55,8 @@ class Store:
                 reply.versions[index],
                 reply.replicas[index],
             )
-            for index, key in enumerate(reply.keys)
+            for index, key in enumerate(reply.keys[:KEYS_MAX])
+            if is_shown(key, self.prefix)
         ]
 
     def whole(self, row: Row, at: int) -> str:
@@ -96,10 +108,12 @@ class Store:
         ]
         if len(rows) > TEXT_ROWS_MAX:
             shown.append(f"… and {len(rows) - TEXT_ROWS_MAX:,} more")
+        if self.is_cut:
+            shown.append(CUT)
         return "\n".join(shown) if rows else "no keys"
 
     def _repr_html_(self) -> str:
-        return plain(self.rows(), self.prefix)
+        return plain(self.rows(), self.prefix, self.is_cut)
 
     def _ipython_display_(self) -> None:
         from cloudburst_nb.widgets.cards import StoreCard

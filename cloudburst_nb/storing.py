@@ -287,10 +287,12 @@ class Keys(Connection):
         reply: messages.KeysReply = self._shell.ask(
             lambda req: messages.Keys(req, prefix, bare=True), timeout=60.0
         )
-        return [key for key in reply.keys if _is_shown(key, prefix)]
+        return [key for key in reply.keys if is_shown(key, prefix)]
 
     def browse(self, prefix: str = "") -> Store:
         """The keys that begin with ``prefix`` as a table; in a notebook, one to look into.
+
+        Of more than 20,000 it has the first, and says so.
 
         Examples
         --------
@@ -304,22 +306,16 @@ class Keys(Connection):
         check_prefix(prefix)
         return Store(self, prefix)
 
-    def _keys(self, prefix: str, timeout: float | None = 60.0) -> messages.KeysReply:
+    def _keys(self, prefix: str, timeout: float | None = 60.0, limit: int = 0) -> messages.KeysReply:
+        """All that is known of the first ``limit`` keys, or of all; also of those that are not `is_shown`."""
         check_prefix(prefix)
-        reply: messages.KeysReply = self._shell.ask(lambda req: messages.Keys(req, prefix), timeout=timeout)
-        kept = [index for index, key in enumerate(reply.keys) if _is_shown(key, prefix)]
-        return messages.KeysReply(
-            reply.req,
-            [reply.keys[index] for index in kept],
-            [reply.lattices[index] for index in kept],
-            [reply.sizes[index] for index in kept],
-            [reply.readers[index] for index in kept],
-            [reply.versions[index] for index in kept],
-            [reply.replicas[index] for index in kept],
+        reply: messages.KeysReply = self._shell.ask(
+            lambda req: messages.Keys(req, prefix, limit=limit), timeout=timeout
         )
+        return reply
 
 
-def _is_shown(key: str, prefix: str) -> bool:
+def is_shown(key: str, prefix: str) -> bool:
     """Whether a key is listed for this prefix: those of results are if it asks for them."""
     return is_users(key) or prefix.startswith(RESULTS_PREFIX)
 

@@ -418,6 +418,18 @@ def test_all_keys_are_those_of_all_stores() -> None:
     assert isinstance(bench.tell("s2", Keys(6))[0].message, KeysReply)
 
 
+def test_the_first_keys_are_the_first_of_all_stores() -> None:
+    bench = Bench("s2")
+    for key in ("e", "c", "a", "f"):
+        bench.store.replica.absorb(key, Entry(0, Max(1), {"s2": 1}))
+    assert bench.tell("s2", Keys(4, limit=3))[0].message.keys == ["a", "c", "e"]
+    [ask] = bench.tell("c1", Keys(5, limit=3))
+    assert ask.message.limit == 3
+    theirs = KeysReply(ask.message.req, ["b", "c", "d"], ["max"] * 3, [8] * 3, [[]] * 3, [1] * 3, [1] * 3)
+    [reply] = bench.tell("s2", theirs)
+    assert (reply.message.keys, reply.message.replicas) == (["a", "b", "c"], [1, 1, 2])
+
+
 def test_who_wants_only_the_names_of_keys_gets_nothing_else() -> None:
     bench = Bench("s2")
     for key in ("c", "a"):

@@ -30,6 +30,7 @@ COLUMNS = {
 """Headings, and the fields that they sort by."""
 DROPPING = ("lww", "priority")
 """Types that keep one of two writes."""
+CUT = "these are the first keys, and there are more: give a prefix to see others"
 _KEY = "overflow-wrap:anywhere;background:none;padding:0"
 """Keys may be long: they are broken, so that what stands beside them is seen."""
 _LINK = "cursor:pointer;text-decoration:underline dotted"
@@ -124,22 +125,22 @@ def pages(count: int) -> int:
 # ---------------------------------------------------------------- the table
 
 
-def plain(rows: Sequence[Row], prefix: str) -> str:
-    """All of it at once, for a notebook that nobody runs."""
+def plain(rows: Sequence[Row], prefix: str, is_cut: bool = False) -> str:
+    """All of it at once, for a notebook that nobody runs; ``is_cut``: the store has more than these."""
     shown = [_cells(row) for row in rows[:PLAIN_ROWS_MAX]]
     hidden = len(rows) - len(shown)
     rest = line(faint(f"… and {hidden:,} more")) if hidden > 0 else ""
-    return card(STATES["done"], _heading(rows, prefix), table(shown, list(COLUMNS)) + rest)
+    return card(STATES["done"], _heading(rows, prefix, is_cut), table(shown, list(COLUMNS)) + rest)
 
 
-def browser(rows: Sequence[Row], prefix: str, state: State, detail: str = "") -> str:
+def browser(rows: Sequence[Row], prefix: str, state: State, detail: str = "", is_cut: bool = False) -> str:
     """The live form: a page of the table, and below it the chosen key."""
     chosen = found(rows, state)
     first = state.page * ROWS_MAX
     shown = [_cells(row, state) for row in chosen[first : first + ROWS_MAX]]
     return card(
         STATES["done"],
-        _heading(rows, prefix),
+        _heading(rows, prefix, is_cut),
         _filter() if rows else line(faint("a key appears here once something is put there")),
         _table(shown, state) if chosen else line(faint("no key matches")) if rows else "",
         _turning(len(chosen), state),
@@ -147,10 +148,11 @@ def browser(rows: Sequence[Row], prefix: str, state: State, detail: str = "") ->
     )
 
 
-def _heading(rows: Sequence[Row], prefix: str) -> str:
+def _heading(rows: Sequence[Row], prefix: str, is_cut: bool) -> str:
     where = f"that begin with {prefix!r}" if prefix else ""
     total = size(sum(row.size for row in rows))
-    return line(faint("Cloudburst store"), bold(counted(len(rows), "key")), faint(where), faint(f"· {total}"))
+    said = line(faint("Cloudburst store"), bold(counted(len(rows), "key")), faint(where), faint(f"· {total}"))
+    return said + line(faint(CUT)) if is_cut else said
 
 
 def _filter() -> str:

@@ -6,6 +6,7 @@ When it is read is its widget's business (`live`).
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -192,6 +193,10 @@ class FunctionCard(Simple):
         return self.client.closed or self.client.lost
 
 
+LISTING_SHARE = 0.05
+"""How much of the time a display of the store may keep that busy, and calls waiting."""
+
+
 class StoreCard(Simple):
     """The store: what is filtered, sorted, turned and chosen in it."""
 
@@ -205,11 +210,13 @@ class StoreCard(Simple):
         return repr(self.store)
 
     def html(self) -> str:
+        began = time.monotonic()
         rows = self.store.rows()
+        self.period_s = max(StoreCard.period_s, (time.monotonic() - began) / LISTING_SHARE)
         self.state.page = min(self.state.page, pages(len(found(rows, self.state))) - 1)
         chosen = next((row for row in rows if row.key == self.state.chosen), None)
         detail = self.store.whole(chosen, self.state.at) if chosen is not None else ""
-        return browser(rows, self.store.prefix, self.state, detail)
+        return browser(rows, self.store.prefix, self.state, detail, self.store.is_cut)
 
     def still(self) -> str:
         return self.store._repr_html_()

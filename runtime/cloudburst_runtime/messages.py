@@ -808,11 +808,15 @@ class Delete(Wire, tag=44):
 
 
 class Keys(Wire, tag=45):
-    """``bare``: only the keys are wanted, and the other lists of the answer are empty."""
+    """``bare``: only the keys are wanted, and the other lists of the answer are empty.
+
+    ``limit``: only the first so many are; 0: all.
+    """
 
     req: int
     prefix: str = ""
     bare: bool = False
+    limit: int = 0
 
 
 class KeysReply(Wire, tag=46):

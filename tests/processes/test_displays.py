@@ -12,7 +12,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import CallTimeout, FunctionNotFound
-from cloudburst_nb.widgets.cards import FunctionCard
+from cloudburst_nb.widgets.cards import FunctionCard, StoreCard
 from tests.processes.watching import PATIENCE, eventually
 from tests.showing import named, pictures, read
 
@@ -166,6 +166,19 @@ def test_the_store_shows_values_that_lie_side_by_side(client: Client) -> None:
     assert "together/draft" in repr(store)
     cb.delete("together/plain")
     assert store.whole(plain, -1) == ""
+
+
+def test_of_very_many_keys_the_store_shows_the_first_and_says_so(client: Client, monkeypatch) -> None:
+    monkeypatch.setattr("cloudburst_nb.browsing.KEYS_MAX", 3)
+    store = cb.browse("very many/")
+    for name in "dbc":
+        cb.put(f"very many/{name}", 1)
+    assert "there are more" not in repr(store) + store._repr_html_() + StoreCard(store).html()
+    cb.put("very many/a", 1)
+    assert [row.key[-1] for row in store.rows()] == ["a", "b", "c"]
+    assert all(
+        "there are more" in each for each in (repr(store), store._repr_html_(), StoreCard(store).html())
+    )
 
 
 def test_the_store_shows_the_history_of_a_key_and_what_the_last_writer_dropped(client: Client) -> None:

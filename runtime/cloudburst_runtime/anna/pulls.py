@@ -205,8 +205,8 @@ class _Known:
     replicas: int = 0
 
 
-def merged_keys(req: int, replies: list[KeysReply]) -> KeysReply:
-    """One list of the keys of several stores.
+def merged_keys(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply:
+    """One list of the keys of several stores; ``limit`` as of `Keys`.
 
     Examples
     --------
@@ -215,16 +215,18 @@ def merged_keys(req: int, replies: list[KeysReply]) -> KeysReply:
     >>> merged_keys(7, [here, there])
     KeysReply(req=7, keys=['a'], lattices=['lww'], sizes=[3], readers=[['e1', 'e2']], versions=[2], ...)
     """
-    found: dict[str, _Known] = {}
+    keys = merged_names(req, replies, limit).keys
+    found = {key: _Known() for key in keys}
     for reply in replies:
         for index, key in enumerate(reply.keys):
-            known = found.setdefault(key, _Known())
+            known = found.get(key)
+            if known is None:
+                break
             known.lattice, known.size = reply.lattices[index], reply.sizes[index]
             known.readers.update(dict.fromkeys(reply.readers[index]))
             known.versions = max(known.versions, reply.versions[index])
             known.replicas += reply.replicas[index]
-    keys = sorted(found)
-    each = [found[key] for key in keys]
+    each = found.values()
     return KeysReply(
         req,
         keys,
@@ -236,7 +238,7 @@ def merged_keys(req: int, replies: list[KeysReply]) -> KeysReply:
     )
 
 
-def merged_names(req: int, replies: list[KeysReply]) -> KeysReply:
+def merged_names(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply:
     """The keys of several stores and nothing else of them: a tenth of the work.
 
     Examples
@@ -246,4 +248,4 @@ def merged_names(req: int, replies: list[KeysReply]) -> KeysReply:
     ['a', 'b', 'c']
     """
     together = sorted(itertools.chain.from_iterable(reply.keys for reply in replies))
-    return KeysReply(req, list(dict.fromkeys(together)), [], [], [], [], [])
+    return KeysReply(req, list(dict.fromkeys(together))[: limit or None], [], [], [], [], [])

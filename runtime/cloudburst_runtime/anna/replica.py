@@ -16,6 +16,7 @@ answer says how many have been sent: so a cache finds out what it has missed, an
 
 from __future__ import annotations
 
+import heapq
 import math
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
@@ -488,7 +489,8 @@ class ReplicaCore:
 
     def _keys(self, peer: PeerName, keys: Keys) -> list[Effect]:
         live = self.records.live
-        names = sorted(key for key in live if key.startswith(keys.prefix))
+        found = [key for key in live if key.startswith(keys.prefix)] if keys.prefix else live
+        names = heapq.nsmallest(keys.limit, found) if keys.limit else sorted(found)
         if keys.bare:
             return [Send(peer, KeysReply(keys.req, names, [], [], [], [], []))]
         kinds = [type_of(lattice) for key in names if (lattice := live[key].lattice) is not None]

@@ -365,7 +365,7 @@ class StoreCore(Partner):
         asked: Any = event.message
         [mine] = self.replica.handle(event, now)
         merge = merged_names if asked.bare else merged_keys
-        return [Send(event.peer, merge(asked.req, [mine.message, *replies]))]  # type: ignore
+        return [Send(event.peer, merge(asked.req, [mine.message, *replies], asked.limit))]  # type: ignore
 
     def _on_past(self, peer: PeerName, message: History | GetVersion, now: Millis) -> Effects:
         """Each owner may know versions that another does not know yet: what all have is shown."""
