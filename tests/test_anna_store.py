@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from itertools import count, islice, pairwise
 from typing import Any
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
+from cloudburst_runtime.anna.arcs import Arcs
+from cloudburst_runtime.anna.reconcile import HASHED_MAX, PAUSE_MS
+from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.transactions import record_key
@@ -471,6 +478,55 @@ def test_what_has_changed_is_compared_once_and_then_all_rests() -> None:
         raise AssertionError("it never rests")
     assert [len(message.parts) for message in compared] == [1]
     assert bench.now >= CONFIG.anti_entropy_ms
+
+
+def test_much_that_has_changed_is_compared_bit_by_bit_and_all_of_it() -> None:
+    bench = Bench("s2")
+    keys = [f"k{number}" for number in range(4 * HASHED_MAX)]
+    for key in keys:
+        bench.store.handle(Received("c1", Put(1, key, Max(7))), bench.now)
+    turns: dict[float, list[int]] = {}
+    while len(turns) < 20 and bench.store.reconciler.due is not None:
+        bench.now = now = bench.store.reconciler.due
+        asked = [each for _, each in sent(bench.store.reconciler.overdue(now), Compare)]
+        turns[now] = [part for each in asked for part in each.parts]
+        bench.tell("s2", Compared(bench.epoch, turns[now], []))
+    assert sorted(part for parts in turns.values() for part in parts) == sorted({*map(partition_of, keys)})
+    assert len(turns) == 4
+    assert all(later - earlier >= PAUSE_MS for earlier, later in pairwise(turns))
+
+
+@given(steps=st.lists(st.tuples(st.sampled_from(["put", "delete", "digest", "apart"]), st.integers(0, 3))))
+def test_a_digest_that_was_kept_up_is_the_one_that_would_be_made_anew(steps: list[tuple[str, int]]) -> None:
+    keys = list(islice((key for n in count() if partition_of(key := f"k{n}") == 7), 4))
+    records, apart = Records(Config(tombstones_max=1)), {}
+    arcs = Arcs(records)
+    for stamp, (what, index) in enumerate([*steps, ("digest", 0)], 1):
+        key = keys[index]
+        if what == "digest":
+            anew = Arcs(records)
+            anew.part(apart)
+            assert (arcs.digest(7), arcs.count(7)) == (anew.digest(7), len(records.live))
+            assert bool(arcs.digest(7)) == bool(records.live.keys() - apart)
+        elif what == "apart":
+            arcs.part(apart := {key: None})
+        else:
+            records.keep(key, stamp, Max(stamp) if what == "put" else None)
+            arcs.add(key)
+
+
+def test_of_an_arc_only_the_keys_that_have_changed_are_hashed_again() -> None:
+    records = Records(Config())
+    keys = list(islice((key for n in count() if partition_of(key := f"k{n}") == 7), 10))
+    for key in keys:
+        records.keep(key, 0, Max(1))
+    arcs = Arcs(records)
+    assert arcs.effort(7) == 10
+    before = arcs.digest(7)
+    records.keep(keys[3], 0, Max(2))
+    arcs.add(keys[3])
+    assert arcs.effort(7) == 1
+    assert arcs.digest(7) != before
 
 
 # ---------------------------------------------------------------- two types under one new key

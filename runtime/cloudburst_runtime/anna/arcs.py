@@ -1,12 +1,16 @@
 """The keys of a store by the arcs of the circle that they lie in, and what two stores compare of them.
 
 Law: an index of names; entries are read from the records when they are asked for.
+
+The digest of an arc is the sum of a hash of each of its keys, so that only those are hashed again which have
+changed (Bellare and Micciancio, "A New Paradigm for Collision-free Hashing", Eurocrypt 1997: AdHash).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from hashlib import blake2b
+from operator import countOf
 from typing import NamedTuple
 
 from cloudburst_runtime.anna import past
@@ -22,6 +26,10 @@ ANSWER_BYTES_MAX = 1_048_576
 
 ENTRY_BYTES = 64
 """What an entry counts besides its value."""
+
+HASH_BITS = 60
+"""Of a key: the most that Python keeps in 32 bytes."""
+DIGEST_BYTES = 12
 
 Have = list[tuple[str, Micros, Vector]]
 HaveEarlier = dict[str, tuple[Origin, list[Origin]]]
@@ -58,7 +66,8 @@ class Arcs:
         self._apart: Mapping[str, None] = {}
         self._digests: dict[Part, bytes] = {}
         self._records = records
-        self._keys: dict[int, dict[str, None]] = {}
+        self._keys: dict[int, dict[str, int | None]] = {}
+        self._hashed: dict[int, None] = {}  # the arcs whose keys' hashes hold, as far as there are any
         for key in (*records.live, *records.deleted):
             self.add(key)
 
@@ -84,6 +93,7 @@ class Arcs:
     def forget_digests(self) -> None:
         """Any key may have another record than before."""
         self._digests.clear()
+        self._hashed.clear()
 
     def all(self) -> Iterable[tuple[int, list[str]]]:
         """All arcs, with their keys."""
@@ -120,20 +130,47 @@ class Arcs:
         gone = sorted(
             (key, record.generation) for key, record in self._find(part).items() if record.lattice is None
         )
-        return blake2b(f"{gone}".encode(), digest_size=12).digest() if gone else b""
+        return blake2b(f"{gone}".encode(), digest_size=DIGEST_BYTES).digest() if gone else b""
 
     def _digest(self, part: Part) -> bytes:
-        found = sorted(self._find(part).items(), key=lambda item: item[0])
-        live = [(key, record) for key, record in found if record.lattice is not None]
-        if not live:
-            return b""
-        digest = blake2b(digest_size=12)
-        for key, record in live:
-            version = sorted(self._records.version(record).items())
-            digest.update(f"{key}\0{record.generation}\0{version}\0".encode())
-            if key in self._records.past:
-                digest.update(f"{[*map(origin, self._records.past[key])]}\0".encode())
-        return digest.digest()
+        if isinstance(part, str):
+            total = self._hash(part)
+        else:
+            hashes = self._hashes(part)
+            for key in [key for key, known in hashes.items() if known is None]:
+                if self._records.find(key) is None:
+                    del hashes[key]  # a deletion that is remembered no more
+                else:
+                    hashes[key] = 0 if key in self._apart else self._hash(key)
+            total = sum(filter(None, hashes.values()))
+        return total.to_bytes(DIGEST_BYTES, "little") if total else b""
+
+    def _hashes(self, arc: int) -> dict[str, int | None]:
+        """The keys of an arc, with the hashes that still hold."""
+        if arc not in self._hashed:
+            self._keys[arc], self._hashed[arc] = dict.fromkeys(self._keys.get(arc, ())), None
+        return self._keys[arc]
+
+    def _hash(self, key: str) -> int | None:
+        """Of the versions of a key; None if it does not exist."""
+        records = self._records
+        record = records.live.get(key)
+        if record is None:
+            return None
+        said = f"{key}\0{record.generation}\0{sorted(records.version(record).items())}"
+        if key in records.past:
+            said += f"\0{[*map(origin, records.past[key])]}"
+        return int.from_bytes(blake2b(said.encode(), digest_size=8).digest()) >> 64 - HASH_BITS
+
+    def effort(self, part: Part) -> int:
+        """How many keys have to be looked at for the digest of a part."""
+        if isinstance(part, str) or part in self._digests or part not in self._keys:
+            return 0
+        return countOf(self._hashes(part).values(), None)
+
+    def count(self, arc: int) -> int:
+        """How many keys exist in an arc."""
+        return sum(map(self._records.live.__contains__, self._keys.get(arc, ())))
 
     def have(self, part: Part) -> Have:
         """What there is in a part, without values."""

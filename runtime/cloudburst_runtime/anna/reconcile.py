@@ -23,12 +23,15 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.repair import Question, Repair
 from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.anna.ring import Part, partition_of
+from cloudburst_runtime.anna.ring import PARTITIONS, Part, partition_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.wrap import is_lost
 from cloudburst_runtime.messages import Compare, Compared, Earlier, Entry, Want, Wanted
+
+HASHED_MAX, PAUSE_MS = 500, 10.0
+"""So many keys are hashed for a comparison at rest; then requests have so long, here and elsewhere."""
 
 Effects = list[Any]
 Absorb = Callable[[int, Iterable[str], Iterable[Entry | None], Millis, Mapping[str, Origin]], Effects]
@@ -57,6 +60,7 @@ class Reconciler:
         self._arcs = Arcs(replica.records)
         self._owners: Owners | None = None
         self._touched: dict[Part, Millis] = {}
+        self._pauses_until: Millis = 0.0
         self._stray: dict[str, None] = {}  # not ours to keep, but not told to all yet
 
     # ------------------------------------------------------------ the ring
@@ -82,6 +86,11 @@ class Reconciler:
     def handover(self) -> bool:
         """Whether something that is ours to keep may not have reached us."""
         return self._repair.handover
+
+    def first_count(self) -> int:
+        """Of how many keys this store is the first owner, which a factor of their own does not change."""
+        keep = self._ring().keep
+        return sum(self._arcs.count(arc) for arc in range(PARTITIONS) if keep(arc)[0] == self._name)
 
     def unready(self, key: str) -> list[PeerName]:
         """Whom to ask about a key of ours before it is served."""
@@ -185,15 +194,20 @@ class Reconciler:
         """When something is to be compared, or asked again."""
         dues = [] if self._repair.due is None else [self._repair.due]
         if self._touched and self._owners is not None and self._owners.is_settled:
-            dues.append(next(iter(self._touched.values())) + self._after_ms)
+            dues.append(max(next(iter(self._touched.values())) + self._after_ms, self._pauses_until))
         return min(dues, default=None)
 
     def overdue(self, now: Millis) -> Effects:
         """What to ask again, and what has changed long enough ago."""
         effects = self._questions(self._repair.overdue(now))
-        if not self._ring().is_settled:
+        if not self._ring().is_settled or now < self._pauses_until:
             return effects
+        effort = 0
         for part in [part for part, since in self._touched.items() if since + self._after_ms <= now]:
+            if effort >= HASHED_MAX:
+                self._pauses_until = now + PAUSE_MS
+                break
+            effort += self._arcs.effort(part)
             del self._touched[part]
             owners = self._ring().keep(part)
             if self._repair.compares(part):  # it may have been asked about before the change

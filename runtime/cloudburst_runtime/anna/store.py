@@ -135,8 +135,7 @@ class StoreCore(Partner):
             return self.key_count
         state = (self.owners.epoch, self.replica.seq, self.key_count)
         if state != self._counted[0]:
-            of = self.owners.of
-            self._counted = state, sum(of(key)[0] == self.name for key in self.replica.records.live)
+            self._counted = state, self.reconciler.first_count()
         return self._counted[1]
 
     def holders(self, key: str) -> list[PeerName]:
