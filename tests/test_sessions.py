@@ -55,6 +55,18 @@ def test_what_a_session_remembers_is_bounded():
     assert session.onward("lww", "e1").seen == {}
 
 
+def test_what_a_call_was_given_counts_for_its_writes_in_every_step_and_is_not_what_it_has_seen():
+    caller = Session("sk", seen={"key": (0, Context({"c1": 2})), "ü": (5, Context({"c1": 1}))})
+    first, last = sessions.begun(sessions.given(caller)), Session("sk")
+    sessions.see(first, "key", causal({"e1": 3}))
+    sessions.see(first, "ü", causal({"e1": 4}))
+    sessions.join(last, first)
+    assert sessions.terms(last, "key", {}, {}) == Terms({}, 0, Context({"c1": 2, "e1": 3}))
+    assert sessions.terms(last, "ü", {}, {}) == Terms({}, 5, Context({"c1": 1}))
+    assert sessions.terms(last, "ke", {}, {}) == Terms({})
+    assert last.seen == {"key": (0, Context({"e1": 3})), "ü": (0, Context({"e1": 4}))}
+
+
 def test_a_client_session_goes_on_from_its_calls():
     session = ClientSession("dsc")
     told = Session("dsc", seen={"k": (0, Context({"e1": 1}))})

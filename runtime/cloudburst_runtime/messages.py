@@ -277,6 +277,8 @@ class Session(Wire):
         What an earlier attempt has written, if that was published: ``due`` may have later writes of its keys.
     noted
         The transactions of which something was read, by their stamps and writers: all their keys are ``due``.
+    given
+        What the caller had ``seen`` before, packed (`anna.sessions.given`).
     """
 
     level: str
@@ -291,6 +293,7 @@ class Session(Wire):
     beside: list[PeerName] = []
     committed: dict[str, Due] | None = None
     noted: dict[tuple[Micros, PeerName], None] = {}
+    given: bytes = b""
 
 
 WAITS = (False, None, True)

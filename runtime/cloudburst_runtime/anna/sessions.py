@@ -6,6 +6,7 @@ message is never changed: whoever goes on from there takes a copy (`begun`), and
 
 from __future__ import annotations
 
+from msgspec import Raw, msgpack
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.outbox import Terms
@@ -19,10 +20,29 @@ from cloudburst_runtime.vectors import Vector, covers, joined
 SEEN_MAX = 1024
 """Keys of which a session remembers what it has seen; of those before, its writes replace nothing."""
 
+_by_key = msgpack.Decoder(dict[str, Raw])
+_of_key = msgpack.Decoder(tuple[Micros, Context])
+
+
+def given(session: Session) -> Session:
+    """What a call is given of its caller's session.
+
+    Of all that the caller has seen, a call needs only what concerns the keys that it writes. So that travels
+    as bytes, which no step unpacks on its way, and it does not come back.
+
+    Examples
+    --------
+    >>> session = given(Session("sk", seen={"k": (0, Context({"c1": 2}))}))
+    >>> session.seen, terms(session, "k", {}, {}).seen
+    ({}, Context(upto={'c1': 2}, beyond={}, plain=(0, '')))
+    """
+    return replace(session, seen={}, given=msgpack.encode(session.seen)) if session.seen else session
+
 
 def begun(session: Session) -> Session:
     """A session that goes on from ``session``, to be changed."""
     mine = Session(session.level, session.home)
+    mine.given = session.given
     if session.seen:
         mine.seen = dict(session.seen)
     if session.fixed:
@@ -50,6 +70,7 @@ def join(session: Session, other: Session) -> None:
     """
     for key, (generation, writes) in other.seen.items():
         _see(session, key, generation, writes)
+    session.given = session.given or other.given
     for key, write in other.writes.items():
         session.writes[key] = session.writes[key].merge(write) if key in session.writes else write
     session.waits = max(session.waits, other.waits)
@@ -93,6 +114,10 @@ def see(session: Session, key: str, entry: Entry) -> None:
 def terms(session: Session | None, key: str, deps: Vector, known: Vector) -> Terms:
     """What a write of the key by this session comes with, if its writer may have known of ``known``."""
     seen = None if session is None else session.seen.get(key)
+    if session is not None and key.encode() in session.given:
+        packed = _by_key.decode(session.given).get(key)
+        if packed is not None:
+            seen = _joined(seen, *_of_key.decode(packed))
     return Terms(deps, known=known) if seen is None else Terms(deps, *seen, known=known)
 
 
@@ -109,14 +134,18 @@ def after(entry: Entry) -> Vector:
 
 
 def _see(session: Session, key: str, generation: Micros, writes: Context) -> None:
-    known = session.seen.pop(key, None)
-    if known is None or known[0] < generation:
-        known = (generation, writes)
-    elif known[0] == generation:
-        known = (generation, known[1].joined(writes))
-    session.seen[key] = known
+    session.seen[key] = _joined(session.seen.pop(key, None), generation, writes)
     if len(session.seen) > SEEN_MAX:
         del session.seen[next(iter(session.seen))]
+
+
+def _joined(
+    known: tuple[Micros, Context] | None, generation: Micros, writes: Context
+) -> tuple[Micros, Context]:
+    """What was seen of a key, and these writes: only those of its latest generation count."""
+    if known is None or known[0] < generation:
+        return generation, writes
+    return (generation, known[1].joined(writes)) if known[0] == generation else known
 
 
 def _standing(session: Session, wrote: dict[str, dict[int, int]]) -> dict[str, Fix]:

@@ -298,7 +298,7 @@ def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Ve
         begun.start, begun.beside = floor, beside
     if call.due:
         begun.due = sessions.latest(begun.due, call.due)
-    return begun
+    return sessions.given(begun)
 
 
 def _beside(held: Held, schedule: list[PeerName]) -> list[PeerName]:
