@@ -92,6 +92,16 @@ def test_what_was_seen_in_an_earlier_generation_replaces_nothing_in_the_next():
     assert pair.entry("k").lattice.context.beyond == {}
 
 
+def test_the_writes_of_a_session_that_has_missed_one_do_not_grow():
+    pair = Pair()
+    pair.write("c1", "k", "of an earlier session")
+    seen = None
+    for _ in range(100):
+        [seen] = pair.write("c1", "k", "later", seen=seen)
+    assert pair.sent[-1].lattice.context.beyond == {"c1": [(2, 101)]}
+    assert siblings(pair.entry("k").lattice) == ["later", "of an earlier session"]
+
+
 def test_a_refused_write_leaves_no_gap():
     pair = Pair()
     pair.settle("e1", pair.cache("e1").write(next(pair.ops), "k", Counter({"e1": (1, 0)}), 0.0))

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from functools import reduce
 from itertools import permutations
 
+import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -167,3 +169,27 @@ def test_a_dot_is_given_out_once_though_tallies_are_dropped():
     dots = Dots("e1", keys_max=4)
     given = [(key, dots.next(key, 0)) for _ in range(3) for key in "abcdef"]
     assert len(set(given)) == len(given)
+
+
+DOTS = st.lists(st.tuples(st.sampled_from("ab"), st.integers(1, 12)), max_size=20)
+
+
+def context_of(dots):
+    return reduce(lambda context, dot: context.plus(*dot), dots, Context())
+
+
+@given(mine=DOTS, theirs=DOTS)
+def test_a_context_with_many_runs_is_the_set_of_its_dots_and_travels(mine, theirs):
+    one, other = context_of(mine), context_of(theirs)
+    assert {(writer, n) for writer in "ab" for n in range(1, 14) if one.has(writer, n)} == set(mine)
+    assert (one <= other) == (set(mine) <= set(theirs))
+    assert (one == other) == (set(mine) == set(theirs))
+    assert one.joined(other) == context_of(sorted({*mine, *theirs}))
+    assert msgspec.msgpack.decode(msgspec.msgpack.encode(one), type=Context) == one
+
+
+def test_a_context_that_was_stored_with_each_number_by_itself_is_read():
+    stored = msgspec.convert([{"a": 1}, {"a": [3, 4, 5]}, (0, "")], Context)
+    assert [stored.has("a", number) for number in range(1, 7)] == [True, False, True, True, True, False]
+    assert stored.plus("a", 6) == Context({"a": 1}, {"a": [(3, 6)]})
+    assert stored.plus("a", 2) == Context({"a": 5})

@@ -19,8 +19,8 @@ says what it was published with.
 
 from __future__ import annotations
 
-from bisect import insort
-from collections.abc import Callable
+from bisect import bisect_left, insort
+from collections.abc import Callable, Sequence
 from heapq import nsmallest
 from typing import ClassVar, TypeAlias
 
@@ -38,6 +38,9 @@ Order: TypeAlias = tuple[Micros, PeerName]
 
 Plain: TypeAlias = LWW | Atomic
 
+Run: TypeAlias = int | tuple[int, int]
+"""A number, or the first and the last of several in a row."""
+
 NEVER: Order = (0, "")
 
 ADDS = -1
@@ -52,7 +55,8 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
     upto
         Per writer: all its dots up to this number.
     beyond
-        Per writer: the numbers of its further dots, in order; none of them continues ``upto``.
+        Per writer: the numbers of its further dots, in order and with a gap before each run. A session that
+        has missed one write of a key, and goes on writing, has one run that grows.
     plain
         All plain writes up to this one.
 
@@ -60,15 +64,17 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
     --------
     >>> Context().plus("e1", 2).plus("e1", 1)
     Context(upto={'e1': 2}, beyond={}, plain=(0, ''))
+    >>> Context().plus("e1", 3).plus("e1", 7).plus("e1", 4).plus("e1", 5).beyond
+    {'e1': [(3, 5), 7]}
     """
 
     upto: dict[PeerName, int] = {}
-    beyond: dict[PeerName, list[int]] = {}
+    beyond: dict[PeerName, list[Run]] = {}
     plain: Order = NEVER
 
     def has(self, writer: PeerName, number: int) -> bool:
         """Whether a dot is in it."""
-        return number <= self.upto.get(writer, 0) or number in self.beyond.get(writer, ())
+        return number <= self.upto.get(writer, 0) or _covers(self.beyond.get(writer, ()), number)
 
     def plus(self, writer: PeerName, number: int) -> Context:
         """The same with one dot more."""
@@ -81,15 +87,14 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
         if self <= other:
             return other
         upto: dict[PeerName, int] = {}
-        beyond: dict[PeerName, list[int]] = {}
+        beyond: dict[PeerName, list[Run]] = {}
         parts = (self.upto, other.upto, self.beyond, other.beyond)
         for writer in sorted({writer: None for part in parts for writer in part}):
             top = max(self.upto.get(writer, 0), other.upto.get(writer, 0))
-            for number in sorted({*self.beyond.get(writer, ()), *other.beyond.get(writer, ())}):
-                if number == top + 1:
-                    top = number
-                elif number > top:
-                    beyond.setdefault(writer, []).append(number)
+            if writer in self.beyond or writer in other.beyond:
+                top, runs = _gathered(top, [*self.beyond.get(writer, ()), *other.beyond.get(writer, ())])
+                if runs:
+                    beyond[writer] = runs
             if top:
                 upto[writer] = top
         return Context(upto, beyond, max(self.plain, other.plain))
@@ -101,8 +106,9 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
             if number > upto.get(writer, 0):
                 return False
         for writer, more in self.beyond.items():
-            for number in more:
-                if not other.has(writer, number):
+            if more and _last(more[-1]) > (top := upto.get(writer, 0)):
+                theirs = other.beyond.get(writer, ())
+                if not all(_last(run) <= top or _covers(theirs, run) for run in set(more).difference(theirs)):
                     return False
         return self.plain <= other.plain
 
@@ -114,6 +120,31 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
 
 
 EMPTY = Context()
+
+
+def _first(run: Run) -> int:
+    return run if isinstance(run, int) else run[0]
+
+
+def _last(run: Run) -> int:
+    return run if isinstance(run, int) else run[1]
+
+
+def _covers(runs: Sequence[Run], run: Run) -> bool:
+    index = bisect_left(runs, _last(run), key=_last)
+    return index < len(runs) and _first(runs[index]) <= _first(run)
+
+
+def _gathered(top: int, runs: list[Run]) -> tuple[int, list[Run]]:
+    """The numbers up to ``top`` and those of some runs, as ``upto`` and ``beyond`` have them."""
+    spans = [[0, top]]
+    for first, last in sorted([(run, run) if isinstance(run, int) else run for run in runs]):
+        span = spans[-1]
+        if first > span[1] + 1:
+            spans.append([first, last])
+        elif last > span[1]:
+            span[1] = last
+    return spans[0][1], [first if first == last else (first, last) for first, last in spans[1:]]
 
 
 class Sibling(msgspec.Struct, array_like=True, frozen=True):
@@ -140,7 +171,7 @@ class Causal(Lattice, tag="causal", frozen=True, array_like=True):
         kept = []
         for one in self.siblings:  # there may be many, and mostly one comes: nothing is sorted again
             writer, number = one.writer, one.number
-            if number > upto.get(writer, 0) and number not in beyond.get(writer, ()):
+            if number > upto.get(writer, 0) and not (writer in beyond and _covers(beyond[writer], number)):
                 kept.append(one)
                 continue
             twin = theirs.pop((writer, number), None)
