@@ -12,7 +12,6 @@ from cloudburst_nb.display.html import faint
 from cloudburst_nb.display.preview import preview
 from cloudburst_nb.display.stores import CUT, Meeting, Row, Version, plain, whole
 from cloudburst_nb.errors import CloudburstError, KeyNotFound, LatticeMismatch
-from cloudburst_nb.storing import is_shown
 from cloudburst_runtime.lattices.wrap import reveal
 
 if TYPE_CHECKING:
@@ -28,25 +27,21 @@ TEXT_ROWS_MAX = 200
 
 
 class Store:
-    """The keys of a store, as a table; made by `cloudburst_nb.browse`.
-
-    Attributes
-    ----------
-    is_cut
-        Whether there were more keys than `rows` gave last.
-    """
+    """The keys of a store, as a table; made by `cloudburst_nb.browse`."""
 
     def __init__(self, client: Keys, prefix: str = "") -> None:
         self.client = client
         self.prefix = prefix
-        self.is_cut = False
 
     def rows(self) -> list[Row]:
         """The keys, with what is known of them: the first `KEYS_MAX` at most."""
+        return self.listing()[0]
+
+    def listing(self) -> tuple[list[Row], bool]:
+        """The `rows`, and whether there are more keys."""
         reply = self.client._keys(self.prefix, LOOK_S, KEYS_MAX + 1)
-        self.is_cut = len(reply.keys) > KEYS_MAX
         mine = {self.client.name: "this notebook"}
-        return [
+        rows = [
             Row(
                 key,
                 reply.lattices[index],
@@ -56,8 +51,8 @@ class Store:
                 reply.replicas[index],
             )
             for index, key in enumerate(reply.keys[:KEYS_MAX])
-            if is_shown(key, self.prefix)
         ]
+        return rows, len(reply.keys) > KEYS_MAX
 
     def whole(self, row: Row, at: int) -> str:
         """A key with its versions, and with all values that lie side by side, as HTML."""
@@ -98,7 +93,7 @@ class Store:
             return faint(str(error))
 
     def __repr__(self) -> str:
-        rows = self.rows()
+        rows, is_cut = self.listing()
         lines = [["key", "lattice", "size", "versions", "replicas", "cached by"]]
         lines += [_line(row) for row in rows[:TEXT_ROWS_MAX]]
         widths = [max(len(line[column]) for line in lines) for column in range(len(lines[0]))]
@@ -108,12 +103,13 @@ class Store:
         ]
         if len(rows) > TEXT_ROWS_MAX:
             shown.append(f"… and {len(rows) - TEXT_ROWS_MAX:,} more")
-        if self.is_cut:
+        if is_cut:
             shown.append(CUT)
         return "\n".join(shown) if rows else "no keys"
 
     def _repr_html_(self) -> str:
-        return plain(self.rows(), self.prefix, self.is_cut)
+        rows, is_cut = self.listing()
+        return plain(rows, self.prefix, is_cut)
 
     def _ipython_display_(self) -> None:
         from cloudburst_nb.widgets.cards import StoreCard

@@ -15,7 +15,7 @@ from cloudburst_nb.history import Version, versions_of
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_nb.sessions import current, level_of
 from cloudburst_runtime import messages
-from cloudburst_runtime.anna.results import RESULTS_PREFIX, is_users
+from cloudburst_runtime.anna.results import is_shown
 from cloudburst_runtime.config import waits_for_disk
 from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.lattices.custom import kind_of
@@ -307,17 +307,12 @@ class Keys(Connection):
         return Store(self, prefix)
 
     def _keys(self, prefix: str, timeout: float | None = 60.0, limit: int = 0) -> messages.KeysReply:
-        """All that is known of the first ``limit`` keys, or of all; also of those that are not `is_shown`."""
+        """All that is known of the first ``limit`` keys that users are shown; 0: of all keys."""
         check_prefix(prefix)
         reply: messages.KeysReply = self._shell.ask(
             lambda req: messages.Keys(req, prefix, limit=limit), timeout=timeout
         )
         return reply
-
-
-def is_shown(key: str, prefix: str) -> bool:
-    """Whether a key is listed for this prefix: those of results are if it asks for them."""
-    return is_users(key) or prefix.startswith(RESULTS_PREFIX)
 
 
 def _refuse_futures(key: object) -> None:

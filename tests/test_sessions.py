@@ -57,7 +57,7 @@ def test_what_a_session_remembers_is_bounded():
 
 def test_what_a_call_was_given_counts_for_its_writes_in_every_step_and_is_not_what_it_has_seen():
     caller = Session("sk", seen={"key": (0, Context({"c1": 2})), "ü": (5, Context({"c1": 1}))})
-    first, last = sessions.begun(sessions.given(caller)), Session("sk")
+    first, last = sessions.begun(sessions.handed_on(caller)), Session("sk")
     sessions.see(first, "key", causal({"e1": 3}))
     sessions.see(first, "ü", causal({"e1": 4}))
     sessions.join(last, first)

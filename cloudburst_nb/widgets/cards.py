@@ -211,12 +211,14 @@ class StoreCard(Simple):
 
     def html(self) -> str:
         began = time.monotonic()
-        rows = self.store.rows()
-        self.period_s = max(StoreCard.period_s, (time.monotonic() - began) / LISTING_SHARE)
+        try:
+            rows, is_cut = self.store.listing()
+        finally:
+            self.period_s = max(StoreCard.period_s, (time.monotonic() - began) / LISTING_SHARE)
         self.state.page = min(self.state.page, pages(len(found(rows, self.state))) - 1)
         chosen = next((row for row in rows if row.key == self.state.chosen), None)
         detail = self.store.whole(chosen, self.state.at) if chosen is not None else ""
-        return browser(rows, self.store.prefix, self.state, detail, self.store.is_cut)
+        return browser(rows, self.store.prefix, self.state, detail, is_cut)
 
     def still(self) -> str:
         return self.store._repr_html_()

@@ -277,8 +277,8 @@ class Session(Wire):
         What an earlier attempt has written, if that was published: ``due`` may have later writes of its keys.
     noted
         The transactions of which something was read, by their stamps and writers: all their keys are ``due``.
-    given
-        What the caller had ``seen`` before, packed (`anna.sessions.given`).
+    seen_before
+        What the caller had seen, if that is not in ``seen``: packed (`anna.sessions.handed_on`).
     """
 
     level: str
@@ -293,7 +293,7 @@ class Session(Wire):
     beside: list[PeerName] = []
     committed: dict[str, Due] | None = None
     noted: dict[tuple[Micros, PeerName], None] = {}
-    given: bytes = b""
+    seen_before: bytes = b""
 
 
 WAITS = (False, None, True)
@@ -813,7 +813,7 @@ class Delete(Wire, tag=44):
 class Keys(Wire, tag=45):
     """``bare``: only the keys are wanted, and the other lists of the answer are empty.
 
-    ``limit``: only the first so many are; 0: all.
+    ``limit``: only the first so many are, of those that users are shown (`anna.results.is_shown`); 0: all.
     """
 
     req: int

@@ -6,12 +6,14 @@ import re
 import subprocess
 import sys
 import time
+from types import SimpleNamespace
 
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import CallTimeout, FunctionNotFound
+from cloudburst_nb.widgets import cards
 from cloudburst_nb.widgets.cards import FunctionCard, StoreCard
 from tests.processes.watching import PATIENCE, eventually
 from tests.showing import named, pictures, read
@@ -179,6 +181,26 @@ def test_of_very_many_keys_the_store_shows_the_first_and_says_so(client: Client,
     assert all(
         "there are more" in each for each in (repr(store), store._repr_html_(), StoreCard(store).html())
     )
+
+
+def test_records_of_atomic_calls_are_not_among_the_first_keys(client: Client, monkeypatch) -> None:
+    write = cb.function(lambda cloudburst: cloudburst.put("written/at last", 1), name="at_last")
+    with cb.session("atomic"):
+        cb.gather([write() for _ in range(3)])
+    assert len(cb.browse("result/").rows()) >= 3
+    keys = cb.keys()
+    monkeypatch.setattr("cloudburst_nb.browsing.KEYS_MAX", len(keys))
+    rows, is_cut = cb.browse().listing()
+    assert ([row.key for row in rows], is_cut) == (keys, False)
+
+
+def test_a_store_that_is_slow_to_list_its_keys_is_asked_less_often(client: Client, monkeypatch) -> None:
+    card = StoreCard(cb.browse("nothing/"))
+    monkeypatch.setattr(cards, "time", SimpleNamespace(monotonic=iter([0.0, 1.0, 5.0, 5.01]).__next__))
+    card.html()
+    assert card.period_s == 20.0
+    card.html()
+    assert card.period_s == 2.0
 
 
 def test_the_store_shows_the_history_of_a_key_and_what_the_last_writer_dropped(client: Client) -> None:

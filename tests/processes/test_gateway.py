@@ -130,6 +130,15 @@ def test_a_client_that_does_not_read_is_not_read_for(gateway, ticket, tmp_path):
     peer.close()
 
 
+def test_more_frames_than_are_taken_in_a_turn_arrive_though_nothing_follows(gateway, ticket, monkeypatch):
+    monkeypatch.setattr(gateway_module, "FRAMES_PER_TURN_MAX", 1)
+    context, dealer = slow_client(ticket)
+    for channel in range(500):
+        dealer.send_multipart([b"X", b"%d" % channel])
+    eventually(lambda: len(gateway.heard) == 501)
+    context.destroy(linger=0)
+
+
 def slow_client(ticket):
     context = zmq.Context()
     dealer = context.socket(zmq.DEALER)

@@ -441,3 +441,15 @@ def test_a_lattice_of_one_s_own():
     assert cb.get("levels/own").text == "seven.."
     with pytest.raises(LatticeMismatch):
         cb.put("levels/own", 3)
+
+
+def test_a_call_tells_sessions_that_are_within_each_other_what_the_others_have_seen():
+    nothing = cb.function(lambda: None, name="nothing")
+    outer, inner = cb.session("sk"), cb.session("sk")
+    with inner:
+        cb.put("within/key", "old")
+    with outer:
+        with inner:
+            nothing().get(LIMIT)
+        cb.put("within/key", "new")
+    assert cb.get("within/key", siblings=True) == ["new"]

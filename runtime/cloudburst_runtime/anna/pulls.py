@@ -220,7 +220,7 @@ def merged_keys(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply
     for reply in replies:
         for index, key in enumerate(reply.keys):
             known = found.get(key)
-            if known is None:
+            if known is None:  # beyond the limit, as all that follow
                 break
             known.lattice, known.size = reply.lattices[index], reply.sizes[index]
             known.readers.update(dict.fromkeys(reply.readers[index]))

@@ -28,6 +28,7 @@ from cloudburst_runtime.anna.entrusted import KINDS, Entrusted
 from cloudburst_runtime.anna.keeper import Keeper
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.records import Records
+from cloudburst_runtime.anna.results import is_shown
 from cloudburst_runtime.anna.stored import Change, Cold, Stored, compact, type_of
 from cloudburst_runtime.anna.watches import PARKED_MAX, Watches
 from cloudburst_runtime.config import Config
@@ -489,8 +490,12 @@ class ReplicaCore:
 
     def _keys(self, peer: PeerName, keys: Keys) -> list[Effect]:
         live = self.records.live
-        found = [key for key in live if key.startswith(keys.prefix)] if keys.prefix else live
-        names = heapq.nsmallest(keys.limit, found) if keys.limit else sorted(found)
+        prefix = keys.prefix
+        found = [key for key in live if key.startswith(prefix)] if prefix else live
+        if keys.limit:
+            names = heapq.nsmallest(keys.limit, [key for key in found if is_shown(key, prefix)])
+        else:
+            names = sorted(found)
         if keys.bare:
             return [Send(peer, KeysReply(keys.req, names, [], [], [], [], []))]
         kinds = [type_of(lattice) for key in names if (lattice := live[key].lattice) is not None]

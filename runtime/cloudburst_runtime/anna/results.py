@@ -48,6 +48,11 @@ def is_users(key: str) -> bool:
     return not key.startswith(RESULTS_PREFIX) or not (is_result(key) or is_record(key))
 
 
+def is_shown(key: str, prefix: str) -> bool:
+    """Whether users find a key among those with this prefix: those of results if it asks for them."""
+    return is_users(key) or prefix.startswith(RESULTS_PREFIX)
+
+
 class Results:
     """The results in one store.
 

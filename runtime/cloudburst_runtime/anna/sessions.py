@@ -24,7 +24,7 @@ _by_key = msgpack.Decoder(dict[str, Raw])
 _of_key = msgpack.Decoder(tuple[Micros, Context])
 
 
-def given(session: Session) -> Session:
+def handed_on(session: Session) -> Session:
     """What a call is given of its caller's session.
 
     Of all that the caller has seen, a call needs only what concerns the keys that it writes. So that travels
@@ -32,17 +32,17 @@ def given(session: Session) -> Session:
 
     Examples
     --------
-    >>> session = given(Session("sk", seen={"k": (0, Context({"c1": 2}))}))
+    >>> session = handed_on(Session("sk", seen={"k": (0, Context({"c1": 2}))}))
     >>> session.seen, terms(session, "k", {}, {}).seen
     ({}, Context(upto={'c1': 2}, beyond={}, plain=(0, '')))
     """
-    return replace(session, seen={}, given=msgpack.encode(session.seen)) if session.seen else session
+    return replace(session, seen={}, seen_before=msgpack.encode(session.seen)) if session.seen else session
 
 
 def begun(session: Session) -> Session:
     """A session that goes on from ``session``, to be changed."""
     mine = Session(session.level, session.home)
-    mine.given = session.given
+    mine.seen_before = session.seen_before
     if session.seen:
         mine.seen = dict(session.seen)
     if session.fixed:
@@ -70,7 +70,7 @@ def join(session: Session, other: Session) -> None:
     """
     for key, (generation, writes) in other.seen.items():
         _see(session, key, generation, writes)
-    session.given = session.given or other.given
+    session.seen_before = session.seen_before or other.seen_before
     for key, write in other.writes.items():
         session.writes[key] = session.writes[key].merge(write) if key in session.writes else write
     session.waits = max(session.waits, other.waits)
@@ -114,8 +114,8 @@ def see(session: Session, key: str, entry: Entry) -> None:
 def terms(session: Session | None, key: str, deps: Vector, known: Vector) -> Terms:
     """What a write of the key by this session comes with, if its writer may have known of ``known``."""
     seen = None if session is None else session.seen.get(key)
-    if session is not None and key.encode() in session.given:
-        packed = _by_key.decode(session.given).get(key)
+    if session is not None and key.encode() in session.seen_before:  # else it is no key there, as mostly
+        packed = _by_key.decode(session.seen_before).get(key)
         if packed is not None:
             seen = _joined(seen, *_of_key.decode(packed))
     return Terms(deps, known=known) if seen is None else Terms(deps, *seen, known=known)

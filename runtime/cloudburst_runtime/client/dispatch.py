@@ -298,7 +298,9 @@ def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Ve
         begun.start, begun.beside = floor, beside
     if call.due:
         begun.due = sessions.latest(begun.due, call.due)
-    return sessions.given(begun)
+    if call.session is not None and call.session.is_within:  # what comes back tells each of the others' past
+        return begun
+    return sessions.handed_on(begun)
 
 
 def _beside(held: Held, schedule: list[PeerName]) -> list[PeerName]:

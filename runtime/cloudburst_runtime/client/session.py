@@ -78,6 +78,11 @@ class ClientSession:
         return inner
 
     @property
+    def is_within(self) -> bool:
+        """Whether there are other sessions around it."""
+        return bool(self._around)
+
+    @property
     def floor(self) -> Vector:
         """The changes that its reads must include."""
         floor = self._seen.floor

@@ -56,7 +56,8 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
         Per writer: all its dots up to this number.
     beyond
         Per writer: the numbers of its further dots, in order and with a gap before each run. A session that
-        has missed one write of a key, and goes on writing, has one run that grows.
+        has missed one write of a key, and goes on writing, has one run that grows. In what was stored before
+        there were runs, numbers follow each other: then ``<=`` may deny what holds, which costs a merge.
     plain
         All plain writes up to this one.
 

@@ -118,9 +118,9 @@ class Gateway:
         self._router.bind(config.listen)
         self._write_ticket(client_secret)
         self._chunk = memoryview(bytearray(CHUNK_BYTES))
-        self._asks, self._warns = zeromq.descriptor(self._zap), zeromq.descriptor(self._monitor)
+        self._zap_fd, self._monitor_fd = zeromq.descriptor(self._zap), zeromq.descriptor(self._monitor)
         self._poller = select.poll()
-        for fd in (supervisor.fileno(), zeromq.descriptor(self._router), self._asks, self._warns):
+        for fd in (supervisor.fileno(), zeromq.descriptor(self._router), self._zap_fd, self._monitor_fd):
             self._poller.register(fd, select.POLLIN)
 
     def _make_router(self, address: str, secret: bytes, silence_ms: int) -> zmq.Socket[bytes]:
@@ -163,8 +163,7 @@ class Gateway:
                 self._serve(fd, flags)
             if self.stuck:
                 self._retry()
-            if self.look_at:
-                self._look()
+            self._look()
             if self.attention.due is not None:
                 self._look_who_reads()
         self._finish()
@@ -194,9 +193,9 @@ class Gateway:
                 self._flush(fd)
             if flags & ~select.POLLOUT:
                 self._read(fd)
-        elif fd == self._asks:
+        elif fd == self._zap_fd:
             self._answer_zap()
-        elif fd == self._warns:
+        elif fd == self._monitor_fd:
             self._note_departures()
         elif fd in self.listeners:
             self._handle(Called(self.listeners[fd][0]))
@@ -220,7 +219,7 @@ class Gateway:
 
     def _look(self) -> None:
         """Say nothing to each client: ZeroMQ refuses that for those who are gone."""
-        if self.look_at[0] > time.monotonic():
+        if not self.look_at or self.look_at[0] > time.monotonic():
             return
         while self.look_at and self.look_at[0] <= time.monotonic():
             self.look_at.pop(0)

@@ -141,9 +141,9 @@ class RemoteHub(Hub):
         self._numbers = itertools.count(1)
         self._doubted: dict[Channel, None] = {}
         self._monitor = self._socket.get_monitor_socket(sum(_ENDED))
-        self._told, self._warned = zeromq.descriptor(self._socket), zeromq.descriptor(self._monitor)
-        self._poller.add(self._told)
-        self._poller.add(self._warned)
+        self._socket_fd, self._monitor_fd = zeromq.descriptor(self._socket), zeromq.descriptor(self._monitor)
+        self._poller.add(self._socket_fd)
+        self._poller.add(self._monitor_fd)
         try:
             self._socket.connect(ticket.address)
             self.config = self._greet()
@@ -278,9 +278,9 @@ class RemoteHub(Hub):
         events: list[Any] = []
         why = ""
         for fd, _ in ready:
-            if fd == self._warned:
+            if fd == self._monitor_fd:
                 why = self._monitored()  # first: what was sent before the connection ended is there by now
-            elif fd != self._told:
+            elif fd != self._socket_fd:
                 self._other(fd, events)
         while (frames := zeromq.receive(self._socket)) is not None:
             self._take(frames, events)

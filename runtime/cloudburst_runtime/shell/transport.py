@@ -286,9 +286,8 @@ class Hub:
             self._flush_later(connection)
 
     def _send_long(self, connection: Connection, body: bytes) -> None:
-        if self._batches is not None:  # those were first
-            self.end_batch()
-            self.begin_batch()
+        if self._batches is not None:
+            self._send_batch()
         if not connection.send_long(body):
             self.drop(connection, "the connection broke")
         elif connection.out:
@@ -374,13 +373,17 @@ class Hub:
         """Let a message wait for the end of the batch; False if it is to go now, after those before it."""
         assert self._batches is not None
         if len(data) > BATCHED_BYTES_MAX:
-            self.end_batch()
-            self.begin_batch()
+            self._send_batch()
             return False
         if not connection.batch:
             self._batches.append(connection)
         connection.batch.append(data)
         return True
+
+    def _send_batch(self) -> None:
+        """Send what waits, since something is not to overtake it; what follows waits again."""
+        self.end_batch()
+        self.begin_batch()
 
     def end_batch(self) -> None:
         """Send what has waited since `begin_batch`."""

@@ -165,7 +165,7 @@ def take_over(
     """What `shell.disks` does before a store serves; without ``estates``, all that stores have left."""
     for name in [each for each in world.disks if each != replica.name] if estates is None else estates:
         if name in world.disks:
-            _write(disk, replica, _pieces(world, disk, replica, world.disks[name], estates is None))
+            _write(disk, replica, _units(world, disk, replica, world.disks[name], estates is None))
             del world.disks[name]
             world.met["begun with several" if estates is None else "taken over"] += 1
 
@@ -176,15 +176,13 @@ def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...],
     assert disk is not None
     replica = ReplicaCore(world.config, name)
     for estate in [estate for estate in estates if estate in world.disks]:
-        pieces = list(_pieces(world, disk, replica, world.disks[estate], False))
-        _write(disk, replica, islice(pieces, int(share * len(pieces))))
-        world.met["died taking over"] += bool(pieces)
+        units = list(_units(world, disk, replica, world.disks[estate], False))
+        _write(disk, replica, islice(units, int(share * len(units))))
+        world.met["died taking over"] += bool(units)
         return
 
 
-def _pieces(
-    world: World, disk: Disk, replica: ReplicaCore, left: Disk, anew: bool
-) -> Iterator[list[Persist]]:
+def _units(world: World, disk: Disk, replica: ReplicaCore, left: Disk, anew: bool) -> Iterator[list[Persist]]:
     read_own, read_left = partial(_read, disk), partial(_read, left)
     found = _found(left) if anew else recover(left.records())
     return written(replica, world.mutant.take_over(replica.records, read_own, found, read_left))
@@ -197,8 +195,8 @@ def _found(disk: Disk) -> Recovered:
     return found
 
 
-def _write(disk: Disk, replica: ReplicaCore, pieces: Iterable[list[Persist]]) -> None:
-    for persists in pieces:
+def _write(disk: Disk, replica: ReplicaCore, units: Iterable[list[Persist]]) -> None:
+    for persists in units:
         replica.keeper.logs.write(disk, {each.place: each.record for each in persists}, {})
     disk.sync(disk.written)
 
