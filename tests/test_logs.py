@@ -14,10 +14,10 @@ from cloudburst_runtime.anna.durable import key_of, recover, unpack
 from cloudburst_runtime.anna.estates import come_back
 from cloudburst_runtime.anna.journal import TIMER
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.effects import Persist, Received, Send, Timer
 from cloudburst_runtime.lattices import AnyLattice, below, lub
 from cloudburst_runtime.lattices.wrap import delta, reveal
-from cloudburst_runtime.messages import Delete, Entry, Failed, Put, PutReply
+from cloudburst_runtime.messages import Delete, Entry, Failed, Get, Put, PutReply
 from tests.test_records import Disk, Store
 
 CONFIG = Config(state_dir="somewhere", history_max=3, history_bytes_max=2_000)
@@ -94,6 +94,42 @@ def test_what_another_store_sends_is_added_too() -> None:
         each for each in store.replica.absorb("k", Entry(0, element({"far"}), {"s2": 1})) if each.record
     ]
     assert written.growth.part == element({"far"})
+
+
+def test_what_another_store_has_from_before_a_deletion_is_neither_added_nor_told_to_caches() -> None:
+    disk = Disk()
+    store = Store(disk, CONFIG)
+    store.ask(Delete, "k", 5)
+    for value in (WORDS, {0}, {1}):
+        store.ask(Put, "k", element(value), 5)
+    store.journal.handle(Received("e1", Get(1, ["k"], watch=True)), 0.0)
+    effects = store.replica.absorb("k", Entry(0, element({"deleted"}), {"s2": 1}))
+    [told] = [each.message.entry for each in effects if type(each) is Send]
+    assert "deleted" not in reveal(told.lattice)
+    written = [each for each in effects if type(each) is Persist]
+    growth = {each.place: each.growth for each in written if each.growth}
+    store.replica.keeper.logs.write(disk, {each.place: each.record for each in written}, growth)
+    assert reveal(Store(disk, CONFIG).get("k")) == WORDS | {0, 1}
+
+
+@pytest.mark.parametrize("restart", [False, True])
+def test_a_value_that_has_shrunk_gives_its_room_back(restart: bool) -> None:
+    disk = CountingDisk()
+    store = Store(disk, CONFIG)
+    store.ask(Put, "k", element({"large": bytes(1_000_000), "rest": bytes(10_000)}, "map"))
+    store.ask(Put, "k", element({"more": 1}, "map", 2))
+    store = Store(disk, CONFIG) if restart else store
+    store.ask(Put, "k", element({"large": None}, "map", 3))
+    assert disk.nbytes < 15_000
+    assert reveal(Store(disk, CONFIG).get("k")) == {"large": None, "rest": bytes(10_000), "more": 1}
+
+
+def test_a_log_has_only_so_many_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(logs, "PIECES_MAX", 5)
+    disk = Disk()
+    grown(disk, puts=7)
+    assert len(pieces(disk)) == 2
+    assert reveal(Store(disk, CONFIG).get("k")) == WORDS | set(range(7))
 
 
 def test_a_value_that_may_be_an_earlier_version_is_written_whole() -> None:

@@ -220,6 +220,23 @@ def test_a_put_that_brings_nothing_new_is_refused_with_the_one_that_includes_it(
     assert store.replica.key_count == 0
 
 
+@pytest.mark.parametrize("stamp", [5, 4], ids=["the same", "an earlier one"])
+def test_it_is_refused_also_if_there_is_room_by_its_turn(stamp: int) -> None:
+    store = Store(Disk())
+    store.put("other", 1, "a" * 3_000)
+    store.disk.bytes_max = sum(map(len, store.disk.data.values()))
+    asked = {
+        "c1": Put(1, "k", LWW(5, "c1", encode("b"))),
+        "c2": Delete(1, "other", 9),
+        "c3": Put(1, "k", LWW(stamp, "c1", encode("b"))),
+        "c4": Put(1, "large", LWW(5, "c4", encode("c" * 9_000))),
+    }
+    effects = store.journal.handle_all([Received(*each) for each in asked.items()], 0.0)
+    answers = {effect.peer: type(effect.message) for effect in effects if type(effect) is Send}
+    assert answers == {"c1": Failed, "c2": PutReply, "c3": Failed, "c4": Failed}
+    assert (store.replica.key_count, Store(store.disk).replica.key_count) == (0, 0)
+
+
 OPERATIONS = st.lists(
     st.tuples(st.sampled_from(["put", "delete", "again"]), st.sampled_from("abcde"), st.integers(0, 900)),
     max_size=40,

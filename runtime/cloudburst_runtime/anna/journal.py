@@ -222,14 +222,15 @@ class Journal:
     def _one_by_one(self, groups: list[_Group], now: Millis) -> list[Any]:
         """The batch cannot be written: write what can be, in order; the rest is taken back, in reverse."""
         failed: list[tuple[int, Unwritten]] = []
+        lost: dict[bytes, Failure] = {}
         waiting, self._staged = self._staged, {}
         self._refused.update(self._write_most(_by_key(waiting)))
         for index, group in enumerate(groups):
             if not group.persists:
                 continue
-            moved = any(persist.moved for persist in group.persists)
-            failure = self._write({persist.place: persist.record for persist in group.persists}, moved)
+            failure = self._write_group(group.persists, lost)
             if failure is not None:
+                lost.update((persist.place, failure) for persist in group.persists if not persist.again)
                 event = None if all(persist.spare for persist in group.persists) else group.event
                 failed.append((index, Unwritten(event, group.persists, failure)))
         self._grown.clear()
@@ -242,6 +243,14 @@ class Journal:
         if self._refused and not self._armed:
             groups.append(self._later(now))
         return [effect for group in groups for effect in group.effects]
+
+    def _write_group(self, persists: list[Persist], lost: dict[bytes, Failure]) -> Failure | None:
+        """Write what one event persists, unless it waits for something that is to be taken back."""
+        for persist in persists:
+            if persist.again and persist.place in lost:
+                return lost[persist.place]
+        moved = any(persist.moved for persist in persists)
+        return self._write({persist.place: persist.record for persist in persists}, moved)
 
 
 def _by_key(changes: dict[bytes, Any]) -> list[dict[bytes, Any]]:

@@ -79,7 +79,7 @@ class Keeper:
         self._whole_bytes_max = config.history_bytes_max
         self._used: dict[str, None] = {}
         self._heavy: dict[str, None] = {}
-        """The keys that may have a value in memory that could leave it, the oldest first: there may be
+        """The keys that have a value in memory that could leave it, the oldest first: there may be
         millions of others, which are small or have left."""
         self._written: dict[bytes, None] = {}  # without a state_dir: the places that are on disk
         self._damaged: dict[str, list[bytes]] = {}
@@ -132,9 +132,9 @@ class Keeper:
         key, record = change.key, change.record
         self.unreadable.pop(key, None)
         self._full = False
-        if record.nbytes >= tiers.DEMOTED_BYTES_MIN:
+        if record.nbytes >= tiers.DEMOTED_BYTES_MIN and type(record.lattice) is not Cold:
             self._heavy[key] = None
-        elif record.lattice is None or change.beside:
+        elif key in self._heavy or change.beside:
             self._weigh(key)
         effects: list[Persist] = []
         if self._durable:
@@ -259,34 +259,40 @@ class Keeper:
             return []
         effects: list[Persist] = []
         before = self._records.warm_bytes
+        demoted = []
         for key, version in self._earlier():
             if before - self._records.warm_bytes >= wanted:
                 break
             effects += self._demote(key, version, undo, moved)
+            demoted.append(key)
         left = wanted - (before - self._records.warm_bytes)
         for key in tiers.coldest(self._current(), self._used, left):
             effects += self._demote(key, self._records.live[key], undo, moved)
+            demoted.append(key)
         self._used.clear()
-        for key in list(self._heavy):
+        for key in demoted:
             self._weigh(key)
         return effects
 
     def _weigh(self, key: str) -> None:
-        if any(map(_is_heavy, self._records.versions(key))):
+        record = self._records.live.get(key)
+        if record is not None and (_is_heavy(record) or any(map(_is_heavy, self._records.past.get(key, ())))):
             self._heavy[key] = None
         else:
             self._heavy.pop(key, None)
 
     def _earlier(self) -> Iterator[tuple[str, Stored]]:
-        for key in self._heavy:
-            for version in list(self._records.past.get(key, ())):
+        past = self._records.past
+        for key in filter(past.__contains__, self._heavy):
+            for version in list(past[key]):
                 if _is_heavy(version) and self._may_leave(key, version):
                     yield key, version
 
     def _current(self) -> Iterator[tuple[str, int]]:
+        live = self._records.live
         for key in self._heavy:
-            record = self._records.live[key]
-            if _is_heavy(record) and self._may_leave(key, record):
+            record = live[key]
+            if type(record.lattice) is not Cold and (not self._full or self._may_leave(key, record)):
                 yield key, record.nbytes
 
     def _may_leave(self, key: str, version: Stored) -> bool:

@@ -5,8 +5,9 @@ whole value (as in `deltas`). A log belongs to one version, and passes to the ne
 removes that one. What is known here changes only when a transaction was written; so a piece is added only to
 what is on disk, and a version that does not go on from there is written whole.
 
-A log begins anew once what was added to it is half as large as its first piece. So a change costs about three
-times what it brought, however large the value is, and a value takes half as much room again at most.
+A log begins anew once what was added to it is half as large as its first piece, or the value has lost a third
+of its size, or there are `PIECES_MAX` pieces. So a change costs about three times what it brought, and of a
+value of many megabytes its share of one rewrite; and a value takes about twice its room at most.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ from cloudburst_runtime.lattices.wrap import plain
 
 PIECE_BYTES = 512
 """What a piece counts for besides its bytes: to read and join it takes as long as to read so many."""
+PIECES_MAX = 4_096
+"""To read and join so many takes a fifteenth of a second."""
 
 
 class Storage(Protocol):
@@ -67,11 +70,13 @@ class Growth(NamedTuple):
 
 
 class _Log(NamedTuple):
-    """The log that began with the change ``first``: how many pieces it has, and how many bytes may follow."""
+    """The log that began with the change ``first``: how many pieces it has, how many bytes may follow, and
+    the most that its value has had."""
 
     first: int
     length: int
     room: int
+    nbytes: int
 
 
 def read(storage: Storage, place: bytes) -> Any:
@@ -139,7 +144,7 @@ class Logs:
                     first, length = lattice.log
                     sizes = {index: left.pop((log, index)) for log, index in list(left) if log == first}
                     if sizes:
-                        self._of[version_place(key, seq)] = _found(first, length, sizes)
+                        self._of[version_place(key, seq)] = _found(first, length, sizes, versions[seq].nbytes)
             if left:
                 strays[key] = [piece_place(key, first, index) for first, index in left]
         return strays
@@ -168,7 +173,7 @@ class Logs:
             if record is None or place not in grown or place in self._of:
                 packed[place] = None if record is None else pack(place, record)
                 continue
-            log, piece = _added(place, grown, ending) or _begun(place, record.lattice)
+            log, piece = _added(place, record.nbytes, grown, ending) or _begun(place, record.lattice)
             head = msgspec.structs.replace(
                 record, lattice=Cold(type_of(record.lattice), (log.first, log.length))
             )
@@ -184,32 +189,35 @@ class Logs:
         self._of.update(going_on)
 
 
-def _found(first: int, length: int, sizes: dict[int, int]) -> _Log:
+def _found(first: int, length: int, sizes: dict[int, int], nbytes: int) -> _Log:
     """A log of which a version has so many pieces, and of which these were found, by index."""
     if sorted(sizes) != list(range(length)):
-        return _Log(first, max(sizes) + 1, 0)
-    return _Log(first, length, sizes[0] // 2 - sum(sizes[index] + PIECE_BYTES for index in range(1, length)))
+        return _Log(first, max(sizes) + 1, 0, nbytes)
+    added = sum(sizes[index] + PIECE_BYTES for index in range(1, length))
+    return _Log(first, length, sizes[0] // 2 - added, nbytes)
 
 
 def _begun(place: bytes, whole: AnyLattice) -> tuple[_Log, bytes]:
     """A new log for the version at this place, and its first piece."""
     first = seq_of(place)
     piece = pack(piece_place(key_of(place), first, 0), plain(whole))
-    return _Log(first, 1, len(piece) // 2), piece
+    return _Log(first, 1, len(piece) // 2, whole.nbytes), piece
 
 
-def _added(place: bytes, grown: dict[bytes, Growth], ending: dict[bytes, _Log]) -> tuple[_Log, bytes] | None:
+def _added(
+    place: bytes, nbytes: int, grown: dict[bytes, Growth], ending: dict[bytes, _Log]
+) -> tuple[_Log, bytes] | None:
     """The log that this version can go on with, which is ``ending`` no more then, and its new piece."""
     key, parts = key_of(place), []
     while place in grown and place not in ending:
         place, part = grown[place]
         parts.append(part)
     log = ending.get(place)
-    if log is None:
+    if log is None or log.length >= PIECES_MAX or 3 * nbytes < 2 * log.nbytes:
         return None
     piece = pack(piece_place(key, log.first, log.length), plain(reduce(lub, reversed(parts))))
     room = log.room - len(piece) - PIECE_BYTES
     if room < 0:
         return None
     del ending[place]
-    return _Log(log.first, log.length + 1, room), piece
+    return _Log(log.first, log.length + 1, room, max(log.nbytes, nbytes)), piece

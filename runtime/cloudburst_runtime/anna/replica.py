@@ -338,11 +338,12 @@ class ReplicaCore:
 
     def _came_late(self, key: str, theirs: AnyLattice, sync: bool) -> list[Effect]:
         """A write that changes nothing, for what is there includes it, or is later."""
+        effects: list[Effect] = [*self.keeper.secured(key)] if sync else []
         if type(theirs) is LWW and type(self.records.live[key].lattice) is LWW:
             met = meetings.late(theirs, self.records.versions(key), self._history_max)
             if met is not None:
-                return [*self.keeper.changed(self.records.note(key, met), sync)]
-        return [*self.keeper.secured(key)] if sync else []
+                effects += self.keeper.changed(self.records.note(key, met), sync)
+        return effects
 
     def _delete(self, peer: PeerName, delete: Delete) -> list[Effect]:
         state = self.watches.peer(peer)
@@ -389,7 +390,8 @@ class ReplicaCore:
         if change is None:
             return []
         new = new and key in self.records.live
-        effects = self._changed(change, True, new, entry.lattice, moved=True)
+        part = entry.lattice if entry.generation == change.record.generation else None  # or it was deleted
+        effects = self._changed(change, True, new, part, moved=True)
         if self.records.warm_bytes > self._warm_bytes_max:
             effects += self.keeper.shrink(moved=True)
         return effects

@@ -31,6 +31,7 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
 from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -168,8 +169,8 @@ class StoreCore(Partner):
             self.absent.lose(event.peer)
         elif type(event) is Unwritten:
             return self._unwritten(event, now)
-        elif type(event) is Loaded:
-            self.reconciler.taken_back()
+        elif type(event) is Loaded and not all(type(each) is Stored for each in event.found.values()):
+            self.reconciler.taken_back()  # an earlier version takes the place of one that cannot be read
         return list(self.replica.handle(event, now))
 
     def _unwritten(self, event: Unwritten, now: Millis) -> Effects:
