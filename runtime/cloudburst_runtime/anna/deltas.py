@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from cloudburst_runtime.anna.past import Origin, origin
 from cloudburst_runtime.anna.records import Records
-from cloudburst_runtime.anna.stored import Change, Stored
+from cloudburst_runtime.anna.stored import Change, Cold, Stored
 from cloudburst_runtime.lattices import LWW, AnyLattice, lub
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import Vector, joined
@@ -139,4 +139,6 @@ class Deltas:
         record = self._records.live.get(key)
         if record is None or record.generation != entry.generation:
             return record is not None and record.generation > entry.generation
+        if type(record.lattice) is Cold:  # it cannot be read
+            return False
         return self._records.version(record).get(sender, 0) >= base

@@ -20,6 +20,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna.durable import Damaged, key_of
 from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
 from cloudburst_runtime.effects import Core, Load, Loaded, Persist, Send, SetTimer, Timer, Unwritten
@@ -140,7 +142,11 @@ class Journal:
                     sent.append(effect)
                 elif type(effect) is Load:
                     loads.append(effect)
-                elif not effect.again or self._lacking(effect.place) is not None:
+                elif effect.again:
+                    if (unwritten := self._lacking(effect.place)) is not None:
+                        persists.append(replace(effect, record=unwritten[effect.place]))
+                        self._batch[effect.place] = unwritten[effect.place]
+                else:
                     persists.append(effect)
                     self._batch[effect.place] = effect.record
                     if effect.growth is not None:

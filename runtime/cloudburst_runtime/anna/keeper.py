@@ -170,9 +170,9 @@ class Keeper:
         return Growth(version_place(change.key, before.seq), part)
 
     def secured(self, key: str) -> list[Persist]:
-        """What is to wait until the current version of a key is on disk, which it may not be yet."""
-        record = self._records.live[key]
-        return [Persist(version_place(key, record.seq), record, again=True)] if self._durable else []
+        """What is to wait until the current version of a key, or its deletion, is on disk."""
+        record = self._records.find(key) if self._durable else None
+        return [] if record is None else [Persist(version_place(key, record.seq), None, again=True)]
 
     def dropped(self, versions: Iterable[tuple[str, Stored]]) -> list[Persist]:
         """These versions are kept no more, for other stores have the key."""

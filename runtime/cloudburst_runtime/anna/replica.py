@@ -278,9 +278,10 @@ class ReplicaCore:
         if put.once and self.records.find(key) is not None:
             return [Send(peer, Failed(put.req, Failure(TAKEN, f"there is a key {key!r}, or was one")))]
         if put.generation < known:
-            return [self._acknowledge(peer, put.req, known, deleted=key in self.records.deleted)]
+            deleted = key in self.records.deleted
+            return [*self.keeper.secured(key), self._acknowledge(peer, put.req, known, deleted=deleted)]
         if put.made and self.records.is_deleted_after(key, put.made, put.generation):
-            return [self._acknowledge(peer, put.req, put.generation)]
+            return [*self.keeper.secured(key), self._acknowledge(peer, put.req, put.generation)]
         if is_lost(theirs):
             text = f"the store cannot reach the shared memory in which the value for key {key!r} lies"
             return [Send(peer, Failed(put.req, Failure(LOST, text)))]
@@ -349,7 +350,7 @@ class ReplicaCore:
         state = self.watches.peer(peer)
         done = state.deleted.get(delete.req)
         if done is not None:
-            return [self._acknowledge(peer, delete.req, done)]
+            return [*self.keeper.secured(delete.key), self._acknowledge(peer, delete.req, done)]
         try:
             self._check(delete.key, delete.stamp)
         except InvalidName as error:
@@ -401,7 +402,8 @@ class ReplicaCore:
         change = None if key in self.keeper.unreadable else self.records.lay(key, versions)
         if change is None:
             return []
-        effects: list[Effect] = [*self.keeper.changed(change, True, moved=True)]
+        effects: list[Effect] = [*self.keeper.secured(key)]  # if that is taken back, the one before must stay
+        effects += self.keeper.changed(change, True, moved=True)
         if self.records.warm_bytes > self._warm_bytes_max:
             effects += self.keeper.shrink(moved=True)
         return effects

@@ -18,7 +18,7 @@ from cloudburst_runtime.anna.withheld import Kept, Withheld
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.lattices.wrap import shared_bytes
-from cloudburst_runtime.messages import TAKEN, Delete, Failed, GetReply, Put, PutReply, Update
+from cloudburst_runtime.messages import TAKEN, Delete, Failed, Failure, GetReply, Put, PutReply, Update
 
 Effects = list[Any]
 
@@ -88,6 +88,16 @@ class Safety:
             else:
                 out.append(effect)
         return out
+
+    def refuse(self, key: str, seq: int, failure: Failure) -> Effects:
+        """A change was taken back: no write that was kept back for it is acknowledged."""
+        effects: Effects = []
+        for kept in self._withheld.take(key):
+            if (key, seq) in kept.shows and isinstance(kept.send.message, PutReply):
+                effects.append(Send(kept.send.peer, Failed(kept.send.message.req, failure)))
+            else:
+                self._withheld.add(kept)
+        return effects
 
     def release(self, key: str) -> Effects:
         """Give out what shows nothing any more that is not safe."""

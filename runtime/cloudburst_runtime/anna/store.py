@@ -31,7 +31,7 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
 from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
 from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.anna.stored import Stored
+from cloudburst_runtime.anna.stored import Change, Stored
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -177,13 +177,25 @@ class StoreCore(Partner):
         """A change was taken back: what other stores sent must come again."""
         effects = list(self.replica.handle(event, now))
         self.reconciler.taken_back()
+        refused = [each for each in self._refused(event) if each not in effects]
         asked = event.event
         if isinstance(asked, Received) and self._is_store(asked.peer):
             if isinstance(asked.message, Gossip):
                 self.exchange.untake(asked.peer, asked.message)
             self.reconciler.begin(self._ring())
-            return self._armed_with(self.reconciler.ask(now), now)
-        return effects
+            return self._armed_with(refused + self.reconciler.ask(now), now)
+        return effects + refused
+
+    def _refused(self, event: Unwritten) -> Effects:
+        """What writers are told whose acknowledgements were kept back: a write that has waited is served
+        amid another event, and nothing else says that it was refused."""
+        undone = [each for persist in event.persists for each in persist.undo or () if type(each) is Change]
+        return [
+            refusal
+            for key, record, before, *_ in undone
+            if before is None or before.seq != record.seq
+            for refusal in self.safety.refuse(key, record.seq, event.failure)
+        ]
 
     def _alone(self, event: Any, now: Millis) -> Effects:
         """Without a ring: the node's store is the only one, any other waits to be told."""

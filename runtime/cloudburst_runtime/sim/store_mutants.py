@@ -75,7 +75,7 @@ class _Early(ReplicaCore):
 
 
 def _unhurried(persist: Persist) -> Persist:
-    return Persist(persist.place, persist.record, False, persist.undo)
+    return Persist(persist.place, persist.record, False, persist.undo, again=persist.again)
 
 
 class _Backward(ReplicaCore):
