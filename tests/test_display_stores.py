@@ -157,8 +157,8 @@ class Shelf(Store):
         super().__init__(client)
         self._rows = rows
 
-    def rows(self) -> list[Row]:
-        return self._rows
+    def listing(self) -> tuple[list[Row], bool]:
+        return self._rows, False
 
     def whole(self, row: Row, at: int) -> str:
         return f"<p>{row.key} at {at}</p>"

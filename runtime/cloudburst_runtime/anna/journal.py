@@ -24,6 +24,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.anna.durable import Damaged, key_of
 from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
+from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.effects import Core, Load, Loaded, Persist, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import Millis
@@ -236,7 +237,7 @@ class Journal:
                 continue
             failure = self._write_group(group.persists, lost)
             if failure is not None:
-                lost.update((persist.place, failure) for persist in group.persists if not persist.again)
+                lost.update((each.place, failure) for each in group.persists if type(each.record) is Stored)
                 event = None if all(persist.spare for persist in group.persists) else group.event
                 failed.append((index, Unwritten(event, group.persists, failure)))
         self._grown.clear()
@@ -251,9 +252,9 @@ class Journal:
         return [effect for group in groups for effect in group.effects]
 
     def _write_group(self, persists: list[Persist], lost: dict[bytes, Failure]) -> Failure | None:
-        """Write what one event persists, unless it waits for something that is to be taken back."""
+        """Write what one event persists, unless it rests on a version that is to be taken back."""
         for persist in persists:
-            if persist.again and persist.place in lost:
+            if persist.record is not None and persist.place in lost:
                 return lost[persist.place]
         moved = any(persist.moved for persist in persists)
         return self._write({persist.place: persist.record for persist in persists}, moved)

@@ -119,9 +119,10 @@ class Logs:
     ...     before, place = version_place("k", seq - 1), version_place("k", seq)
     ...     part = SetLattice({b"new %d" % seq: None})
     ...     value = value.merge(part)
-    ...     logs.write(disk, {place: Stored(value, 0, seq), before: None}, {place: Growth(before, part)})
-    68940
-    50
+    ...     version = Stored(value, 0, seq, nbytes=value.nbytes)
+    ...     logs.write(disk, {place: version, before: None}, {place: Growth(before, part)})
+    68947
+    55
     >>> read(disk, place).lattice == value
     True
     """

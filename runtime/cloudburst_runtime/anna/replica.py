@@ -339,12 +339,11 @@ class ReplicaCore:
 
     def _came_late(self, key: str, theirs: AnyLattice, sync: bool) -> list[Effect]:
         """A write that changes nothing, for what is there includes it, or is later."""
-        effects: list[Effect] = [*self.keeper.secured(key)] if sync else []
         if type(theirs) is LWW and type(self.records.live[key].lattice) is LWW:
             met = meetings.late(theirs, self.records.versions(key), self._history_max)
             if met is not None:
-                effects += self.keeper.changed(self.records.note(key, met), sync)
-        return effects
+                return [*self.keeper.changed(self.records.note(key, met), sync)]
+        return [*self.keeper.secured(key)] if sync else []
 
     def _delete(self, peer: PeerName, delete: Delete) -> list[Effect]:
         state = self.watches.peer(peer)
