@@ -47,6 +47,12 @@ def goes_on(change: Change) -> bool:
     return before.generation == record.generation
 
 
+def stands_for(part: AnyLattice, change: Change) -> bool:
+    """Whether what a change brought is given, rather than the whole, to a cache or a disk that has the
+    version before."""
+    return goes_on(change) and is_worth(part, change.record)
+
+
 class Deltas:
     """The parts of one store's own changes.
 

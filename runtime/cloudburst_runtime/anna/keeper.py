@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from cloudburst_runtime.anna import tiers
-from cloudburst_runtime.anna.deltas import goes_on, is_worth
+from cloudburst_runtime.anna.deltas import stands_for
 from cloudburst_runtime.anna.durable import (
     FORMAT,
     HERE,
@@ -132,7 +132,7 @@ class Keeper:
         key, record = change.key, change.record
         self.unreadable.pop(key, None)
         self._full = False
-        if record.nbytes >= tiers.DEMOTED_BYTES_MIN and type(record.lattice) is not Cold:
+        if _is_heavy(record):
             self._heavy[key] = None
         elif key in self._heavy or change.beside:
             self._weigh(key)
@@ -165,7 +165,7 @@ class Keeper:
         before = change.before
         if part is None or before is None or before.nbytes <= self._whole_bytes_max:
             return None
-        if not goes_on(change) or not is_worth(part, change.record):
+        if not stands_for(part, change):
             return None
         return Growth(version_place(change.key, before.seq), part)
 

@@ -22,7 +22,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
 from cloudburst_runtime.anna import meetings
-from cloudburst_runtime.anna.deltas import Deltas, goes_on, is_worth
+from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
 from cloudburst_runtime.anna.durable import Recovered
 from cloudburst_runtime.anna.entrusted import KINDS, Entrusted
 from cloudburst_runtime.anna.keeper import Keeper
@@ -435,7 +435,7 @@ class ReplicaCore:
     def _news(self, change: Change, part: AnyLattice | None) -> tuple[Entry, Vector]:
         """What a cache that has the version before is told, and that version; nothing stands for any."""
         record, before = change.record, change.before
-        if part is None or before is None or not goes_on(change) or not is_worth(part, record):
+        if part is None or before is None or not stands_for(part, change):
             entry = self.records.entry(record)
             assert entry is not None
             return entry, {}
