@@ -290,6 +290,17 @@ def test_a_refused_increment_leaves_no_trace(cache: Driven) -> None:
     assert (sends, answers) == ([Put(2, "n", Counter({"e1": (5, 0)}))], [Answer(1, failure)])
 
 
+def test_an_increment_that_found_no_room_cannot_hide_the_next_should_its_repetition_find_some(
+    cache: Driven,
+) -> None:
+    [refused], _ = cache.write(1, "n", Counter({"e1": (5, 0)}))
+    cache.write(2, "n", Counter({"e1": (1, 0)}))
+    [later], _ = cache.tell(Failed(1, Failure("StorageFull", "no room")))
+    assert isinstance(refused, Put)
+    assert isinstance(later, Put)
+    assert (reveal(later.lattice), reveal(later.lattice.merge(refused.lattice))) == (1, 6)
+
+
 def test_a_total_over_64_bits_is_refused(cache: Driven) -> None:
     cache.write(1, "n", Counter({"e1": (2**62, 0)}))
     cache.write(2, "n", Counter({"e1": (2**62, 0)}))
@@ -303,6 +314,14 @@ def test_a_total_over_64_bits_is_refused(cache: Driven) -> None:
     cache.tell(PutReply(2, 0, 2))
     [], [answer] = cache.write(4, "n", Counter({"e1": (2**63 - 1, 0)}))
     assert isinstance(answer.result, Failure)
+
+
+def test_a_deletion_that_knew_too_little_is_asked_for_again(cache: Driven) -> None:
+    cache.core.delete(7, "k", 0.0)
+    [again], answers = cache.tell(PutReply(1, 70, 2, outdated=True))
+    assert isinstance(again, Delete)
+    assert (again.generation, answers) == (70, [])
+    assert cache.tell(PutReply(again.req, 71, 3)) == ([], [Answer(7, None)])
 
 
 def test_a_key_deleted_meanwhile_is_written_again_into_its_new_generation(cache: Driven) -> None:

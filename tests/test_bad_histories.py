@@ -15,7 +15,7 @@ from cloudburst_runtime.sim.consistency.judge import PROMISES
 from cloudburst_runtime.sim.consistency.order import Causality
 from cloudburst_runtime.sim.consistency.repeatable import repeatable
 from cloudburst_runtime.sim.consistency.violations import Check, Violation
-from cloudburst_runtime.sim.history import Act, History, Operation
+from cloudburst_runtime.sim.history import Act, History, Operation, Spot
 from cloudburst_runtime.sim.processes import Execution
 from cloudburst_runtime.sim.run import run
 from tests.tales import Tale
@@ -360,6 +360,17 @@ def test_a_lie_in_what_really_happened(check):
     assert check(history) == []
     CHANGED[check](history)
     assert check(history)
+
+
+def test_a_call_whose_writes_all_fail_does_not_part_what_came_before_it_from_what_follows():
+    tale = Tale()
+    tale.put("c1", "k", "a")
+    call = tale.call("c1")
+    spot = Spot(call.name, 0, 0, (), "e1")
+    tale.end(spot.session, tale.begin(spot.session, Act("put", "other", "b"), spot), kind="fail")
+    call.done()
+    tale.get("c1", "k", None)
+    assert tale.found(guarantees.read_your_writes)
 
 
 def test_a_task_that_ran_again_among_all_that_ran():

@@ -4,7 +4,7 @@ import pytest
 
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import Arrival, Intake, Result, Step
-from cloudburst_runtime.sim import checkers
+from cloudburst_runtime.sim import checkers, filling
 from cloudburst_runtime.sim.history import Access, Act, History, term
 from cloudburst_runtime.sim.processes import Execution
 from cloudburst_runtime.sim.workload import Given
@@ -96,6 +96,28 @@ def test_a_read_that_does_not_go_with_what_its_block_had_done_may_fail(story):
     story.did("c1", read._replace(block="c1#2"), "a")
     story.did("c1", read._replace(block="c1#2"), ["ConsistencyError", ""], "fail")
     only(checkers.ends(story.history), "must not fail")
+
+
+def test_only_a_write_may_be_refused_and_only_once_a_disk_has_filled(story):
+    refusal = ["StorageFull", ""]
+    story.did("c1", Act("put", "k0", "early"), refusal, "fail")
+    story.history.note(2.0, "disk", "full")
+    story.did("c1", Act("put", "k0", "late"), refusal, "fail")
+    story.did("c1", Act("get", "k0"), refusal, "fail")
+    assert [violation.split(" → ")[0] for violation in checkers.ends(story.history)] == [
+        "ends: c1 op 1 put k0",
+        "ends: c1 op 3 get k0",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("resend_ms", "note", "found"), [(9.0, "", 1), (0.0, "", 0), (9.0, "lossy", 0), (9.0, "crash", 0)]
+)
+def test_a_refused_write_is_not_shown_unless_it_may_have_been_sent_twice(story, resend_ms, note, found):
+    story.history.note(0.0, "net", note)
+    story.did("c1", Act("grow", "set", "a"), ["StorageFull", ""], "fail")
+    story.did("c2", Act("grown", "set"), ["a"])
+    assert len(filling.refused(story.history, resend_ms)) == found
 
 
 def test_what_a_crashed_client_had_under_way_is_unknown(story):

@@ -12,23 +12,30 @@ from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.partner import TIMER
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
+from cloudburst_runtime.anna.steward import Steward
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Cold
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.effects import Received, Send, SetTimer, Timer
+from cloudburst_runtime.errors import StorageFull
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import (
     Compare,
     Delete,
     Earlier,
     Failed,
+    Get,
+    History,
+    Keys,
     Members,
     Put,
     PutReply,
+    RemoveStore,
     Ring,
     Settled,
     Wanted,
 )
+from cloudburst_runtime.scheduler.events import Spawn
 from tests.test_logs import CountingDisk, element
 from tests.test_records import Store
 
@@ -41,11 +48,13 @@ HANDING_OVER = Ring(2, BOTH, 2, former=[Members(["s2"])], live=BOTH.names, born=
 class Pair:
     """Two stores with a disk each, which keep every key; ``answers`` is what they say to clients."""
 
-    def __init__(self, ring: Ring | None = SETTLED, lost: tuple[type, ...] = ()) -> None:
+    def __init__(
+        self, ring: Ring | None = SETTLED, lost: tuple[type, ...] = (), config: Config = CONFIG
+    ) -> None:
         self.disks = {name: CountingDisk() for name in BOTH.names}
-        self.replicas = {name: ReplicaCore(CONFIG, name, recover([])) for name in BOTH.names}
+        self.replicas = {name: ReplicaCore(config, name, recover([])) for name in BOTH.names}
         self.journals = {
-            name: Journal(StoreCore(CONFIG, replica), self.disks[name], logs=replica.keeper.logs)
+            name: Journal(StoreCore(config, replica), self.disks[name], logs=replica.keeper.logs)
             for name, replica in self.replicas.items()
         }
         self.answers: list[Any] = []
@@ -137,3 +146,124 @@ def test_nobody_is_told_of_a_deletion_that_is_refused(message: Delete | Put) -> 
     effects = store.journal.handle_all([Received("c2", Delete(1, "k", 30)), Received("c2", message)], 0.0)
     assert [type(effect.message) for effect in effects if type(effect) is Send] == [Failed, Failed]
     assert reveal(store.get("k")) == 1
+
+
+class Choosy(CountingDisk):
+    """Has no room for so many transactions, and then it has."""
+
+    refusals = 0
+
+    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+        if self.refusals:
+            self.refusals -= 1
+            raise StorageFull("there is no room")
+        super().write(changes, beyond)
+
+
+def said(store: Store, disk: Choosy, *requests: Any) -> dict[int, Any]:
+    """By request, what a batch is answered of which the first write is refused."""
+    disk.refusals = 2  # the batch, and that write by itself
+    effects = store.journal.handle_all([Received("c2", each) for each in requests], 0.0)
+    answers = [effect.message for effect in effects if type(effect) is Send and effect.peer == "c2"]
+    assert len({each.req for each in answers}) == len(answers)
+    return {each.req: each for each in answers}
+
+
+def test_a_read_does_not_show_what_is_refused_in_its_batch() -> None:
+    disk = Choosy()
+    store = Store(disk, CONFIG)
+    store.ask(Put, "k", element({"a"}))
+    answers = said(store, disk, Put(1, "k", element({"b"})), Get(2, ["k"]), Keys(3), History(4, "k"))
+    assert type(answers[1]) is Failed
+    assert reveal(answers[2].entries[0].lattice) == {"a"}
+    assert len(answers[4].versions) == 1
+
+
+@pytest.mark.parametrize("sync", [True, False])
+@pytest.mark.parametrize("later", ["b", "c"])
+def test_a_later_put_of_its_batch_neither_keeps_nor_rests_on_what_is_refused(later: str, sync: bool) -> None:
+    disk = Choosy()
+    store = Store(disk, CONFIG)
+    store.ask(Put, "k", element({"a"}))
+    answers = said(store, disk, Put(1, "k", element({"b"})), Put(2, "k", element({later}), sync=sync))
+    assert [type(answers[1]), type(answers[2])] == [Failed, Failed]
+    store.journal.flush()
+    assert reveal(store.get("k")) == reveal(Store(disk, CONFIG).get("k")) == {"a"}
+
+
+def test_a_key_is_deleted_though_a_put_of_it_was_refused_just_before() -> None:
+    disk = Choosy()
+    store = Store(disk, CONFIG)
+    store.ask(Put, "k", element({"a"}))
+    answers = said(store, disk, Put(1, "k", element({"b"})), Delete(2, "k", 10))
+    assert [type(answers[1]), type(answers[2])] == [Failed, PutReply]
+    assert [version.lattice for version in recover(disk.data.items()).versions["k"].values()] == [None]
+
+
+def test_the_put_after_a_refused_one_does_not_wait_for_gossip_to_be_overdue() -> None:
+    pair = Pair()
+    pair.fill("node", 1_000)
+    for req, value in enumerate(["a" * 2_000, "b"]):
+        pair.take("node", Received("c1", Put(req, "k", element({value}))))
+    pair.take("node", Timer(TIMER))
+    assert [type(each) for each in pair.answers] == [Failed, PutReply]
+
+
+def test_a_refused_deletion_leaves_the_earlier_versions_for_the_next_one_to_remove() -> None:
+    disk = Choosy()
+    store = Store(disk, CONFIG)
+    for stamp in (1, 2, 3):
+        store.ask(Put, "k", element(stamp, "lww", stamp))
+    answers = said(store, disk, Delete(1, "k", 10), History(2, "k"))
+    assert len(answers[2].versions) == 3
+    store.ask(Delete, "k", 20)
+    assert [version.lattice for version in recover(disk.data.items()).versions["k"].values()] == [None]
+
+
+def test_a_read_that_was_kept_back_does_not_show_what_is_refused() -> None:
+    pair = Pair()
+    pair.fill("node")
+    pair.take("node", Received("c1", Put(1, "k", element({"a"}))), Received("c2", Get(2, ["j", "k"])))
+    pair.rest()
+    refusal, read = pair.answers
+    assert (type(refusal), read.entries) == (Failed, [None, None])
+
+
+def test_a_store_without_room_for_what_it_is_handed_asks_again_in_a_while() -> None:
+    pair = Pair(Ring(1, Members(["s2"]), 2, live=BOTH.names, born=2))
+    pair.take("s2", Received("c1", Put(1, "k", element({"a"}))))
+    disk = pair.journals["node"].storage = Choosy()
+    disk.refusals = 100
+    for name in ("s2", "node"):
+        pair.take(name, Received("node", HANDING_OVER))
+    assert disk.refusals >= 98
+    disk.refusals = 0
+    pair.rest()
+    assert reveal(pair.replicas["node"].entry("k").lattice) == {"a"}
+
+
+@pytest.mark.parametrize("room", [True, False])
+def test_the_ring_settles_only_if_the_nodes_own_store_has_written_what_it_was_handed(room: bool) -> None:
+    config = Config(state_dir="somewhere", stores_min=2, stores_max=2)
+    disk, store = Choosy(), StoreCore(config, ReplicaCore(config))
+    steward = Steward(config, store, Spawn)
+    journal = Journal(steward, disk)
+    journal.start(0.0)
+    other = StoreCore(config, ReplicaCore(config, "s2"))
+    pending, rings = steward.join("s2", 0.0), 0
+    while pending:
+        effect = pending.pop(0)
+        if type(effect) is SetTimer and effect.due == 0.0:
+            pending += journal.handle(Timer(effect.key), 0.0)
+        elif type(effect) is Send and effect.peer == "s2":
+            pending += other.handle(Received("node", effect.message), 0.0)
+        elif type(effect) is Send:
+            pending += journal.handle(Received("s2", effect.message), 0.0)
+        if not pending and not rings:
+            rings = steward.membership.ring.epoch
+            other.replica.handle(Received("c1", Put(1, "k", element({"a"}))), 0.0)
+            other.reconciler.index()
+            disk.refusals = 0 if room else 100
+            pending = journal.handle(Received("c1", RemoveStore(1, "s2")), 0.0)
+            pending = [each for each in pending if getattr(each, "peer", "") != "c1"]
+    assert ("s2" not in steward.membership.ring.live, store.key_count) == (room, int(room))

@@ -13,12 +13,13 @@ from typing import NamedTuple
 
 import pytest
 
+from cloudburst_runtime.anna.durable import recover
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.__main__ import main
 from cloudburst_runtime.sim.mutants import MUTANTS
-from cloudburst_runtime.sim.run import ALONE, BLOCKS, MANY, SILENT, VERSIONS, run
+from cloudburst_runtime.sim.run import ALONE, BLOCKS, FILLING, MANY, SILENT, VERSIONS, run
 
 ROOT = Path(__file__).resolve().parent.parent
 SEEDS = 120
@@ -35,19 +36,21 @@ SILENT_SEEDS = 16
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
 VERSIONS_SEEDS = 24
+FILLING_SEEDS = 12
+FULL_SEEDS = 3
 
 SHOWN_BY = {
     "atomic-twice": 11,
-    "block-late": 31,
-    "cache-overlooks-gap": 10,
+    "block-late": 10,
+    "cache-overlooks-gap": 2,
     "client-reads-the-old": 38,
-    "gossip-on-any-base": 267,
+    "gossip-on-any-base": 341,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 42,
     "snapshot-reverted": 61321,
-    "store-acknowledges-alone": 0,
+    "store-acknowledges-alone": 2,
     "store-reads-behind": 34,
-    "store-waits-for-nobody": 4,
+    "store-waits-for-nobody": 56,
     "types-drop-one": 9,
 }
 """A seed that is known to show a defect, where none of the first does; the others are tried after it."""
@@ -188,6 +191,30 @@ def test_levels_keep_their_promise_when_stores_on_other_hosts_come_back_with_wha
     for seed in range(ABROAD_SEEDS):
         check(seed, f"{level}/abroad")
     assert sum(ran(seed, f"{level}/abroad").met["brought back"] for seed in range(ABROAD_SEEDS)) > 3
+
+
+@pytest.mark.parametrize("scenario", [FILLING, f"{FILLING}/stores"])
+def test_nobody_is_shown_what_a_full_disk_refuses_and_nothing_else_is_lost(scenario):
+    for seed in range(FILLING_SEEDS):
+        check(seed, scenario)
+
+
+@pytest.mark.parametrize("scenario", ["calls/tight", f"{VERSIONS}/tight"])
+def test_nothing_is_lost_of_values_that_come_and_go_between_memory_and_disk(scenario):
+    for seed in range(STORES_SEEDS):
+        check(seed, scenario)
+
+
+def test_disks_that_fill_refuse_many_writes_and_have_logs():
+    world = run(0, scenario=FILLING).world
+    assert sum(each.kind == "fail" for each in world.history.operations()) > 10
+    assert recover(world.disks["node"].records()).pieces
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_levels_keep_their_promise_when_disks_fill(level):
+    for seed in range(FULL_SEEDS):
+        check(seed, f"{level}/full")
 
 
 def test_a_second_attempt_does_not_commit_at_an_owner_that_has_not_heard_of_the_first():

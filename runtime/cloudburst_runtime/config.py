@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 7
+PROTOCOL = 8
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 THREAD_VARIABLES = (
@@ -168,6 +168,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """How long a put that is not waited for may not be on disk."""
     memory_bytes_max: int | None = None
     """How many bytes of values a store keeps in memory, the others on disk; None: half of the machine's."""
+    cold_bytes_min: int = 256
+    """A value smaller than this stays in memory: what is kept of its key in any case takes as much."""
     disk_bytes_max: int | None = None
     """How large the file of a store may become; None: as large as the disk lets it."""
     history_max: int = 8

@@ -115,6 +115,10 @@ class StorageFull(StorageError):
     """There is no room for this on the disk, or ``disk_limit`` allows no more. What was there is intact."""
 
 
+PASSING = (StorageFull.__name__, StorageError.__name__)
+"""Why a write may be refused for a while: no room, a disk that fails, or its store is away."""
+
+
 class RuntimeUnavailable(CloudburstError):
     """No runtime answers; the message has the address and what to do about it."""
 

@@ -759,7 +759,8 @@ class PutReply(Wire, tag=41):
     store has withdrawn so often (`anna.entrusted`); ``begins``: and may leave plain values under keys that
     have no mark (`anna.marks`). ``deleted``: there is no such key now, so to put again would bring it back.
     Otherwise there is one, or ``generation`` only stands for deletions that were forgotten. ``version``:
-    if the put has changed nothing, as other stores' changes include it: these.
+    if the put has changed nothing, as other stores' changes include it: these. ``outdated``: a `Delete`
+    was not carried out, for ``generation`` may have begun with this very one, at another store: ask again.
     """
 
     req: int
@@ -771,6 +772,7 @@ class PutReply(Wire, tag=41):
     begins: int = 0
     deleted: bool = False
     version: Vector | None = None
+    outdated: bool = False
 
 
 class Get(Wire, tag=42):
@@ -803,11 +805,12 @@ class GetReply(Wire, tag=43):
 
 
 class Delete(Wire, tag=44):
-    """Delete a key: ``stamp`` becomes its generation."""
+    """Delete a key: ``stamp`` becomes its generation. ``generation``: the latest that its sender knows of."""
 
     req: int
     key: str
     stamp: Micros
+    generation: Micros = 0
 
 
 class Keys(Wire, tag=45):

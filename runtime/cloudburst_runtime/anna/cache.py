@@ -41,7 +41,6 @@ from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import counts, is_lost
 from cloudburst_runtime.messages import (
-    Delete,
     Elsewhere,
     Entry,
     Failed,
@@ -208,7 +207,7 @@ class CacheCore:
 
     def delete(self, op: int, key: str, now: Millis) -> list[Effect]:
         """Delete a key; answered when the store has done so."""
-        return self._writes.send(Change(op, Delete(self._next_req(), key, self._clock.tick(now))), now)
+        return self._writes.delete(op, key, now)
 
     def cancel(self, op: int) -> list[Effect]:
         """Nobody waits for this operation any more. A write that was sent may still take effect."""

@@ -141,6 +141,11 @@ def piece_place(key: str, first: int, index: int) -> bytes:
     return b"p" + key.encode() + _piece.pack(index, first)
 
 
+def is_version(place: bytes) -> bool:
+    """Whether a version of a key lies at this place."""
+    return place[:1] == b"k"
+
+
 def seq_of(place: bytes) -> int:
     """The number under which a version lies at this place."""
     return int.from_bytes(place[-8:], "big")
@@ -236,7 +241,7 @@ def unpack(place: bytes, data: memoryview | bytes, warm_bytes_max: int | None = 
     """
     try:
         head, body, total = _parts(place, memoryview(data))
-        if place[:1] != b"k":
+        if not is_version(place):
             _check(body, total)
             return _plain[place[:1]].decode(bytes(body))  # type: ignore[no-any-return]
         fields = _head.decode(head)
@@ -398,7 +403,7 @@ def _take(recovered: Recovered, place: bytes, record: Kept) -> None:
 def _say(recovered: Recovered, place: bytes, why: str) -> None:
     key = key_of(place)
     what = f"{KINDS.get(place[:1], 'something')} {key!r}"
-    if place[:1] == b"k":
+    if is_version(place):
         what += f", change {change_of(place)}"
         recovered.damaged.setdefault(key, []).append(place)
     recovered.said.append(f"{what}: {why}")

@@ -116,6 +116,12 @@ class Exchange:
             if not self._is_amid(store)
         ]
 
+    def hasten(self, now: Millis) -> None:
+        """Some of what is under way was not sent after all: it is overdue, and would hold up what follows."""
+        for out in self._out.values():
+            if out.due is not None:
+                out.due = now
+
     @property
     def due(self) -> Millis | None:
         """When to look for what is overdue."""

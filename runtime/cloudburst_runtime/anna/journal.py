@@ -7,8 +7,9 @@ with the next batch that is, or after `flush_ms`.
 
 If the transaction cannot be written, each event's part is tried by itself. Where that fails too, what the
 event was to send is dropped, as if the network had lost it, and the core hears `Unwritten`: it takes the
-change back and refuses the request. What was answered already, since nobody waited, is *refused*: it is
-kept and tried again, and until the disk has it, everybody waits, so that who writes hears of a full disk.
+change back and refuses the request. Later events of the batch that have seen the change fall with it
+(`fallout`). What was answered already, since nobody waited, is *refused*: it is kept and tried again, and
+until the disk has it, everybody waits, so that who writes hears of a full disk.
 A read that lets values leave memory is answered also if there is no room for them: they stay.
 
 A `Journal` wraps a core and is one. What it asks of the disk is `Storage`, real or simulated; without one, it
@@ -23,9 +24,20 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.durable import Damaged, key_of
+from cloudburst_runtime.anna.fallout import REPEATABLE, Fallout, answers
 from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
-from cloudburst_runtime.anna.stored import Stored
-from cloudburst_runtime.effects import Core, Load, Loaded, Persist, Send, SetTimer, Timer, Unwritten
+from cloudburst_runtime.effects import (
+    Core,
+    Load,
+    Loaded,
+    PeerLost,
+    Persist,
+    Received,
+    Send,
+    SetTimer,
+    Timer,
+    Unwritten,
+)
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.messages import Failure
@@ -45,6 +57,15 @@ class _Group(NamedTuple):
     event: Any
     effects: list[Any]
     persists: list[Persist]
+
+
+class _Verdict(NamedTuple):
+    """What is left of a group whose batch could not be written, what the core is to hear, and its event if
+    that is to be taken ``again``."""
+
+    effects: list[Any]
+    unwritten: Unwritten | None
+    again: Received | None
 
 
 class Journal:
@@ -228,36 +249,40 @@ class Journal:
 
     def _one_by_one(self, groups: list[_Group], now: Millis) -> list[Any]:
         """The batch cannot be written: write what can be, in order; the rest is taken back, in reverse."""
-        failed: list[tuple[int, Unwritten]] = []
-        lost: dict[bytes, Failure] = {}
         waiting, self._staged = self._staged, {}
         self._refused.update(self._write_most(_by_key(waiting)))
-        for index, group in enumerate(groups):
-            if not group.persists:
-                continue
-            failure = self._write_group(group.persists, lost)
-            if failure is not None:
-                lost.update((each.place, failure) for each in group.persists if type(each.record) is Stored)
-                event = None if all(persist.spare for persist in group.persists) else group.event
-                failed.append((index, Unwritten(event, group.persists, failure)))
+        gone = {group.event.peer for group in groups if type(group.event) is PeerLost}
+        fallout = Fallout()
+        verdicts = [self._judge(group, fallout) for group in groups]
         self._grown.clear()
-        for index, unwritten in reversed(failed):
-            self.unwritten += 1
-            kept = groups[index].effects
-            if unwritten.event is not None:
-                kept = [effect for effect in kept if type(effect) is not Send]
-            groups[index] = groups[index]._replace(effects=[*kept, *self.core.handle(unwritten, now)])
-        if self._refused and not self._armed:
-            groups.append(self._later(now))
-        return [effect for group in groups for effect in group.effects]
+        for verdict in reversed(verdicts):
+            if verdict.unwritten is not None:
+                self.unwritten += 1
+                said = self.core.handle(verdict.unwritten, now)
+                verdict.effects.extend(each for each in said if not answers(each, verdict.again))
+        effects = [effect for verdict in verdicts for effect in verdict.effects]
+        for verdict in verdicts:
+            if verdict.again is not None and verdict.again.peer not in gone:
+                effects += self.handle(verdict.again, now)
+        return effects + self._later(now).effects if self._refused and not self._armed else effects
 
-    def _write_group(self, persists: list[Persist], lost: dict[bytes, Failure]) -> Failure | None:
+    def _judge(self, group: _Group, fallout: Fallout) -> _Verdict:
         """Write what one event persists, unless it rests on a version that is to be taken back."""
-        for persist in persists:
-            if persist.record is not None and persist.place in lost:
-                return lost[persist.place]
-        moved = any(persist.moved for persist in persists)
-        return self._write({persist.place: persist.record for persist in persists}, moved)
+        event, effects, persists = group
+        again = event if type(event) is Received and type(event.message) in REPEATABLE else None
+        failure = fallout.under(event, persists)
+        if failure is None and persists:
+            moved = any(persist.moved for persist in persists)
+            failure = self._write({persist.place: persist.record for persist in persists}, moved)
+            again = again if failure is None else None
+        if failure is None:
+            kept = fallout.sift(event, effects)
+            return _Verdict(kept, None, again if len(kept) < len(effects) else None)
+        if persists and all(persist.spare for persist in persists):
+            return _Verdict(effects, Unwritten(None, persists, failure), None)
+        fallout.lose(persists, failure)
+        kept = [effect for effect in effects if type(effect) is not Send]
+        return _Verdict(kept, Unwritten(event, persists, failure), again)
 
 
 def _by_key(changes: dict[bytes, Any]) -> list[dict[bytes, Any]]:

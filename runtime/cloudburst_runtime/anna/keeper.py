@@ -44,11 +44,6 @@ class _Demotion(NamedTuple):
     warm: Stored
 
 
-def _is_heavy(version: Stored) -> bool:
-    """Whether its value is in memory, and worth a place on disk alone."""
-    return version.nbytes >= tiers.DEMOTED_BYTES_MIN and type(version.lattice) is not Cold
-
-
 class Keeper:
     """The disk's side of one replica's records.
 
@@ -57,7 +52,7 @@ class Keeper:
     records
         Of the replica.
     config
-        For ``state_dir``, ``memory_bytes_max`` and ``history_bytes_max``.
+        For ``state_dir``, ``memory_bytes_max``, ``cold_bytes_min`` and ``history_bytes_max``.
 
     Attributes
     ----------
@@ -76,6 +71,7 @@ class Keeper:
         self._records = records
         self._durable = bool(config.state_dir)
         self._bytes_max = config.memory_bytes_max
+        self._cold_bytes_min = config.cold_bytes_min
         self._whole_bytes_max = config.history_bytes_max
         self._used: dict[str, None] = {}
         self._heavy: dict[str, None] = {}
@@ -132,7 +128,7 @@ class Keeper:
         key, record = change.key, change.record
         self.unreadable.pop(key, None)
         self._full = False
-        if _is_heavy(record):
+        if self._is_heavy(record):
             self._heavy[key] = None
         elif key in self._heavy or change.beside:
             self._weigh(key)
@@ -274,9 +270,13 @@ class Keeper:
             self._weigh(key)
         return effects
 
+    def _is_heavy(self, version: Stored) -> bool:
+        """Whether its value is in memory, and worth a place on disk alone."""
+        return version.nbytes >= self._cold_bytes_min and type(version.lattice) is not Cold
+
     def _weigh(self, key: str) -> None:
         record = self._records.live.get(key)
-        if record is not None and (_is_heavy(record) or any(map(_is_heavy, self._records.past.get(key, ())))):
+        if record is not None and any(map(self._is_heavy, (record, *self._records.past.get(key, ())))):
             self._heavy[key] = None
         else:
             self._heavy.pop(key, None)
@@ -285,14 +285,14 @@ class Keeper:
         past = self._records.past
         for key in filter(past.__contains__, self._heavy):
             for version in list(past[key]):
-                if _is_heavy(version) and self._may_leave(key, version):
+                if self._is_heavy(version) and self._may_leave(key, version):
                     yield key, version
 
     def _current(self) -> Iterator[tuple[str, int]]:
         live = self._records.live
         for key in self._heavy:
             record = live[key]
-            if type(record.lattice) is not Cold and (not self._full or self._may_leave(key, record)):
+            if self._is_heavy(record) and (not self._full or self._may_leave(key, record)):
                 yield key, record.nbytes
 
     def _may_leave(self, key: str, version: Stored) -> bool:

@@ -271,6 +271,8 @@ class Partner:
             keys = self.pulls.keys(message.req)
         elif isinstance(message, Want):
             return self._loads_of_past(event)
+        if isinstance(message, Heard) and message.plain:  # what is under way is sent again
+            keys = [*keys, *self.exchange.next_keys()]
         places = self.replica.keeper.cold(keys)
         return [Load(places, event)] if places else []
 

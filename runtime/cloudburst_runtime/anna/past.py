@@ -237,6 +237,16 @@ class Pasts:
             self._account(version, -1)
         return ended
 
+    def put_back(self, key: str, versions: list[Stored]) -> None:
+        """Be as if these versions had not been dropped."""
+        if not versions:
+            return
+        self.of[key] = sorted([*versions, *self.of.get(key, ())], key=origin)
+        for version in versions:
+            self._account(version, 1)
+        if self.cuts.get(key, NEVER) >= origin(self.of[key][0]):
+            self.cuts.pop(key, None)
+
     def take_out(self, key: str, seq: int) -> Stored | None:
         """Be as if a version had not come to lie here; return it if it had."""
         kept = self.of.get(key, [])

@@ -82,6 +82,11 @@ class Reconciler:
         overdue = dict.fromkeys(dropped, 0.0)
         self._touched = {**overdue, **self._touched, **overdue}
 
+    def begin_again(self, now: Millis) -> None:
+        """What another store sent was not kept: compare again in a while, for there may be no room yet."""
+        self.begin(self._ring())
+        self._repair.pause(now)
+
     @property
     def handover(self) -> bool:
         """Whether something that is ours to keep may not have reached us."""

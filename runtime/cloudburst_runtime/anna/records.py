@@ -325,15 +325,18 @@ class Records:
         self.nbytes += len(key) + record.nbytes
 
     def undo(self, change: Change) -> None:
-        """Take the latest change of a key back, unless there was one after it; what was dropped stays so."""
+        """Take the latest change of a key back, unless there was one after it."""
         latest, before = self.find(change.key), change.before
         for version in change.beside:
             self.pasts.take_out(change.key, version.seq)
-        if latest is None or latest.seq != change.record.seq or change.record is before:
+        if latest is None or latest.seq != change.record.seq:
             return
-        self.put(change.key, before)
+        if change.record is not before:
+            self.put(change.key, before)
         if before is not None:
             self.pasts.take_out(change.key, before.seq)
+            dropped = [version for key, version in change.dropped if key == change.key]
+            self.pasts.put_back(change.key, [version for version in dropped if version.seq != before.seq])
 
     def swap(self, key: str, old: Stored, lattice: AnyLattice | Cold | None) -> Stored:
         """The same version, its value loaded or left to the disk."""

@@ -62,6 +62,7 @@ class Repair:
         self._differing: dict[Part, None] = {}  # of which entries are to be asked for
         self._dues: dict[Part, Millis] = {}  # under way
         self._fully: dict[Part, None] = {}  # of these, the ones of which entries were asked for
+        self._pauses_until: Millis | None = None
 
     def begin(self, todo: Mapping[Part, Sequence[PeerName]]) -> list[Part]:
         """Begin anew, with the parts that have changed hands; return those that were still to be compared."""
@@ -79,12 +80,20 @@ class Repair:
             self._todo[part] = list(sources)
             self._unasked.setdefault(sources[0], {})[part] = None
 
+    def pause(self, now: Millis) -> None:
+        """Ask nothing new for as long as an answer is waited for."""
+        if self._pauses_until is None:
+            self._pauses_until = now + self._resend_ms
+
     def compares(self, part: Part) -> bool:
         """Whether the part is compared, or will be."""
         return part in self._todo
 
     def next(self, now: Millis) -> list[Question]:
         """What to ask now."""
+        if self._pauses_until is not None and now < self._pauses_until:
+            return []
+        self._pauses_until = None
         questions: list[Question] = []
         for source in [source for source in self._unasked if self._is_worth_asking(source)]:
             names = list(self._unasked.pop(source))
@@ -149,4 +158,4 @@ class Repair:
     @property
     def due(self) -> Millis | None:
         """When to look for what is overdue."""
-        return min(self._dues.values(), default=None)
+        return min(self._dues.values(), default=self._pauses_until)

@@ -21,6 +21,8 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
 from cloudburst_runtime.anna.durable import Recovered
@@ -350,6 +352,10 @@ class ReplicaCore:
         done = state.deleted.get(delete.req)
         if done is not None:
             return [*self.keeper.secured(delete.key), self._acknowledge(peer, delete.req, done)]
+        known = self.records.generation(delete.key)
+        if delete.generation < known and not self.records.alone:  # it must not end what was put after it
+            reply = self._acknowledge(peer, delete.req, known)
+            return [*self.keeper.secured(delete.key), Send(peer, replace(reply.message, outdated=True))]
         try:
             self._check(delete.key, delete.stamp)
         except InvalidName as error:
@@ -384,17 +390,15 @@ class ReplicaCore:
     def absorb(
         self, key: str, entry: Entry, origin: Origin | None = None, full: Vector | None = None
     ) -> list[Effect]:
-        """Merge what another store has of the key, as of `Records.absorb`."""
+        """Merge what another store has of the key, as of `Records.absorb`; `make_room` is to follow."""
+        assert not self.records.cold or not self.keeper.cold([key]), "a value is merged that was not loaded"
         new = entry.lattice is not None and key not in self.records.live
         change = self.records.absorb(key, entry, origin, full)
         if change is None:
             return []
         new = new and key in self.records.live
         part = entry.lattice if entry.generation == change.record.generation else None  # or it was deleted
-        effects = self._changed(change, True, new, part, moved=True)
-        if self.records.warm_bytes > self._warm_bytes_max:
-            effects += self.keeper.shrink(moved=True)
-        return effects
+        return self._changed(change, True, new, part, moved=True)
 
     def lay(self, key: str, versions: list[Earlier]) -> list[Effect]:
         """Merge the earlier versions that another store has of the key: nobody need be told."""
@@ -402,10 +406,12 @@ class ReplicaCore:
         if change is None:
             return []
         effects: list[Effect] = [*self.keeper.secured(key)]  # if that is taken back, the one before must stay
-        effects += self.keeper.changed(change, True, moved=True)
-        if self.records.warm_bytes > self._warm_bytes_max:
-            effects += self.keeper.shrink(moved=True)
-        return effects
+        return [*effects, *self.keeper.changed(change, True, moved=True)]
+
+    def make_room(self) -> list[Persist]:
+        """Let values leave memory once all of another store's message is merged: until then, what was loaded
+        for it must stay."""
+        return self.keeper.shrink(moved=True) if self.records.warm_bytes > self._warm_bytes_max else []
 
     def discard(self, key: str) -> list[Effect]:
         """Keep nothing of the key: other stores do."""

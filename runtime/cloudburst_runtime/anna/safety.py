@@ -52,15 +52,21 @@ class Safety:
         """The keys for which something is kept back."""
         return self._withheld.keys
 
-    def tell(self, key: str) -> None:
-        """The other owners are to be told of the key's last change."""
+    def tell_anew(self) -> Effects:
+        """Keys have other owners, who have none of what is kept back; give out what needs none any more."""
+        for key, seq in self._withheld.shown:
+            self.tell(key, seq)
+        return [effect for key in self.withheld for effect in self.release(key)]
+
+    def tell(self, key: str, first: int | None = None) -> None:
+        """The other owners are to be told of the key's last change, or of all from the ``first`` on."""
         record = self._replica.records.find(key)
         if record is not None:
             partners = self._partners(key)
             part = self._deltas.nbytes(key, record.seq)
             if part is None:
                 part = _travelling(record, any(name in self._exchange.afar for name in partners))
-            self._exchange.change(key, part, record.seq, partners)
+            self._exchange.change(key, part, first or record.seq, partners)
 
     def _is_safe(self, key: str, seq: int) -> bool:
         """Whether another owner has the key's changes up to this one, or there is no other."""
@@ -90,14 +96,12 @@ class Safety:
         return out
 
     def refuse(self, key: str, seq: int, failure: Failure) -> Effects:
-        """A change was taken back: no write that was kept back for it is acknowledged."""
-        effects: Effects = []
-        for kept in self._withheld.take(key):
-            if (key, seq) in kept.shows and isinstance(kept.send.message, PutReply):
-                effects.append(Send(kept.send.peer, Failed(kept.send.message.req, failure)))
-            else:
-                self._withheld.add(kept)
-        return effects
+        """A change was taken back: nothing that was kept back for it is given out, and writers learn why."""
+        return [
+            Send(send.peer, Failed(send.message.req, failure))
+            for send in self._withheld.drop(key, seq)
+            if isinstance(send.message, PutReply)
+        ]
 
     def release(self, key: str) -> Effects:
         """Give out what shows nothing any more that is not safe."""

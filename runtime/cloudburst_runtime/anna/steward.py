@@ -44,6 +44,7 @@ from cloudburst_runtime.messages import (
 )
 
 REMIND_TIMER, LOAD_TIMER, SPAWN_TIMER = "stores:remind", "stores:load", "stores:spawn"
+SETTLED_TIMER = "stores:settled/"
 
 FACTORS_MAX = 10_000
 """Keys that may have a replication factor of their own: every store and cache knows them all."""
@@ -154,7 +155,10 @@ class Steward:
             self.enlisting.unwritten(event.persists)
             if type(getattr(event.event, "message", None)) is Replicate:
                 return self._on_unwritten(event, now)
-        return self._taken(self.store.handle(event, now), now)
+        effects = self.store.handle(event, now)
+        return self._taken(
+            [_once_written(each, now) for each in effects] if self._config.state_dir else effects, now
+        )
 
     def _taken(self, effects: Iterable[Any], now: Millis) -> Effects:
         """What our own store says to the node is said to us."""
@@ -287,6 +291,9 @@ class Steward:
         return self._lead(self.membership.settle(peer, message, now), now)
 
     def _on_timer(self, key: str, now: Millis) -> Effects:
+        if key.startswith(SETTLED_TIMER):
+            settled = Settled(int(key.removeprefix(SETTLED_TIMER)))
+            return [] if self.store.reconciler.handover else self._on_settled(NODE, settled, now)
         if key == LOAD_TIMER:
             return self._adapt(now)
         if key == census.TIMER:
@@ -399,6 +406,13 @@ class Steward:
         if busy or membership.eases or membership.ring.former:  # or there is one more to dismiss
             effects.append(SetTimer(LOAD_TIMER, now + (SILENT_PERIODS + 0.5) * self._config.stats_ms))
         return effects
+
+
+def _once_written(effect: Any, now: Millis) -> Any:
+    """That our own store has all that it was handed counts only once that is on disk: after its batch."""
+    if type(effect) is Send and type(effect.message) is Settled:
+        return SetTimer(f"{SETTLED_TIMER}{effect.message.epoch}", now)
+    return effect
 
 
 def _unfit(message: Replicate, chosen: Mapping[str, int]) -> str:

@@ -161,6 +161,8 @@ class StoreCore(Partner):
             effects = handler(event.peer, event.message, now)
             if self.replica.records.results.too_many:
                 effects += self._expire(now)
+            if type(event.message) in BETWEEN_STORES:
+                effects += self.replica.make_room()
             return self._armed_with(effects, now)
         if type(event) is Timer:
             return self._on_timer(now) if event.key == TIMER else []
@@ -182,9 +184,11 @@ class StoreCore(Partner):
         if isinstance(asked, Received) and self._is_store(asked.peer):
             if isinstance(asked.message, Gossip):
                 self.exchange.untake(asked.peer, asked.message)
-            self.reconciler.begin(self._ring())
-            return self._armed_with(refused + self.reconciler.ask(now), now)
-        return effects + refused
+            self.reconciler.begin_again(now)
+            self.pulls.clear()  # what waits may count on it: that is asked for again
+            return self._armed_with(refused, now)
+        self.exchange.hasten(now)
+        return self._armed_with(effects + refused, now)
 
     def _refused(self, event: Unwritten) -> Effects:
         """What writers are told whose acknowledgements were kept back: a write that has waited is served
@@ -226,10 +230,7 @@ class StoreCore(Partner):
         self.exchange.epoch = ring.epoch
         self.exchange.meet(others, ring.afar)
         self.reconciler.begin(owners)
-        effects: Effects = []
-        for key in self.safety.withheld:
-            self.safety.tell(key)
-            effects += self.safety.release(key)
+        effects = self.safety.tell_anew()
         if owners.is_settled:
             effects += self.reconciler.find_strays()
         effects += [Send(name, ring) for name in self.replica.watches.peers if not self._is_store(name)]
@@ -399,7 +400,9 @@ class StoreCore(Partner):
             return []
         asked: Any = event.message
         [mine] = self.replica.handle(event, now)
-        replies = [mine.message, *replies]  # type: ignore[union-attr]
+        if type(mine) is not Send:  # the version has come here meanwhile, and is to be loaded
+            return [mine]
+        replies = [mine.message, *replies]
         if isinstance(asked, GetVersion):
             return [Send(event.peer, merged_version(asked.req, replies))]
         return [Send(event.peer, merged_history(asked.req, replies, self._history_max))]

@@ -4,16 +4,12 @@ Law: pure functions over sizes; where a value is, and how it gets there, is the 
 
 A value comes back when somebody asks for it. When memory is over its limit, values leave until it is well
 below it (so that this is not done at each put): first the earlier versions of keys, then those current values
-that nobody has used for longest, as far as is known: uses are noted only once memory is half full. A small
-value stays: what is kept of its key in any case takes as much.
+that nobody has used for longest, as far as is known: uses are noted only once memory is half full.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-
-DEMOTED_BYTES_MIN = 256
-"""A value smaller than this is not worth a place on disk alone."""
 
 NOTED_FROM_SHARE = 0.5
 """Uses are noted from here on, as a share of the limit."""
@@ -41,7 +37,7 @@ def coldest(values: Iterable[tuple[str, int]], used: Mapping[str, None], wanted:
     Parameters
     ----------
     values
-        Keys and the sizes of their values in memory, in the order of their age.
+        Keys and the sizes of their values that may leave, in the order of their age.
     used
         The keys that were used of late, the latest last.
 
@@ -52,7 +48,7 @@ def coldest(values: Iterable[tuple[str, int]], used: Mapping[str, None], wanted:
     >>> coldest([("a", 500), ("b", 500)], {"b": None, "a": None}, 400)
     ['b']
     """
-    sizes = {key: size for key, size in values if size >= DEMOTED_BYTES_MIN}
+    sizes = dict(values)
     leaving: list[str] = []
     for key in [*(key for key in sizes if key not in used), *(key for key in used if key in sizes)]:
         if wanted <= 0:

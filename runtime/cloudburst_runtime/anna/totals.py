@@ -5,8 +5,10 @@ a later one, and still counts once; a put of an amount may not.
 
 A total belongs to a key, its generation, and for counters inside maps to the path of map keys that leads
 there. It becomes part of the tally only when the store has acknowledged it, so a refused put leaves no
-trace. Tallies are bounded: one that was dropped cannot be continued, so from then on new tallies are
-kept under a fresh writer's name; the counter sums over names, and nothing is lost.
+trace. A tally is dropped when there are too many, and when a store had no room for a put, of which a
+repetition may find some: the next total would be hidden by that one. One that was dropped cannot be
+continued, so from then on new tallies are kept under a fresh writer's name; the counter sums over names, and
+nothing is lost.
 """
 
 from __future__ import annotations
@@ -97,6 +99,11 @@ class Totals:
             kept = list(self._tallies.items())[self._tallies_max // 2 :]  # half at once: names are few
             self._tallies = dict(kept)
             self._lives += 1
+
+    def abandon(self, key: str) -> None:
+        """Nobody knows whether the store will have the key's last draft: what follows is counted anew."""
+        self._tallies.pop(key, None)
+        self._lives += 1
 
 
 def _totalled(delta: AnyLattice, path: Path, tally: Tally, sums: Sums) -> AnyLattice:

@@ -42,6 +42,21 @@ class Withheld:
         """The keys for which something is kept back."""
         return list(self._kept)
 
+    @property
+    def shown(self) -> list[tuple[str, int]]:
+        """The changes that it shows."""
+        return [change for each in self._kept.values() for kept in each for change in kept.shows]
+
+    def drop(self, key: str, seq: int) -> list[Send]:
+        """What shows this change, for whichever key it was kept back; it is not any more."""
+        dropped = []
+        for kept in [kept for each in self.keys for kept in self.take(each)]:
+            if (key, seq) in kept.shows:
+                dropped.append(kept.send)
+            else:
+                self.add(kept)
+        return dropped
+
     def take(self, key: str) -> list[Kept]:
         """What is kept back for a key, which is not any more."""
         return self._kept.pop(key, [])

@@ -26,7 +26,7 @@ from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.transactions import dues, order_of, parts_of, published, record_key, result_of
 from cloudburst_runtime.effects import SetTimer
-from cloudburst_runtime.errors import StorageError, StorageFull
+from cloudburst_runtime.errors import PASSING
 from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
@@ -46,9 +46,6 @@ RECORD_KEPT_MS = 30_000.0
 
 NAMES_BYTES_MAX = 512 * 2**20
 """Each write of a call names all its keys: so much that may come to."""
-
-PASSING = (StorageFull.__name__, StorageError.__name__)
-"""Why a write may be refused for a while: no room, a disk that fails, or its store is away."""
 
 TIMER = "records"
 

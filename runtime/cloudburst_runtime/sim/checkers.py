@@ -62,9 +62,19 @@ def ends(history: History) -> list[str]:
         count = counts.get((operation.session, operation.op), 0)
         if count != 1:
             violations.append(f"ends: {operation} ended {count} times")
+        elif (
+            operation.kind == "fail" and operation.value[0] == "StorageFull" and _met_full(operation, history)
+        ):
+            continue
         elif operation.kind == "fail" and operation.value[0] not in _excuses(operation, history, crashed):
             violations.append(f"ends: {operation} must not fail like that")
     return violations
+
+
+def _met_full(operation: Operation, history: History) -> bool:
+    """Whether a disk had filled before it ended, and it may write: a block publishes what it finds due."""
+    writes = operation.act.kind in ("put", "grow", "delete", "call") or bool(operation.act.block)
+    return writes and any(event.kind == "full" for event in history.events[: operation.end])
 
 
 def _excuses(operation: Operation, history: History, crashed: bool) -> list[str]:

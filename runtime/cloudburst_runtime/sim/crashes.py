@@ -1,7 +1,8 @@
-"""Who is killed when, and which stores join and leave, as the fault plan says."""
+"""Who is killed when, which stores join and leave, and which disks fill, as the fault plan says."""
 
 from __future__ import annotations
 
+from random import Random
 from typing import Any
 
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -40,6 +41,22 @@ def plan_stores(world: World, session: Session, span: Millis) -> None:
         world.after(luck.uniform(0.0, span), _crash_store, world, luck.random())
     for _ in range(luck.randint(0, 2)):
         world.after(luck.uniform(0.0, span), _change_stores, world, session, luck.random())
+
+
+def plan_spells(world: World, span: Millis) -> None:
+    """Let disks be full for a while, at times of the next ``span``, if the fault plan has that."""
+    luck = world.random(f"spells/{world.lives}")
+    for _ in range(luck.randint(2, 6) if world.faults.full else 0):
+        world.after(luck.uniform(0.0, span), _fill, world, luck, luck.uniform(0.0, span / 2))
+
+
+def _fill(world: World, luck: Random, span: Millis) -> None:
+    disks = [each.disk for each in (world.node(), *world.stores()) if each.disk is not None]
+    if world.now < world.faults.heal_at:
+        world.history.note(world.now, "disk", "full")
+        for disk in luck.sample(disks, luck.randint(1, len(disks))):
+            disk.refuses = luck.choice(world.faults.full)
+            world.at(min(world.now + span, world.faults.heal_at), setattr, disk, "refuses", 0.0)
 
 
 def _crash_executor(world: World, luck: float) -> None:

@@ -2,11 +2,15 @@
 
 Law: a transaction is there as a whole or not at all, and none without those before it; which of the unsynced
 ones survive a crash is luck. The bytes are those of the real format, so that a restart really recovers.
+
+A disk that is nearly full, and that others use as well, takes one transaction and refuses the next.
 """
 
 from __future__ import annotations
 
 from random import Random
+
+from cloudburst_runtime.errors import StorageFull
 
 Changes = dict[bytes, bytes | None]
 
@@ -31,12 +35,22 @@ class Disk:
     def __init__(self, luck: Random) -> None:
         self.written = 0
         """How many transactions were written."""
+        self.refuses = 0.0
+        """How likely there is no room for a transaction."""
         self._luck = luck
         self._synced: dict[bytes, bytes] = {}
         self._unsynced: dict[int, Changes] = {}
 
     def write(self, changes: Changes, beyond: bool = False) -> None:
-        """Write a transaction, which is lost in a crash until it is synced; there always is room."""
+        """Write a transaction, which is lost in a crash until it is synced.
+
+        Raises
+        ------
+        StorageFull
+            As often as the disk `refuses`.
+        """
+        if self.refuses and self._luck.random() < self.refuses:
+            raise StorageFull("there is no room for this")
         self.written += 1
         self._unsynced[self.written] = changes
 
@@ -55,7 +69,8 @@ class Disk:
                     self._synced[place] = data
 
     def crash(self) -> int:
-        """The process has ended, or the machine: some of what was not synced is there, by chance.
+        """The process has ended, or the machine: some of what was not synced is there, by chance. Whoever
+        begins with it finds room.
 
         Returns
         -------
@@ -65,6 +80,7 @@ class Disk:
         self.sync(self._luck.randint(self.written - len(self._unsynced), self.written))
         lost = len(self._unsynced)
         self._unsynced.clear()
+        self.refuses = 0.0
         return lost
 
     def read(self, place: bytes) -> bytes | None:
@@ -80,3 +96,15 @@ class Disk:
 
     def close(self) -> None:
         """Nothing: there is no file."""
+
+
+class Scratch(Disk):
+    """Where a store without a disk of its own lays what leaves its memory: it ends with the process."""
+
+    def __init__(self) -> None:
+        super().__init__(Random(0))
+
+    def write(self, changes: Changes, beyond: bool = False) -> None:
+        """Write a transaction, which nobody waits for."""
+        super().write(changes)
+        self.sync(self.written)

@@ -90,6 +90,9 @@ class Faults(NamedTuple):
     splits
         Partitions. If messages are ``ordered``, as on a stream, what is stopped comes through once they are
         over; otherwise it is lost.
+    full
+        How likely a disk refuses a transaction while it is full: one of these. Where there are some, a store
+        takes together what has come while it waited for its disk.
     skew_us, drift, clock_steps
         How far a process's wall clock is off at most, by which rate it runs wrong, and how often it is set,
         forwards or backwards, by no more than that.
@@ -114,6 +117,7 @@ class Faults(NamedTuple):
     news_ms: Millis = 0.0
     outage: tuple[Millis, Millis] = (0.0, 0.0)
     splits: tuple[Split, ...] = ()
+    full: tuple[float, ...] = ()
     heal_at: Millis = HEAL_AT_MS
 
 
@@ -242,6 +246,30 @@ def in_ambush(seed: int, faults: Faults) -> Faults:
     random = Random(f"{seed}/ambushes")
     times = tuple(sorted(random.uniform(0.0, 9_000.0) for _ in range(random.randint(3, 6))))
     return faults._replace(loss=max(faults.loss, 0.05), ordered=False, ambushes=times)
+
+
+def filling(faults: Faults) -> Faults:
+    """The plan in which disks are full for a while."""
+    return faults._replace(full=(0.3, 0.6, 0.6, 1.0))
+
+
+def with_little_room(seed: int, config: Config) -> Config:
+    """The configuration in which values of some kilobytes lie on disk in pieces, and may leave memory."""
+    random = Random(f"{seed}/room")
+    return msgspec.structs.replace(
+        config,
+        state_dir="disk",
+        history_max=random.choice((1, 3)),
+        history_bytes_max=2_000,
+        memory_bytes_max=random.choice((None, 300, 3_000)),
+        cold_bytes_min=1,
+    )
+
+
+def with_little_memory(seed: int, config: Config) -> Config:
+    """The configuration in which a store has few of its values in memory at a time."""
+    nbytes = Random(f"{seed}/memory").choice((50, 300, 1_500))
+    return msgspec.structs.replace(config, memory_bytes_max=nbytes, cold_bytes_min=1)
 
 
 def moving(seed: int, faults: Faults) -> Faults:

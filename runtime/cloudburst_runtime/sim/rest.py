@@ -5,6 +5,7 @@ Law: the one place that looks into cores; only for what no client can see.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from itertools import pairwise
 
 from cloudburst_runtime.anna.commits import committed
@@ -43,6 +44,8 @@ def stale(world: World) -> list[str]:
         cache = executor.core.cache
         for key in list(cache._held):
             replica = replicas[NODE if owners is None else owners.of(key)[0]]
+            if isinstance(_value(replica, key), Cold):
+                continue
             entry, truth = cache.peek(key, everything), replica.entry(key)
             if entry is not None and entry != (truth or Entry(0, None)):
                 found.append(f"rest: {executor.name} shows {entry} for {key}, {replica.name} has {truth}")
@@ -58,15 +61,18 @@ def abandoned(world: World) -> list[str]:
     ]
 
 
-def of_two_minds(world: World) -> list[str]:
-    """Keys of which two of their owners have not the same versions, or not the same value."""
+def of_two_minds(world: World, cut: Container[str] = ()) -> list[str]:
+    """Keys of which two of their owners have not the same versions, or not the same value.
+
+    Of those that are ``cut`` for their size, a store keeps what it had itself while they were small there.
+    """
     replicas, found = {replica.name: replica for replica in _replicas(world)}, []
     steward = world.node().core.steward
     owners = None if steward is None else steward.store.owners
     for key in sorted({key for replica in replicas.values() for key in replica.records.live}):
         names = [NODE] if owners is None else owners.of(key)
         kept = {name: [*map(origin, replicas[name].records.versions(key))] for name in names}
-        if len({str(versions) for versions in kept.values()}) > 1:
+        if len({str(versions) for versions in kept.values()}) > 1 and key not in cut:
             found.append(f"rest: of {key} there are other versions at one store than at another: {kept}")
         values = {
             name: lattice for name in names if not isinstance(lattice := _value(replicas[name], key), Cold)

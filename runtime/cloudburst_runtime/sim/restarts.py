@@ -10,7 +10,7 @@ promised of them. Stores on other hosts have disks of their own, and come back l
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from random import Random
 
@@ -22,6 +22,7 @@ from cloudburst_runtime.sim.consistency.judge import broken
 from cloudburst_runtime.sim.consistency.record import FINAL
 from cloudburst_runtime.sim.consistency.survival import HEALED
 from cloudburst_runtime.sim.visits import SHAPES, Visitor, size
+from cloudburst_runtime.sim.workload import Session
 from cloudburst_runtime.sim.world import World
 
 CLIENTS = 3
@@ -59,8 +60,9 @@ def drive(level: str, several: bool, hosts: int, world: World) -> list[str]:
         span = luck.uniform(200.0, 2_500.0)
         if several:
             crashes.plan_stores(world, visitors[0], span)
+        crashes.plan_spells(world, span)
         world.run(world.now + span)
-        _crash(world, visitors, luck.random() < 0.5)
+        crash(world, visitors, luck.random() < 0.5)
     world.run(max(world.now, world.faults.heal_at) + 1_000.0)
     world.history.note(world.now, "net", HEALED)
     visitors = _begin(world, level, LIVES, MORE)
@@ -112,7 +114,7 @@ def _one(visitor: Visitor, random: Random, keys: list[str], lightly: bool) -> No
         visitor.put(random.choice(keys))
 
 
-def _crash(world: World, visitors: list[Visitor], amid: bool) -> None:
+def crash(world: World, visitors: Sequence[Session], amid: bool) -> None:
     """Kill every process at once, ``amid`` a write if one comes; another runtime begins with that disk."""
     if amid:
         world.run(world.now + AMID_MS, lambda: any(disk.unsynced for disk in world.disks.values()))

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import LEVELS
-from cloudburst_runtime.sim import calls, executions, faults, restarts, versions
+from cloudburst_runtime.sim import calls, executions, faults, filling, restarts, versions
 from cloudburst_runtime.sim.faults import Faults
 from cloudburst_runtime.sim.mutant import HONEST, Mutant
 from cloudburst_runtime.sim.world import World
@@ -29,6 +29,15 @@ ABROAD = "/abroad"
 AMBUSH = "/ambush"
 """How those end in which stores that keep all in memory are killed when others may not know what they do."""
 
+FULL = "/full"
+"""How those end in which disks are full for a while."""
+
+TIGHT = "/tight"
+"""How those end in which several stores have memory for few of their values."""
+
+FILLING = "filling"
+"""The scenario of bursts of writes, of which a full disk refuses some."""
+
 BLOCKS = "atomic/blocks"
 """The scenario of clients whose reads go together."""
 
@@ -47,14 +56,19 @@ ALONE = "alone"
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls": calls.drive,
     "calls" + STORES: calls.drive_several,
+    "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
     SILENT: calls.drive_many,
     ALONE: calls.drive_alone,
     BLOCKS: executions.drive_blocks,
     VERSIONS: versions.drive,
+    VERSIONS + TIGHT: versions.drive,
+    FILLING: filling.drive,
+    FILLING + STORES: filling.drive,
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
+    **{level + FULL: restarts.at(level, several=True) for level in LEVELS},
     **{level + ABROAD: restarts.at(level, several=True, hosts=2) for level in LEVELS},
 }
 """By name: drives a world, and returns what is wrong with its history."""
@@ -95,14 +109,20 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.dying(seed, plan)
     if scenario == SILENT:
         plan = faults.silencing(seed, plan)
-    if scenario == VERSIONS:
+    if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
+    if scenario.startswith(FILLING) or scenario.endswith(FULL):
+        plan = faults.filling(plan)
     config = faults.config(seed, plan)
-    if scenario.endswith((STORES, AMBUSH, VERSIONS)):
+    if scenario.startswith(FILLING):
+        config = faults.with_little_room(seed, config)
+    if scenario.endswith((STORES, AMBUSH, VERSIONS, TIGHT)):
         config = faults.with_stores(seed, config)
+    if scenario.endswith(TIGHT):
+        config = faults.with_little_memory(seed, config)
     if scenario.endswith(AMBUSH):
         config = faults.copied(seed, config)
-    if scenario.endswith(ESTATES):
+    if scenario.endswith((ESTATES, FULL)):
         config = faults.with_estates(seed, config)
     if scenario.endswith(ABROAD):
         config = faults.with_hosts(seed, config)

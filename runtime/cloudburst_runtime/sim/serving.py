@@ -24,7 +24,7 @@ from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Papers, Retire
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Kill, Spawn, Stop
-from cloudburst_runtime.sim.disk import Disk
+from cloudburst_runtime.sim.disk import Disk, Scratch
 from cloudburst_runtime.sim.processes import Process
 from cloudburst_runtime.wire import pack as pack_message
 
@@ -42,11 +42,12 @@ class ServingProcess(Process):
         self.disk = disk or world.disk(name)
         self._pace = world.random(pace)
         self._busy_until: Millis = 0.0
+        self._come: list[Any] = []
 
     def serve(self) -> None:
         """Stand before the core, which is there."""
         flush_ms, logs = self.world.config.flush_ms, self.replica.keeper.logs
-        self._journal = Journal(self.core, self.disk, flush_ms=flush_ms, logs=logs)
+        self._journal = Journal(self.core, self.disk, Scratch, flush_ms, logs)
 
     def start(self) -> None:
         """Bring the core to life."""
@@ -54,10 +55,22 @@ class ServingProcess(Process):
 
     def take(self, event: Any) -> None:
         """Let the core take an event, if the process lives."""
+        if self.world.faults.full and (self._come or self._busy_until > self.world.now):
+            self._come.append(event)
+            if len(self._come) == 1:
+                self.world.at(self._busy_until, self._take_together)
+        elif self.alive:
+            self._taken(self._journal.handle(event, self.world.now))
+
+    def _take_together(self) -> None:
+        events, self._come = self._come, []
         if self.alive:
-            effects = self._journal.handle(event, self.world.now)
-            self.core.validate()
-            self._settle(effects)
+            self.world.record(self.name, f"takes {len(events)} together")
+            self._taken(self._journal.handle_all(events, self.world.now))
+
+    def _taken(self, effects: list[Any]) -> None:
+        self.core.validate()
+        self._settle(effects)
 
     def _settle(self, effects: list[Any]) -> None:
         """Carry out effects once what they depend on is on disk, and in order."""

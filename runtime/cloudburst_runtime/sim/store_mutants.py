@@ -21,7 +21,7 @@ from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Persist, Received
+from cloudburst_runtime.effects import Persist, Received, Unwritten
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.compound import family
 from cloudburst_runtime.messages import Earlier, Entry, Estate, Get, Put, Want
@@ -105,6 +105,11 @@ class _Negligent(ReplicaCore):
     def _put(self, peer: PeerName, put: Put) -> Any:
         put.sync = False
         return super()._put(peer, put)
+
+
+class _Unrepentant(ReplicaCore):
+    def _unwritten(self, event: Unwritten) -> Any:
+        return super()._unwritten(Unwritten(event.event, [], event.failure))
 
 
 def _half(replica: ReplicaCore, read: Any) -> Iterator[list[Persist]]:
@@ -245,6 +250,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
         "a put is acknowledged before it is on disk, whatever it asks for",
         replica=_Negligent,
         scenario="lww/restarts",
+    ),
+    "replica-keeps-refused": Mutant(
+        "what a full disk has refused stays in memory", replica=_Unrepentant, scenario="filling"
     ),
     "atomic-half": Mutant(
         "of what a call had committed, half is published at a restart",

@@ -65,7 +65,7 @@ def _order_spans(record: Record, members: list[int], before: list[list[int]]) ->
     for name in sorted(spans):
         while over < len(ends) and ends[over][0] < name[0]:
             ended = ends[over][1]
-            for older in behind[ended]:
+            for older in behind[ended] if _sure(record, spans[ended]) else ():  # else it leads to nothing
                 frontier.pop(older, None)
             frontier[ended] = None
             over += 1

@@ -1,0 +1,77 @@
+"""Several stores, and what happens at one of them while a request waits: nothing that is there is lost."""
+
+from __future__ import annotations
+
+from cloudburst_runtime.anna.partner import TIMER
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.store import StoreCore
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.lattices.wrap import reveal
+from cloudburst_runtime.messages import (
+    Delete,
+    Get,
+    GetVersion,
+    Gossip,
+    Heard,
+    Members,
+    Put,
+    PutReply,
+    Ring,
+    Told,
+    VersionReply,
+)
+from tests.test_logs import element
+from tests.test_refusals import SETTLED, Pair
+
+
+def test_a_write_is_not_acknowledged_because_a_new_owner_is_to_be_told_of_a_later_one() -> None:
+    store = StoreCore(Config(), ReplicaCore(Config()))
+    store.handle(Received("node", SETTLED), 0.0)
+    for req in (1, 2):
+        store.handle(Received("c1", Put(req, "k", element({req}))), 0.0)
+    others = Members(["node", "s3"])
+    effects = store.handle(Received("node", Ring(2, others, 2, live=others.names, born=3)), 0.0)
+    sent = [effect.message for effect in effects if type(effect) is Send]
+    assert not [each for each in sent if type(each) is PutReply]
+    [gossip] = [each for each in sent if type(each) is Gossip]
+    effects = store.handle(Received("s3", Heard(gossip.told.number, Told(2, 0, 0))), 0.0)
+    assert [effect.message.req for effect in effects if type(effect) is Send] == [1, 2]
+
+
+def test_a_value_that_was_loaded_for_a_message_stays_until_all_of_that_is_merged() -> None:
+    config = Config(state_dir="somewhere", memory_bytes_max=2_000)
+    pair = Pair(lost=(Gossip,), config=config)
+    pair.take("s2", Received("c2", Put(1, "k", element({"ours" * 1_000}))))
+    for req, key in enumerate("jk"):
+        pair.take("node", Received("c1", Put(req, key, element({"theirs"}))))
+    node = pair.replicas["node"]
+    pair.take("s2", Received("node", Gossip(Told(1, 1, 2), ["j", "k"], [node.entry("j"), node.entry("k")])))
+    pair.rest()
+    pair.take("s2", Received("c3", Get(9, ["k"])))
+    assert reveal(pair.answers[-1].entries[0].lattice) == {"ours" * 1_000, "theirs"}
+    assert pair.replicas["s2"].records.warm_bytes < 10_000
+
+
+def test_a_version_may_come_and_leave_memory_while_others_are_asked_for_it() -> None:
+    pair = Pair(lost=(Gossip, GetVersion), config=Config(state_dir="somewhere", memory_bytes_max=2_000))
+    pair.take("s2", Received("c2", Put(1, "k", element("x" * 3_000, "lww", 7))))
+    pair.take("node", Received("c1", GetVersion(5, "k", 7)))
+    pair.lost = (GetVersion,)
+    pair.now += 60_000.0
+    pair.take("s2", Timer(TIMER))
+    pair.rest()
+    [found] = [each for each in pair.answers if type(each) is VersionReply]
+    assert reveal(found.entry.lattice) == "x" * 3_000
+
+
+def test_a_deletion_that_reaches_a_second_store_late_does_not_end_what_was_put_since() -> None:
+    pair = Pair()
+    deletion = Received("c1", Delete(1, "k", 30))
+    pair.take("node", deletion)
+    pair.take("node", Received("c1", Put(2, "k", element(1, "lww", 40), 30)))
+    pair.take("s2", deletion)
+    assert (pair.answers[-1].outdated, pair.answers[-1].generation) == (True, 30)
+    assert [replica.key_count for replica in pair.replicas.values()] == [1, 1]
+    pair.take("s2", Received("c1", Delete(3, "k", 50, generation=30)))
+    assert [replica.key_count for replica in pair.replicas.values()] == [0, 0]
