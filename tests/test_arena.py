@@ -12,8 +12,9 @@ import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -348,6 +349,61 @@ def test_what_does_not_fit_stays_in_the_message(runtime: str, holding: Holding) 
     assert is_shared(put(arena, 11))
     holding.settle()
     assert is_shared(put(arena, 12, size=400_000))  # the other sizes make room for it
+    arena.close()
+
+
+def system_of(monkeypatch: pytest.MonkeyPatch, size: int, taken: Callable[[], int]) -> None:
+    """Let ``/dev/shm`` seem to have so many bytes."""
+
+    def statvfs(path: str) -> SimpleNamespace:
+        return SimpleNamespace(f_frsize=1, f_blocks=size, f_bfree=size - taken(), f_bavail=size - taken())
+
+    monkeypatch.setattr(os, "statvfs", statvfs)
+
+
+def on_files(runtime: str) -> int:
+    directory = Path(arena_file.ROOT, arena_file.directory_name(runtime))
+    return sum(path.lstat().st_blocks * 512 for path in directory.iterdir())
+
+
+def test_a_put_looks_at_no_other_file_while_there_is_plenty_of_room(
+    arena: Arena, runtime: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(segments, "FILE_SEGMENTS_MAX", 2)
+    system_of(monkeypatch, 100 * MILLION, lambda: 10 * MILLION)
+    scans, scandir = [], os.scandir
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "scandir", lambda path: scans.append(path) or scandir(path))
+        kept = [put(arena, number) for number in range(20)]
+    assert all(map(is_shared, kept))
+    assert not scans
+
+
+@pytest.mark.parametrize("foreign", [0, 50 * MILLION])
+@pytest.mark.parametrize(("bytes_max", "fit"), [(None, 7), (500_000, 4), (2 * MILLION, 9)])
+def test_the_limit_is_on_all_arenas_together_whatever_else_is_in_shared_memory(
+    runtime: str,
+    holding: Holding,
+    monkeypatch: pytest.MonkeyPatch,
+    foreign: int,
+    bytes_max: int | None,
+    fit: int,
+) -> None:
+    system_of(monkeypatch, foreign + MILLION, lambda: foreign + on_files(runtime))
+    arenas = [new_arena(runtime, name, bytes_max) for name in ("c1", "c2")]
+    kept = [put(arenas[number % 2], number) for number in range(12)]
+    assert list(map(is_shared, kept)) == [True] * fit + [False] * (12 - fit)
+    for arena in arenas:
+        arena.close()
+
+
+def test_the_limit_holds_where_the_system_does_not_count(
+    runtime: str, holding: Holding, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    system_of(monkeypatch, 100 * MILLION, lambda: 0)
+    arena = new_arena(runtime, "c1", bytes_max=500_000)
+    kept = [put(arena, number) for number in range(6)]
+    assert sum(map(is_shared, kept)) == 4
     arena.close()
 
 

@@ -20,6 +20,7 @@ import time
 import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from functools import partial
 
 from cloudburst_runtime.lattices import LWW, AnyLattice, Causal
 from cloudburst_runtime.lattices.wrap import detached, is_view
@@ -279,9 +280,15 @@ class Arena:
         return self._has_room(nbytes)
 
     def _has_room(self, nbytes: int) -> bool:
-        used, free = arena_file.usage(self._files[0].arena)
+        """What fits if all that is in shared memory were ours, fits: only else are the files looked at, of
+        which there are more the more values there are."""
+        arena, fits = self._files[0].arena, partial(self._fits, nbytes)
+        is_allowed = fits(*arena_file.usage_at_most(arena)) or fits(*arena_file.usage(arena))
+        return is_allowed and USED_COPIES * nbytes <= self._left(nbytes)
+
+    def _fits(self, nbytes: int, used: int, free: int) -> bool:
         limit = (used + free) * 3 // 4 if self._bytes_max is None else self._bytes_max
-        return nbytes <= free and used + nbytes <= limit and USED_COPIES * nbytes <= self._left(nbytes)
+        return nbytes <= free and used + nbytes <= limit
 
     def _left(self, nbytes: int) -> int:
         """How much memory the system has left for these bytes and others; they count as taken from now on."""

@@ -196,6 +196,15 @@ def usage(arena: str) -> tuple[int, int]:
     return used, system.f_bavail * system.f_frsize
 
 
+def usage_at_most(arena: str) -> tuple[int, int]:
+    """As `usage`, but with all else that is in shared memory: that takes no look at each file."""
+    system = os.statvfs(os.path.join(ROOT, arena.partition("/")[0]))
+    taken = (system.f_blocks - system.f_bfree) * system.f_frsize
+    if not taken:  # though an arena has its table: this system does not count
+        return usage(arena)
+    return taken, system.f_bavail * system.f_frsize
+
+
 # ---------------------------------------------------------------- the table and the locks
 
 
