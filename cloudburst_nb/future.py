@@ -561,8 +561,6 @@ def _awaits_many(loop: Loop) -> bool:
 
 def exception_of(failure: Failure) -> BaseException:
     """The exception to raise for a failure; the remote traceback is its cause."""
-    from cloudburst_nb.display.tracebacks import named  # most calls do not fail
-
     if failure.kind == "user" and failure.exception is not None:
         try:
             error = pickle.loads(failure.exception.data)
@@ -571,9 +569,17 @@ def exception_of(failure: Failure) -> BaseException:
     else:
         error = ErrorKinds.revive(failure.kind, failure.message)
     if failure.traceback:
-        inplace.complete(error, {"__cause__": RemoteTraceback(named(failure.traceback))})
+        inplace.complete(error, {"__cause__": RemoteTraceback(_named(failure.traceback))})
     assert isinstance(error, BaseException)
     return error
+
+
+def _named(traceback: str) -> str:
+    try:
+        from cloudburst_nb.display.tracebacks import named  # most calls do not fail
+    except (OSError, ImportError):  # no descriptor is left to import with: the call's error matters more
+        return traceback
+    return named(traceback)
 
 
 def give_up(futures: Iterable[CloudburstFuture]) -> None:

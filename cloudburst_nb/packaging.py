@@ -29,6 +29,7 @@ from cloudburst_runtime.config import PYTHON
 from cloudburst_runtime.errors import SerializationError, check_name, fails
 from cloudburst_runtime.messages import Context, FunctionSpec
 from cloudburst_runtime.seconds import limit
+from cloudburst_runtime.shell import descriptors
 from cloudburst_runtime.values import type_name
 
 from . import beside
@@ -165,7 +166,8 @@ def pack(
         raise TypeError(f"source is the text of the function, not {source!r:.80}")
     if is_marked(obj):
         raw_reduce(obj)  # raises if its code is not in this process
-    raw = beside.refresh(raw_of(obj), values)
+    with descriptors.needed(f"{name!r} cannot be registered"):
+        raw = beside.refresh(raw_of(obj), values)
     label = f"{'class' if isinstance(raw, type) else 'function'} {name!r}"
     entry, dropped = _entry_of(raw, label)
     arguments = _init_of(raw, init, label)

@@ -16,6 +16,8 @@ from cloudburst_nb.client import Client
 from cloudburst_nb.interrupting import refusing, shorten
 from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import POLICIES, SPIN_US, STORES_MAX, Config, waits_for_disk
+from cloudburst_runtime.errors import RuntimeUnavailable
+from cloudburst_runtime.shell import descriptors
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.ticket import split_address
 
@@ -211,6 +213,7 @@ def up(
             if current._settings == config or nothing_asked:
                 return current
             raise ValueError(f"a runtime with other settings is up at {current.address}: {_parting(current)}")
+        _check_descriptors("no runtime can be started")
         from cloudburst_runtime.launch import local  # nobody pays for it before a runtime starts
 
         runtime = local.start(config, detached=detach)
@@ -228,6 +231,11 @@ def up(
         if state:
             _warn_of_damage(client)
         return client
+
+
+def _check_descriptors(otherwise: str) -> None:
+    if advice := descriptors.shortage(descriptors.TO_BEGIN):
+        raise RuntimeUnavailable(f"{otherwise}: {advice}")
 
 
 def _parting(client: Client) -> str:
@@ -295,6 +303,7 @@ def connect(
         if runtimes.running() and current is not None and current.address == wanted:
             client = current
         else:
+            _check_descriptors(f"no connection to {wanted} can be made")
             from cloudburst_runtime.shell.client import ClientShell  # nobody else pays for it
 
             client = Client(ClientShell(where, shorten), None)

@@ -18,9 +18,9 @@ from cloudburst_runtime.client.calls import (
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
 from cloudburst_runtime.client.leases import ALIKE_MAX, ASKING_MAX, REFERRING_MAX
-from cloudburst_runtime.client.recovery import SPARED_MAX
+from cloudburst_runtime.client.recovery import SPARED_MAX, WIDEN_TIMER
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
+from cloudburst_runtime.effects import PeerLost, Received, Send, Timer, Unreached
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.messages import (
@@ -886,3 +886,28 @@ def test_a_call_that_waited_for_a_key_may_have_begun_at_any_time(bench):
     bench.submit(60, refs=("key",))
     bench.tell("node", ExecutorLost("e1", "killed"))
     assert bench.core.calls[60].retried == 1
+
+
+# ---------------------------------------------------------------- without a free descriptor
+
+
+def test_a_call_whose_executor_cannot_be_connected_to_goes_to_another_for_nothing(bench):
+    assert one(bench.running(1, places=("e1", "e2")), Call)[0] == "e1"
+    assert one(bench.take(Unreached("e1", "why", ("node", "e2"))), Call)[0] == "e2"
+    assert bench.core.calls[1].retried == 0
+    assert one(bench.submit(2), Call)[0] == "e2"
+    bench.take(Timer(WIDEN_TIMER))
+    assert one(bench.running(3, places=("e1", "e2")), Call)[0] == "e1"
+
+
+@pytest.mark.parametrize(("connected", "retries"), [(("node",), 1), (("node", "e2"), 0)])
+def test_it_fails_if_there_is_no_other_or_it_must_not_be_made_again(bench, connected, retries):
+    bench.running(1, places=("e1", "e2"), retries=retries)
+    assert outcomes(bench.take(Unreached("e1", "why", connected))) == [(1, "RuntimeUnavailable")]
+
+
+def test_it_costs_a_retry_if_a_part_of_the_call_may_have_run(bench):
+    bench.running(1, "two", places=("e1", "e2"), args={})
+    effects = bench.take(Unreached("e2", "why", ("node", "e1")))
+    assert {peer for peer, _ in messages(effects, Call)} == {"e1"}
+    assert bench.core.calls[1].retried == 1

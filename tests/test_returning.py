@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import gc
 import os
@@ -260,3 +261,20 @@ def test_giving_back_without_looking_who_holds_it_would_be_noticed(
     monkeypatch.setattr(arena_file, "lock", lambda *_: True)
     writer.rest()
     assert not reader.unchanged()
+
+
+def test_what_could_not_be_opened_for_want_of_a_descriptor_is_given_back_later(
+    arena: Arena, runtime: str, processes: list[Process], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refused(*_: object) -> None:
+        raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+
+    writer = processes[0]
+    writer.put(arena, 1)
+    writer.arrays.clear()
+    with monkeypatch.context() as patch:
+        patch.setattr(arena_file, "open_arena", refused)
+        for _ in range(3):
+            writer.look()
+    writer.rest()
+    assert used(runtime) <= TABLE

@@ -50,6 +50,17 @@ class PeerLost(Record, frozen=True):
     cut: bool = False
 
 
+class Unreached(Record, frozen=True):
+    """A client cannot connect to ``peer`` for now, and what it has sent there is lost; the peer may be well.
+
+    ``reason``: with what to do about it. ``connected``: those that it has connections to.
+    """
+
+    peer: PeerName
+    reason: str
+    connected: tuple[PeerName, ...] = ()
+
+
 class Timer(Record, frozen=True):
     """The timer set under ``key`` is due."""
 

@@ -45,11 +45,11 @@ from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, can
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
-from cloudburst_runtime.client.recovery import LOST_TIMER, Recovery
+from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer
+from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
@@ -101,6 +101,8 @@ class ClientCore:
         Whether a peer has taken all that it was sent; None: that is not known yet.
     is_amid
         Whether something is just under way to or from a peer.
+    shortage
+        What to tell the user if this process can open no file now; else nothing.
     """
 
     def __init__(
@@ -112,7 +114,9 @@ class ClientCore:
         address: str = "unix:…",
         has_read: Callable[[PeerName], bool | None] = lambda peer: True,
         is_amid: Callable[[PeerName], bool] = at_rest,
+        shortage: Callable[[], str] = str,
     ) -> None:
+        self._shortage = shortage
         self.config = config
         self._address = address
         self.clock = clock
@@ -211,6 +215,8 @@ class ClientCore:
             return self.requests.forget(event.req, now)
         if kind is PeerLost:
             return self._on_peer_lost(event, now)
+        if kind is Unreached:
+            return (self.requests if is_store(event.peer) else self.recovery).on_unreached(event, now)
         raise TypeError(f"the client core knows no event {event!r}")
 
     def validate(self) -> None:
@@ -349,7 +355,7 @@ class ClientCore:
         assert held is not None
         value = message.value
         if value is not None and value.shared is not None and is_lost(value):
-            return self.recovery.result_lost(call, now)
+            return self.recovery.result_lost(call, self._shortage(), now)
         if message.trail is not None:
             if legs_of(message.trail):
                 call.legs = call.legs or Legs()
@@ -555,6 +561,9 @@ class ClientCore:
             return [*effects, self.relief.arm(now)] if effects else effects
         if event.key == "deadline":
             return self._on_deadline(now)
+        if event.key == WIDEN_TIMER:
+            self.leases.widen()
+            return []
         if event.key.startswith(LOST_TIMER):
             return self.recovery.on_lost_timer(event.key, now)
         return self.requests.handle(event, now)

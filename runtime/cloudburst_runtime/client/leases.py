@@ -11,8 +11,10 @@ its function. So any will do where that is not worth a question, and only the la
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from typing import Any
+
+from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import Held, LeaseKey, OwnedCall, plan_key
 from cloudburst_runtime.client.warmth import Warmth, is_slow_to_load
@@ -65,6 +67,8 @@ class Leases:
         self.revoked_until: dict[int, int] = {}
         self._warmth: dict[int, Warmth] = {}
         """By plan, of those whose function takes long to load."""
+        self._narrowed: dict[int, None] = {}
+        """The serial numbers of leases that are held with only some of their executors."""
         self._referring: OrderedDict[LeaseKey, None] = OrderedDict()
 
     # ------------------------------------------------------------ asking
@@ -176,6 +180,19 @@ class Leases:
             if not any(name in places for places in held.lease.placement)
         }
 
+    def narrow(self, to: Container[PeerName]) -> None:
+        """Until `widen`, use only these executors of the leases that can do with them."""
+        for key, held in list(self.held.items()):
+            placement = among(held.lease, to)
+            if all(placement) and placement != held.lease.placement:
+                self.held[key] = Held.of(replace(held.lease, placement=placement))
+                self._narrowed[held.lease.serial] = None
+
+    def widen(self) -> None:
+        """Drop the leases that were narrowed: the next ones have all executors again."""
+        self.held = {key: held for key, held in self.held.items() if held.lease.serial not in self._narrowed}
+        self._narrowed.clear()
+
     def lose_node(self) -> None:
         """No answer will come."""
         self.placing.clear()
@@ -186,6 +203,11 @@ class Leases:
         for key, waiting in self.placing.items():
             assert waiting, key
             assert key in self.place_reqs.values(), key
+
+
+def among(lease: Lease, executors: Container[PeerName]) -> list[list[PeerName]]:
+    """Of each node, those of these executors that it may run on."""
+    return [[name for name in places if name in executors] for places in lease.placement]
 
 
 def note_unasked(plain: Held) -> None:

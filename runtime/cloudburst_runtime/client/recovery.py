@@ -16,9 +16,9 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Observed, OwnedCall
 from cloudburst_runtime.client.dispatch import Dispatcher, again, aim, starts
-from cloudburst_runtime.client.leases import Leases
+from cloudburst_runtime.client.leases import Leases, among
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.effects import Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
     AskLeg,
@@ -59,6 +59,10 @@ SPARED_MAX = 50
 
 LOST_TIMER = "lost:"
 """And the name of the executor."""
+
+WIDEN_TIMER = "widen"
+NARROW_MS = 1_000.0
+"""How long calls keep to the executors that there are connections to, after no further one could be made."""
 
 
 def may_be_spared(call: OwnedCall) -> bool:
@@ -227,6 +231,30 @@ class Recovery:
             call.plan = call.held.lease.plan
         return effects + self._place(call, now)
 
+    # ------------------------------------------------------------ executors that cannot be connected to
+
+    def on_unreached(self, event: Unreached, now: Millis) -> Effects:
+        """The calls that need this executor go to those that there are connections to, or fail."""
+        self._leases.narrow(event.connected)
+        effects: Effects = [SetTimer(WIDEN_TIMER, now + NARROW_MS)]
+        for call in [call for call in self._calls.values() if call.needs(event.peer)]:
+            if call.number in self._calls:
+                effects += self._go_around(call, event, now)
+        return effects
+
+    def _go_around(self, call: OwnedCall, event: Unreached, now: Millis) -> Effects:
+        """It costs a retry if another executor had a part in the call, which may have run then."""
+        assert call.held is not None
+        assert call.header is not None
+        why = f"no connection to executor {event.peer} can be made for the call of {call.target!r}"
+        if all(among(call.held.lease, event.connected)):
+            if not call.moved and set(call.header.schedule) == {event.peer} and may_be_spared(call):
+                call.spared += 1
+                return self.begin_again(call, now, begun=False)
+            if call.retries:
+                return self._try_again(call, why, False, now)
+        return self._resolve(call, Failure("RuntimeUnavailable", f"{why}: {event.reason}"), now)
+
     # ------------------------------------------------------------ news of tasks
 
     def _under_way(self, message: Moved | Gone | Unknown) -> tuple[OwnedCall, Header] | None:
@@ -279,8 +307,14 @@ class Recovery:
             return self._try_again(call, "a task was lost between two executors", False, now)
         return sends
 
-    def result_lost(self, call: OwnedCall, now: Millis) -> Effects:
-        """A result lay in the memory of an executor that has ended since, or that cannot be reached."""
+    def result_lost(self, call: OwnedCall, shortage: str, now: Millis) -> Effects:
+        """A result lay in the memory of an executor that has ended since, or that cannot be reached.
+
+        ``shortage``: why no file can be opened here, if so; another attempt would fare the same.
+        """
+        if shortage:
+            text = f"{call.target!r} has run, but the shared memory with its result cannot be opened"
+            return self._resolve(call, Failure("RuntimeUnavailable", f"{text}: {shortage}"), now)
         return self._try_again(call, "the shared memory with the result was lost", False, now)
 
     def leg_lost(self, call: OwnedCall, now: Millis) -> Effects:

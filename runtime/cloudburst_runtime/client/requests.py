@@ -18,7 +18,7 @@ from cloudburst_runtime.client.blocks import Block
 from cloudburst_runtime.client.calls import Answered, Store
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, Record, Send, Timer
+from cloudburst_runtime.effects import PeerLost, Received, Record, Send, Timer, Unreached
 from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Entry, Failed, Failure, GetVersion, History
@@ -166,6 +166,19 @@ class Requests:
             if req in self.unanswered.open and self.take(req):
                 return self._told(req, message.failure if type(message) is Failed else message, now)
         return self._answered(self.store.handle(event, now), now)
+
+    def on_unreached(self, event: Unreached, now: Millis) -> Effects:
+        """What waits for this store fails. It is not lost, which would be for good."""
+        store, store_of = event.peer, self.store.store_of
+        waiting = [op for op, asked in self._asked.items() if store in map(store_of, asked.keys)]
+        questions = [
+            req for req, each in self.unanswered.open.items() if self._peer_of(each.message) == store
+        ]
+        failure = Failure("RuntimeUnavailable", f"no connection to store {store} can be made: {event.reason}")
+        effects: Effects = []
+        for req in (*waiting, *questions):
+            effects += [*self._told(req, failure, now), *self.forget(req, now)]
+        return effects
 
     def _told(self, req: int, answer: Any, now: Millis) -> Effects:
         """An answer is for who has asked, or for a read of a block that goes on from there."""

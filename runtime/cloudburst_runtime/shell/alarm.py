@@ -11,6 +11,7 @@ keeps the interpreter meanwhile, when that is done.
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import select
 import sys
@@ -79,7 +80,7 @@ class _SystemTimer:
         self._settime = library.timerfd_settime
         self._fd = library.timerfd_create(CLOCK_MONOTONIC, os.O_CLOEXEC)
         if self._fd < 0:
-            raise OSError("the system has no timer left: too many files are open")
+            raise OSError(errno.EMFILE, "the system has no timer left: too many files are open")
         self._when = (ctypes.c_long * 4)()  # an interval of 0 s 0 ns, and then when
 
     def set(self, due: Millis) -> None:

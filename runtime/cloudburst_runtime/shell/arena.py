@@ -30,6 +30,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena_file import Line
 from cloudburst_runtime.shell.backing import Backing, mapped
 from cloudburst_runtime.shell.copying import Copy
+from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.values import Value
 
@@ -209,13 +210,15 @@ class Arena:
     def _open(self) -> None:
         if self._add_file():
             self._pool = Pool(self, arena_file.TABLE_BYTES)
-        else:
-            self._usable = False
 
     def _add_file(self) -> bool:
+        if shortage(TO_SPARE):
+            return False
         try:
             self._files.append(_File(*arena_file.create(self._runtime, self._name, len(self._files))))
-        except OSError:
+        except OSError as error:
+            if not self._files and not is_shortage(error):  # that passes
+                self._usable = False
             return False
         return True
 
@@ -283,7 +286,12 @@ class Arena:
         """What fits if all that is in shared memory were ours, fits: only else are the files looked at, of
         which there are more the more values there are."""
         arena, fits = self._files[0].arena, partial(self._fits, nbytes)
-        is_allowed = fits(*arena_file.usage_at_most(arena)) or fits(*arena_file.usage(arena))
+        try:
+            is_allowed = fits(*arena_file.usage_at_most(arena)) or fits(*arena_file.usage(arena))
+        except (
+            OSError
+        ):  # no descriptor to look with; the pool may have locked a segment, and is to give it back
+            return False
         return is_allowed and USED_COPIES * nbytes <= self._left(nbytes)
 
     def _fits(self, nbytes: int, used: int, free: int) -> bool:

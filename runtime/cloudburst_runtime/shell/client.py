@@ -7,6 +7,7 @@ what a user sees of it the future's.
 from __future__ import annotations
 
 import contextlib
+import importlib
 import itertools
 import os
 import random
@@ -46,7 +47,7 @@ from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.shell import arena_file, holding
+from cloudburst_runtime.shell import arena_file, descriptors, holding
 from cloudburst_runtime.shell.arena import Arena, copied
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.company import Company
@@ -129,7 +130,10 @@ class ClientShell:
         hello = Hello(self.name, "client", os.getpid())
         self.hub, config = reach(where, hello)
         holding.install()
-        uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid)
+        if config.stores_max > 1:  # else the core imports it amid a transition, perhaps without a descriptor
+            importlib.import_module("cloudburst_runtime.anna.ring")
+        self.hub.tells_unreached = True
+        uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid, descriptors.shortage)
         self.core = ClientCore(config, self.name, hybrid_clock(), uniform, self.address, *known)
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,
@@ -443,11 +447,18 @@ class ClientShell:
     def _set_timer(self, effect: SetTimer) -> None:
         self.loop.set_timer(effect)
         if effect.key == dispatch.TIMER:  # it is for what a notebook that computes is not to hold up
-            if self._alarm is None:
-                from cloudburst_runtime.shell.alarm import Alarm  # ctypes: not everybody sends that much
+            try:
+                self._set_alarm(effect.due)
+            except (OSError, ImportError) as error:  # then the loop's timer has to do, a little later
+                if not descriptors.is_shortage(error):
+                    raise
 
-                self._alarm = Alarm(self._ring)
-            self._alarm.set(effect.due)
+    def _set_alarm(self, due: Millis) -> None:
+        if self._alarm is None:
+            from cloudburst_runtime.shell.alarm import Alarm  # ctypes: not everybody sends that much
+
+            self._alarm = Alarm(self._ring)
+        self._alarm.set(due)
 
     def _ring(self) -> None:
         """Calls have waited for company long enough, and nobody reads."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import fcntl
 import socket
 import struct
+import termios
 from collections import deque
 from typing import Any, Protocol
 
@@ -97,8 +98,6 @@ class Connection:
 
     def was_read(self) -> bool:
         """Whether the peer has taken all out of the socket, as the system says it."""
-        import termios  # seldom needed
-
         try:
             unread = fcntl.ioctl(self.sock.fileno(), termios.TIOCOUTQ, bytes(4))
         except OSError:  # it does not say; who finds a value gone asks for it again

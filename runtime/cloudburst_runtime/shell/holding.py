@@ -25,6 +25,7 @@ from typing import Any
 
 from cloudburst_runtime.shared import Installed, Shared, spans
 from cloudburst_runtime.shell import arena_file, backing, threads
+from cloudburst_runtime.shell.descriptors import is_shortage
 from cloudburst_runtime.shell.returning import Returning
 
 RELEASED_MAX = 100_000
@@ -35,6 +36,9 @@ DESCRIPTORS_PER_ARENA = 4
 
 COPIED_BYTES_MAX = 1 << 20
 """So much is rather copied than NumPy imported for a view of it."""
+
+READ_BYTES_MAX = 1 << 30
+"""The system reads less than 2 GB at a time."""
 
 
 class Mapped:
@@ -87,6 +91,13 @@ class Mapped:
                 return mmap.mmap(self.fd, length, access=mmap.ACCESS_READ, offset=begin), offset - begin
         return self.map, offset
 
+    def read(self, offset: int, size: int) -> memoryview:
+        """A read-only copy of this range of the file, which takes no further descriptor."""
+        copy = memoryview(bytearray(size))
+        for at in range(0, size, READ_BYTES_MAX):
+            os.preadv(self.fd, [copy[at : at + READ_BYTES_MAX]], offset + at)
+        return copy.toreadonly()
+
     def is_removed(self) -> bool:
         """Whether the file is gone from its directory."""
         return os.fstat(self.fd).st_nlink == 0
@@ -108,14 +119,21 @@ class Hold:
     def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
         """Read-only views of the buffers that lie there; each of them keeps this hold, or is a copy."""
         starts, size = spans(lengths)
-        memory, begin = self.mapped.memory(offset, size)
-        if self.copies(sum(lengths)):
-            view = memoryview(memory[begin : begin + size])
-        else:
-            from cloudburst_runtime.shell.window import window  # not every client has NumPy loaded
-
-            view = window(memory, begin, size, self)
+        try:
+            view = self._view(offset, size, self.copies(sum(lengths)))
+        except (OSError, ImportError) as error:  # a mapping takes a descriptor, and so does an import
+            if not is_shortage(error):
+                raise
+            view = self.mapped.read(offset, size)
         return [view[start : start + length] for start, length in zip(starts, lengths, strict=True)]
+
+    def _view(self, offset: int, size: int, copies: bool) -> memoryview:
+        memory, begin = self.mapped.memory(offset, size)
+        if copies:
+            return memoryview(memory[begin : begin + size])
+        from cloudburst_runtime.shell.window import window  # not every client has NumPy loaded
+
+        return window(memory, begin, size, self)
 
     def copies(self, nbytes: int) -> bool:
         """Whether the views of so many bytes are copies."""

@@ -29,6 +29,7 @@ from typing import Any, Protocol
 
 from cloudburst_runtime.shell import arena_file, backing, threads
 from cloudburst_runtime.shell.arena_file import Line
+from cloudburst_runtime.shell.descriptors import is_shortage
 
 PAUSE_SECONDS = 1.5
 """Between two looks: where values come and go all the time, this thread is to be in nobody's way."""
@@ -125,10 +126,15 @@ def _give_back(free: Free) -> Free:
     """Give back what is free; returns what is to be looked at again."""
     again: Free = {}
     for arena in dict.fromkeys(arena for arena, _ in free):
-        with contextlib.suppress(OSError), _opened(arena) as fd:  # else the arena is gone
-            for (place, number), generation in free.items():
-                if place == arena and (now := _return_segment(fd, number, generation)) is not None:
-                    again[arena, number] = now
+        here = {segment: generation for segment, generation in free.items() if segment[0] == arena}
+        try:
+            with _opened(arena) as fd:
+                for (_, number), generation in here.items():
+                    if (now := _return_segment(fd, number, generation)) is not None:
+                        again[arena, number] = now
+        except (OSError, ImportError) as error:
+            if is_shortage(error):  # else the arena is gone
+                again |= here
     return again
 
 

@@ -23,10 +23,10 @@ from typing import Any
 
 import msgspec
 
-from cloudburst_runtime.effects import PeerLost, Received
+from cloudburst_runtime.effects import PeerLost, Received, Unreached
 from cloudburst_runtime.ids import PeerName, is_client
 from cloudburst_runtime.messages import Hello, Update
-from cloudburst_runtime.shell import lines, processors
+from cloudburst_runtime.shell import descriptors, lines, processors
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.poller import Poller
@@ -66,6 +66,9 @@ class Hub:
         self.held: dict[PeerName, list[bytes]] = {}
         self.lost: list[PeerLost] = []
         self._refusing: set[PeerName] = set()
+        self.tells_unreached = False
+        """Whether a connection that there is no descriptor for is an event (`Unreached`), not an OSError."""
+        self._unreached: dict[PeerName, None] = {}
         self._batches: list[Connection] | None = None
         self._poller = Poller()
         self._wake_r, self._wake_w = os.pipe()
@@ -113,15 +116,18 @@ class Hub:
         connection = self.peers.get(peer)
         if connection is not None:
             return connection
-        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        sock = self._socket_for(peer)
+        if sock is None:
+            return None
         try:
             sock.connect(os.path.join(self.directory, peer))
         except OSError:
             sock.close()
             return None
         connection = Connection(sock, peer)
+        is_short = self.tells_unreached and descriptors.shortage(descriptors.TO_SPARE)
         try:
-            if self.shares:
+            if self.shares and not is_short:  # without a line, large results come in the message
                 connection.line = lines.offer(sock, frame(self.hello))
             else:
                 sock.sendall(frame(self.hello))
@@ -130,6 +136,25 @@ class Hub:
             return None
         self._add(connection)
         return connection
+
+    def _socket_for(self, peer: PeerName) -> socket.socket | None:
+        try:
+            return socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        except OSError as error:
+            if not (self.tells_unreached and descriptors.is_shortage(error)):
+                raise
+        if not self._unreached:
+            self.wake()
+        self._unreached[peer] = None
+        return None
+
+    def _still_unreached(self) -> list[Unreached]:
+        """Of a shortage that is over nobody is told, as later calls would suffer: a message was lost."""
+        tried, self._unreached = self._unreached, {}
+        for peer in tried:
+            self.connect(peer)
+        still, self._unreached = self._unreached, {}
+        return [Unreached(peer, descriptors.ADVICE, tuple(self.peers)) for peer in still]
 
     def _add(self, connection: Connection) -> None:
         connection.sock.setblocking(False)
@@ -151,12 +176,12 @@ class Hub:
 
     def _listens(self, peer: PeerName) -> bool:
         """Whether a peer still accepts connections: the sockets of a process that ended close together."""
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
-            sock.setblocking(False)
-            try:
+        try:
+            with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
+                sock.setblocking(False)
                 sock.connect(os.path.join(self.directory, peer))
-            except OSError:
-                return False
+        except OSError:
+            return False
         return True
 
     def drop(self, connection: Connection, reason: str) -> None:
@@ -218,7 +243,7 @@ class Hub:
             held = self.held.setdefault(peer, [])
             if len(held) < HELD_MESSAGES_MAX:
                 held.append(data)
-        else:
+        elif peer not in self._unreached:
             self._refusing.add(peer)
             self.lost.append(PeerLost(peer, "it does not accept connections"))
             self.wake()
@@ -454,7 +479,7 @@ class Hub:
             os.write(self._wake_w, b"x")
 
     def collect(self, ready: list[tuple[int, int]]) -> list[Any]:
-        """The events of these ready descriptors: `Received` and `PeerLost`."""
+        """The events of these ready descriptors: `Received`, `PeerLost` and `Unreached`."""
         events: list[Any] = []
         for fd, flags in ready:
             connection = self.connections.get(fd)
@@ -470,6 +495,8 @@ class Hub:
             events += self.lost
             self.lost = []
             self._refusing.clear()
+        if self._unreached:
+            events += self._still_unreached()
         if self._handing:
             self._forget_handed()
         return events

@@ -1,0 +1,201 @@
+"""A client that has few file descriptors left: it goes on or says what to do, and is as before afterwards."""
+
+from __future__ import annotations
+
+import textwrap
+
+import pytest
+
+from tests.processes.watching import Script
+
+pytestmark = pytest.mark.usefixtures("alone")
+
+ADVICE = "RuntimeUnavailable: ulimit -n"
+
+PRELUDE = """
+import contextlib, os, resource, time
+import numpy as np
+import cloudburst_nb as cb
+
+ARRAY = np.arange(100_000)
+
+@contextlib.contextmanager
+def only(free):
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (128, limits[1]))
+    taken = []
+    with contextlib.suppress(OSError):
+        while True:
+            taken.append(os.open(os.devnull, os.O_RDONLY))
+    for _ in range(free):
+        os.close(taken.pop())
+    try:
+        yield
+    finally:
+        for fd in taken:
+            os.close(fd)
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+
+def tell(act):
+    try:
+        print(act())
+    except Exception as error:
+        print(f"{type(error).__name__}: {'ulimit -n' if 'ulimit -n' in str(error) else error}")
+
+def short_and_after(free, act):
+    with only(free):
+        tell(act)
+    tell(act)
+
+def until(condition):
+    deadline = time.monotonic() + 20
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+    return True
+"""
+
+
+def told(text: str) -> list[str]:
+    """What a program prints; nothing else goes wrong in it, nor in a thread of it."""
+    with Script(f"{PRELUDE}\n{textwrap.dedent(text)}\ncb.down()") as script:
+        lines = script.end().splitlines()
+        assert not script.errors
+        return lines
+
+
+@pytest.mark.parametrize("free", [0, 1, 2, 3, 9])
+def test_large_values_are_put_and_read_and_later_lie_in_shared_memory_again(free: int) -> None:
+    assert told(
+        f"""
+        shell = cb.up(executors=1)._shell
+        cb.function(lambda cloudburst: cloudburst.put("theirs", ARRAY), name="write")().get()
+        def act():
+            cb.put("own", ARRAY)
+            found = [cb.get("own"), cb.get("theirs")]
+            return [(each == ARRAY).all() and not each.flags.writeable for each in found]
+        short_and_after({free}, act)
+        from cloudburst_runtime.values import encode
+        print(shell.arena.shared(encode(ARRAY)) is not None)
+        """
+    ) == ["[True, True]", "[True, True]", "True"]
+
+
+@pytest.mark.parametrize("free", range(1, 4))
+def test_calls_take_and_give_large_values(free: int) -> None:
+    assert told(
+        f"""
+        cb.up(executors=1)
+        twice = cb.function(lambda x: 2 * x, name="twice")
+        print(twice(1).get())
+        def act():
+            return twice(ARRAY).get(20)[-1]
+        short_and_after({free}, act)
+        """
+    ) == ["2", "199998", "199998"]
+
+
+def test_large_results_come_in_the_message_from_executors_that_were_connected_to_with_the_last_ones() -> None:
+    assert told(
+        """
+        cb.up(executors=3, policy="round-robin")
+        make = cb.function(lambda: np.full(100_000, os.getpid()), name="make")
+        until(lambda: len(cb.status().executors) == 3)
+        with only(3):
+            tell(lambda: len({make().get(20)[-1] for _ in range(6)}))
+        """
+    ) == ["3"]
+
+
+def test_a_result_that_cannot_be_opened_is_an_error_and_is_not_computed_again() -> None:
+    assert told(
+        """
+        cb.up(executors=1)
+        @cb.function
+        def count(cloudburst, n):
+            cloudburst.put("runs", 1, lattice="counter")
+            return np.arange(n)
+        count(1).get()
+        short_and_after(0, lambda: count(100_000).get(20)[-1])
+        print(cb.get("runs"))
+        """
+    ) == [ADVICE, "99999", "3"]
+
+
+@pytest.mark.parametrize("called", ["twice", "both"])
+def test_a_call_that_reaches_no_executor_says_what_to_do(called: str) -> None:
+    assert told(
+        f"""
+        cb.up(executors=2)
+        twice, same = cb.function(lambda x: 2 * x, name="twice"), cb.function(lambda x: x, name="same")
+        both = cb.dag("both", twice >> same)
+        short_and_after(0, lambda: {called}(2).get(20))
+        """
+    ) == [ADVICE, "4"]
+
+
+def test_calls_go_where_there_is_a_connection_and_later_everywhere_again() -> None:
+    assert told(
+        """
+        cb.up(executors=2, policy="round-robin")
+        who = cb.function(lambda _: os.getpid(), name="who")
+        until(lambda: len(cb.status().executors) == 2)
+        def pids():
+            return {who(number).get(20) for number in range(6)}
+        with only(1):
+            tell(lambda: len(pids()))
+        print(until(lambda: len(pids()) == 2))
+        """
+    ) == ["1", "True"]
+
+
+def test_many_calls_do_without_the_alarm_and_one_that_fails_raises_its_own_error() -> None:
+    assert told(
+        """
+        cb.up(executors=1)
+        inverse = cb.function(lambda x: 1 // x, name="inverse")
+        inverse(1).get()
+        with only(0):
+            tell(lambda: sum(cb.gather([inverse(1) for _ in range(3000)])))
+            tell(lambda: type(inverse(0).exception(20)).__name__)
+        """
+    ) == ["3000", "ZeroDivisionError"]
+
+
+def test_a_store_that_cannot_be_connected_to_is_not_taken_for_dead() -> None:
+    assert told(
+        """
+        cb.up(executors=1, stores=3, replication=1)
+        until(lambda: len(cb.stores()) == 3)
+        @cb.function
+        def write(cloudburst):
+            for number in range(40):
+                cloudburst.put(f"k{number}", number)
+        write().get()
+        def act():
+            return sum(cb.get(f"k{number}") for number in range(40))
+        short_and_after(0, act)
+        """
+    ) == [ADVICE, "780"]
+
+
+def test_a_first_registration_says_what_to_do() -> None:
+    assert told(
+        """
+        cb.up(executors=1)
+        short_and_after(0, lambda: cb.function(lambda: 7, name="seven")().get(20))
+        """
+    ) == [ADVICE, "7"]
+
+
+@pytest.mark.parametrize("free", [0, 3])
+def test_to_start_and_to_connect_say_what_to_do(free: int) -> None:
+    assert told(
+        f"""
+        short_and_after({free}, lambda: cb.up(executors=1, detach=True).keys())
+        address = cb.up().address
+        cb.down()
+        short_and_after({free}, lambda: cb.connect(address).keys())
+        cb.connect(address).shutdown()
+        """
+    ) == [ADVICE, "[]", ADVICE, "[]"]
