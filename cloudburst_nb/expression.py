@@ -12,7 +12,7 @@ often it is written, so ``[a >> b, a] >> c`` has three nodes, and ``c`` gets the
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, TypeAlias
+from typing import Any, NoReturn, TypeAlias
 
 from cloudburst_runtime.errors import InvalidDag, check_name
 
@@ -108,6 +108,18 @@ class Expression(Composable):
             {**self.members, **other.members},
         )
 
+    @refusing
+    def __call__(self, /, *args: Any, **kwargs: Any) -> NoReturn:
+        """It does not run: the runtime knows a DAG by its name, and one that was made up here would stay."""
+        self.refuse("cannot be called")
+
+    def refuse(self, what: str) -> NoReturn:
+        """Raise a `TypeError` that says how to make a DAG of it."""
+        raise TypeError(
+            f"an expression with >> only describes a DAG, and {what}: give it a name first, as in "
+            f"pipe = cb.dag('pipe', {self.text if len(self.text) <= 200 else '…'}), then pipe(…) runs it"
+        )
+
     def __repr__(self) -> str:
         return self.text
 
@@ -145,7 +157,7 @@ def function_name(part: Any) -> str:
             f"{part.name!r} is a DAG, and a DAG is made of functions: write its own ({own:.80}) in its "
             f"place, or call it with continuation=, which feeds its result to another DAG"
         )
-    if callable(part):
+    if callable(part) and not isinstance(part, Expression):
         name = getattr(part, "__name__", type(part).__name__)
         raise TypeError(
             f"{name} is a plain Python {'class' if isinstance(part, type) else 'function'}, not a registered "

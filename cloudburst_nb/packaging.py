@@ -44,6 +44,7 @@ from .capturing import (
     survey,
     walks,
 )
+from .expression import Expression
 from .pickling import blame, dump, raw_reduce, size_of, unsendable
 from .reading import cells_of, parameters_of, signature_of, source_of
 
@@ -157,6 +158,8 @@ def pack(
     >>> packed.spec.name, packed.spec.signature, packed.missing
     ('scale', '(x, by=1)', [])
     """
+    if isinstance(obj, Expression):  # it is callable only to say so
+        obj.refuse("is no function")
     if name is None:
         name = _name_of(obj)
     check_name(name, "function")

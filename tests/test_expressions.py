@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 
 from cloudburst_nb.dag import Composable, Expression, graph_of, spec_of
 from cloudburst_nb.expression import is_cloud_function
+from cloudburst_nb.packaging import pack
 from cloudburst_nb.pipeline import Dag
 from cloudburst_runtime import messages, values, wire
 from cloudburst_runtime.errors import InvalidDag, InvalidName
@@ -230,6 +231,18 @@ def test_an_edge_given_twice_counts_once() -> None:
 def test_definitions_that_are_refused(given: dict[str, Any], kind: type[Exception], message: str) -> None:
     with pytest.raises(kind, match=message):
         spec_of("p", **given)
+
+
+def test_an_expression_that_is_called_says_how_to_make_a_dag_of_it() -> None:
+    with pytest.raises(TypeError, match=r"pipe = cb\.dag\('pipe', a >> \[b, c\] >> d\), then pipe\(…\)"):
+        (a >> [b, c] >> d)(1, timeout=2)
+
+
+def test_an_expression_is_not_taken_for_a_function() -> None:
+    with pytest.raises(TypeError, match=r"cb\.dag\('pipe', a >> b\)"):
+        pack(a >> b, "both")
+    with pytest.raises(TypeError, match="Expression is none of them"):
+        spec_of("p", functions=[a >> b])
 
 
 def test_a_dags_name_is_checked() -> None:
