@@ -288,9 +288,7 @@ class Arena:
         arena, fits = self._files[0].arena, partial(self._fits, nbytes)
         try:
             is_allowed = fits(*arena_file.usage_at_most(arena)) or fits(*arena_file.usage(arena))
-        except (
-            OSError
-        ):  # no descriptor to look with; the pool may have locked a segment, and is to give it back
+        except OSError:  # no descriptor to look with; the pool is to give back the segment that it has locked
             return False
         return is_allowed and USED_COPIES * nbytes <= self._left(nbytes)
 
