@@ -90,7 +90,7 @@ class ClusterWorld(World):
         store = self.stores[NODE]
         if ring.epoch and (store.owners is None or store.owners.epoch < ring.epoch):
             self.carry(store.handle(Received(NODE, unpack(pack(ring))), self.now), NODE)
-        if not self.membership.ring.former:
+        if not self.membership.ring.former and self.dead.isdisjoint(self.membership.ring.live):
             self.unsettled_death = False
         if self.membership.due is not None:
             self.at(max(0.0, self.membership.due - self.now), "remind", None)

@@ -324,6 +324,25 @@ def test_a_deletion_that_knew_too_little_is_asked_for_again(cache: Driven) -> No
     assert cache.tell(PutReply(again.req, 71, 3)) == ([], [Answer(7, None)])
 
 
+def test_a_deletion_that_nobody_waits_for_is_not_asked_for_again(cache: Driven) -> None:
+    cache.core.delete(7, "k", 0.0)
+    cache.core.cancel(7)
+    assert cache.tell(PutReply(1, 70, 2, outdated=True)) == ([], [])
+    assert not cache.core.outstanding
+
+
+def test_what_cannot_get_to_its_store_fails_and_is_not_sent_later(cache: Driven) -> None:
+    cache.core.delete(7, "k", 0.0)
+    for op in (8, 9):
+        cache.write(op, "n", Counter({"e1": (1, 0)}))
+    failure = Failure("RuntimeUnavailable", "no descriptor")
+    effects = cache.core.refuse("node", failure, 0.0)
+    assert [each for each in effects if type(each) is not SetTimer] == [
+        Answer(op, failure) for op in (7, 8, 9)
+    ]
+    assert not cache.core.outstanding
+
+
 def test_a_key_deleted_meanwhile_is_written_again_into_its_new_generation(cache: Driven) -> None:
     cache.write(1, "n", Counter({"e1": (2, 0)}))
     cache.tell(PutReply(1, 0, 1))

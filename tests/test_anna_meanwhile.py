@@ -7,6 +7,7 @@ from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.lattices import Counter
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import (
     Delete,
@@ -75,3 +76,43 @@ def test_a_deletion_that_reaches_a_second_store_late_does_not_end_what_was_put_s
     assert [replica.key_count for replica in pair.replicas.values()] == [1, 1]
     pair.take("s2", Received("c1", Delete(3, "k", 50, generation=30)))
     assert [replica.key_count for replica in pair.replicas.values()] == [0, 0]
+
+
+def test_a_read_that_a_message_wakes_pushes_nothing_out_that_was_loaded_for_the_rest_of_it() -> None:
+    pair = Pair(config=Config(state_dir="somewhere", memory_bytes_max=3_000))
+    pair.take("node", Received("c1", Put(1, "old", element({"a" * 5_000}))))
+    pair.take("s2", Received("c2", Get(1, ["new"], wait=True)))
+    pair.lost += (Gossip,)
+    for req, key in enumerate([*"fghi", "new", "old"], 2):  # the last two gather
+        pair.take("node", Received("c1", Put(req, key, element({"b"}))))
+    pair.rest()
+    pair.take("s2", Received("c2", Get(9, ["old"])))
+    assert reveal(pair.answers[-1].entries[0].lattice) == {"a" * 5_000, "b"}
+
+
+def test_each_of_many_puts_that_have_waited_finds_a_value_that_leaves_memory_after_each() -> None:
+    pair = Pair(None, config=Config(state_dir="somewhere", memory_bytes_max=1_000))
+    for req, value in enumerate(["a" * 5_000, *range(30)]):
+        pair.take("s2", Received("c1", Put(req, "k", element({value}))))
+    for name in pair.journals:
+        pair.take(name, Received("node", SETTLED))
+    assert [type(each) for each in pair.answers] == [PutReply] * 31
+
+
+def test_what_was_added_before_another_stores_deletion_is_not_told_as_new_after_it() -> None:
+    pair, others = Pair(), {f"w{number}": (0, 0) for number in range(9)}
+
+    def put(store: str, req: int, generation: int, totals: dict[str, tuple[int, int]]) -> None:
+        pair.take(store, Received("c1", Put(req, "n", Counter(dict(totals)), generation)))
+
+    put("node", 1, 0, {**others, "c1": (1_000, 0)})
+    pair.lost += (Gossip,)
+    put("node", 2, 0, {"c1": (1_001, 0)})
+    pair.take("s2", Received("c2", Delete(3, "n", 20)))
+    put("s2", 4, 20, others)
+    pair.lost, pair.now = pair.lost[:-1], 1_500.0
+    pair.take("s2", Timer(TIMER))
+    pair.lost += (Gossip,)
+    put("node", 5, 20, {"c3": (1, 0)})
+    pair.rest()
+    assert [reveal(replica.entry("n").lattice) for replica in pair.replicas.values()] == [1, 1]

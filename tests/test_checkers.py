@@ -120,6 +120,14 @@ def test_a_refused_write_is_not_shown_unless_it_may_have_been_sent_twice(story, 
     assert len(filling.refused(story.history, resend_ms)) == found
 
 
+def test_an_element_does_not_outlive_its_sessions_deletion(story):
+    story.did("c1", Act("churn", "churned", "a"))
+    story.did("c2", Act("churn", "churned", "b"))
+    story.did("c1", Act("delete", "churned"))
+    story.did("c1", Act("churned", "churned"), ["a", "b"])
+    only(filling.revived(story.history), "shows a")
+
+
 def test_what_a_crashed_client_had_under_way_is_unknown(story):
     op = story.begin("c3", Act("put", "k0", "a"))
     story.end("c3", op, kind="info")

@@ -25,6 +25,7 @@ from cloudburst_runtime.messages import (
     Earlier,
     Failed,
     Get,
+    Gossip,
     History,
     Keys,
     Members,
@@ -267,3 +268,60 @@ def test_the_ring_settles_only_if_the_nodes_own_store_has_written_what_it_was_ha
             pending = journal.handle(Received("c1", RemoveStore(1, "s2")), 0.0)
             pending = [each for each in pending if getattr(each, "peer", "") != "c1"]
     assert ("s2" not in steward.membership.ring.live, store.key_count) == (room, int(room))
+
+
+def test_a_deletion_that_is_refused_after_it_has_waited_is_carried_out_when_it_comes_again() -> None:
+    pair = Pair(HANDING_OVER, lost=(Compare,))
+    pair.take("node", Received("c1", Put(1, "k", element({"a"}))))
+    disk = pair.journals["node"].storage = Choosy()
+    disk.refusals = 2
+    for _ in range(2):
+        pair.take("node", Received("c1", Delete(2, "k", 30)))
+    pair.rest()
+    assert (type(pair.answers[-1]), pair.replicas["node"].key_count) == (PutReply, 0)
+
+
+def test_a_deletion_that_is_taken_again_is_answered_once() -> None:
+    pair = Pair()
+    pair.take("node", Received("c1", Put(1, "k", element({"a"}))))
+    disk = pair.journals["node"].storage = Choosy()
+    disk.refusals = 2
+    pair.take("node", Received("c1", Delete(2, "k", 10)), Received("c2", Delete(3, "k", 11)))
+    pair.rest()
+    assert [(type(each), each.req) for each in pair.answers] == [(PutReply, 1), (Failed, 2), (PutReply, 3)]
+
+
+def test_refusals_here_do_not_lengthen_the_wait_for_another_store() -> None:
+    pair = Pair(lost=(Gossip,))
+    pair.fill("node", 1_000)
+    pair.take("node", Received("c1", Put(0, "small", element({"a"}))))
+    for req in range(1, 6):
+        pair.take("node", Received("c1", Put(req, "large", element({"a" * 2_000}))))
+        pair.take("node", Timer(TIMER))
+    assert pair.journals["node"].core.exchange.due == CONFIG.resend_ms
+
+
+def test_earlier_versions_without_room_leave_the_history_as_it_was_and_are_asked_for_again() -> None:
+    pair = Pair(config=Config(state_dir="somewhere", history_max=3))
+    for stamp in (10, 20, 50):
+        pair.take("node", Received("c1", Put(stamp, "k", element(stamp, "lww", stamp))))
+    pair.rest()
+    disk = pair.journals["node"].storage = Choosy()
+    disk.refusals = 2
+    earlier = [Earlier(0, element(stamp, "lww", stamp), stamp, "c2", {"s2": stamp}) for stamp in (30, 40)]
+    pair.take("node", Received("s2", Wanted(1, partition_of("k"), [], [], earlier={"k": earlier})))
+    assert [each.stamp for each in pair.replicas["node"].records.versions("k")] == [50, 20, 10]
+    pair.take("s2", Received("node", Wanted(1, partition_of("k"), [], [], earlier={"k": earlier})))
+    pair.rest()
+    assert [each.stamp for each in pair.replicas["node"].records.versions("k")] == [50, 40, 30]
+
+
+def test_a_key_is_deleted_though_there_is_no_room_for_what_is_to_leave_memory() -> None:
+    disk = CountingDisk()
+    store = Store(disk, Config(memory_bytes_max=3_000))
+    for key in "ab":
+        store.ask(Put, key, element(key * 1_000, "lww", 1))
+    store.replica.keeper._bytes_max = store.replica._warm_bytes_max = 500
+    disk.bytes_max = 0
+    assert type(store.ask(Delete, "a", 9)) is PutReply
+    assert store.replica.key_count == 1

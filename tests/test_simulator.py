@@ -114,6 +114,10 @@ LEVEL_REGRESSIONS = (
     ("sk/abroad", 50005),  # the same after an heir had counted anew: one version was listed twice
     ("sk/abroad", 120020),  # so was one that came as an earlier version, and then as the current one
     ("mk/estates", 250009),  # a store took a write by a ring to come, and dropped it by the one in between
+    ("lww/abroad/full", 4),  # the node ended when it had no room to note a store that joined
+    ("atomic/abroad/full", 26),  # a store that was on its way back stood in for one that was away
+    ("calls/tight", 1195),  # of many puts that had to load their key, the last took it along unwritten
+    ("calls/tight", 1211),  # values left memory while a store listed its keys, which ended it
 )
 
 

@@ -112,7 +112,11 @@ class StorageError(CloudburstError):
 
 
 class StorageFull(StorageError):
-    """There is no room for this on the disk, or ``disk_limit`` allows no more. What was there is intact."""
+    """There is no room for this on the disk, or ``disk_limit`` allows no more. What was there is intact.
+
+    The write has not happened, unless it had to be sent a second time (a store was slow, or the key went to
+    another) and found room then.
+    """
 
 
 PASSING = (StorageFull.__name__, StorageError.__name__)

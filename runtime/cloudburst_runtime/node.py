@@ -142,7 +142,9 @@ class NodeCore:
         return self.stores.handle(event, now)
 
     def _placed(self, event: Any) -> bool:
-        return isinstance(event, Received) and self.scheduler.takes(event.message)
+        """Whether it was the scheduler that had something written for an event."""
+        message = event.message if isinstance(event, Received) else None
+        return message is not None and type(message) is not Hello and self.scheduler.takes(message)
 
     def validate(self) -> None:
         """Assert what must hold between events."""

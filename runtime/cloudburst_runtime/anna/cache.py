@@ -229,6 +229,14 @@ class CacheCore:
         self._outbox.open.clear()
         return [Answer(op, failure) for op in ops if op is not None]
 
+    def refuse(self, store: PeerName, failure: Failure, now: Millis) -> list[Effect]:
+        """Nothing gets to this store for now: what is to go there fails, and is not sent later."""
+        effects: list[Effect] = []
+        while open_there := [req for req, each in self._outbox.open.items() if each.peer == store]:
+            for req in open_there:  # the next addition to a counter follows each
+                effects += self._refused(Failed(req, failure), store, now)
+        return [effect for effect in effects if type(effect) is not Send or effect.peer != store]
+
     def handle(self, event: Received | PeerLost | Timer, now: Millis) -> list[Effect]:
         """Take an answer, an update, the timer, or the loss of a store; anything else is ignored."""
         if type(event) is Received:

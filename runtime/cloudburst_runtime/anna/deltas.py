@@ -17,6 +17,7 @@ from typing import NamedTuple
 from cloudburst_runtime.anna.past import Origin, origin
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.stored import Change, Cold, Stored
+from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices import LWW, AnyLattice, lub
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import Vector, joined
@@ -32,6 +33,7 @@ class _Part(NamedTuple):
     seq: int
     lattice: AnyLattice
     deps: Vector
+    generation: Micros
 
 
 def is_worth(part: AnyLattice, record: Stored) -> bool:
@@ -51,6 +53,11 @@ def stands_for(part: AnyLattice, change: Change) -> bool:
     """Whether what a change brought is given, rather than the whole, to a cache or a disk that has the
     version before."""
     return goes_on(change) and is_worth(part, change.record)
+
+
+def _is_over(parts: list[_Part], record: Stored) -> bool:
+    """Whether another store's deletion has ended what these went on from."""
+    return parts[-1].generation != record.generation
 
 
 class Deltas:
@@ -89,9 +96,9 @@ class Deltas:
             return
         parts = self._parts.setdefault(key, [])
         base = self._records.version(before).get(self._records.name, 0)
-        if parts and (parts[-1].seq != base or len(parts) >= PARTS_MAX):
+        if parts and (parts[-1].seq != base or len(parts) >= PARTS_MAX or _is_over(parts, record)):
             parts.clear()
-        parts.append(_Part(base, record.seq, part, record.deps or {}))
+        parts.append(_Part(base, record.seq, part, record.deps or {}, record.generation))
 
     def since(self, key: str, first: int) -> tuple[int, Entry] | None:
         """What this store's changes of a key brought, the one numbered ``first`` and all later ones.
@@ -99,7 +106,7 @@ class Deltas:
         With the change on which that builds; None if it is not known, or is not worth it.
         """
         record, parts = self._records.live.get(key), self._parts.get(key)
-        if record is None or not parts:
+        if record is None or not parts or _is_over(parts, record):
             return None
         number = self._records.version(record).get(self._records.name, 0)
         wanted = [part for part in parts if part.seq >= first]

@@ -223,7 +223,8 @@ class Estates:
 
     def settle(self, ring: Ring) -> None:
         """All that the live stores of a ring have was handed over, where it belongs."""
-        held = {name: Held(self._carried[identity]) for name, identity in self.away.items()}
+        lacking = {name: identity for identity, name in self._name.items() if name not in ring.live}
+        held = {name: Held(self._carried[identity]) for name, identity in lacking.items()}  # not all are away
         for name in ring.live:
             if self.is_known(name):
                 identity = self._identities[name]

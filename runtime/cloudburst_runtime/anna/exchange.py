@@ -119,8 +119,7 @@ class Exchange:
     def hasten(self, now: Millis) -> None:
         """Some of what is under way was not sent after all: it is overdue, and would hold up what follows."""
         for out in self._out.values():
-            if out.due is not None:
-                out.due = now
+            out.hasten(now)
 
     @property
     def due(self) -> Millis | None:

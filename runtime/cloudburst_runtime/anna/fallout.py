@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna.durable import change_of, is_version, key_of
 from cloudburst_runtime.anna.stored import Change
 from cloudburst_runtime.effects import Persist, Received, Send
+from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import (
     Compare,
     Compared,
@@ -100,16 +101,15 @@ class Fallout:
         if type(message) is Update:
             return message.key in self._lost and message.seq >= self._first
         if type(message) is PutReply:  # one that was kept back does not say for which key
-            return message.seq >= self._first and not answers(send, event)
+            return message.seq >= self._first and request_of(send) != request_of(event)
         return type(message) in _TELLING
 
 
-def answers(effect: Any, event: Any) -> bool:
-    """Whether an effect is the answer to the request that an event has brought."""
-    if type(effect) is not Send or type(event) is not Received or effect.peer != event.peer:
-        return False
-    req = getattr(event.message, "req", None)
-    return req is not None and req == getattr(effect.message, "req", None)
+def request_of(what: Any) -> tuple[PeerName, int] | None:
+    """Whose request, and which, an event brings or an effect answers; None if it is of no request."""
+    if type(what) not in (Received, Send) or not hasattr(what.message, "req"):
+        return None
+    return what.peer, what.message.req
 
 
 def _modest(effect: Any) -> Any:

@@ -128,6 +128,11 @@ class Outgoing:
         self.due = now + self._interval if self._under_way else None
         return list(self._under_way)
 
+    def hasten(self, now: Millis) -> None:
+        """What is under way is overdue, and the other store is not to blame: `again` will not wait longer."""
+        if self._under_way:
+            self.due, self._interval = now, self._resend_ms / 2
+
     def since(self, key: str) -> int | None:
         """The first change of the key that the other store may not have; None: it has them all."""
         for batch in self._under_way:

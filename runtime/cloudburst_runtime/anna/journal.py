@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.durable import Damaged, key_of
-from cloudburst_runtime.anna.fallout import REPEATABLE, Fallout, answers
+from cloudburst_runtime.anna.fallout import REPEATABLE, Fallout, request_of
 from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
 from cloudburst_runtime.effects import (
     Core,
@@ -154,29 +154,29 @@ class Journal:
     # ------------------------------------------------------------ before the disk
 
     def _group(self, event: Any, effects: Sequence[Any], now: Millis) -> _Group:
-        """Sort an event's effects; what it must load is loaded, and the event taken again."""
-        sent: list[Any] = []
-        persists: list[Persist] = []
-        for _ in range(LOADS_MAX):
-            loads = []
-            for effect in effects:
-                if type(effect) not in _JOURNALED:
-                    sent.append(effect)
-                elif type(effect) is Load:
-                    loads.append(effect)
-                elif effect.again:
-                    if (unwritten := self._lacking(effect.place)) is not None:
-                        persists.append(replace(effect, record=unwritten[effect.place]))
-                        self._batch[effect.place] = unwritten[effect.place]
-                else:
-                    persists.append(effect)
-                    self._batch[effect.place] = effect.record
-                    if effect.growth is not None:
-                        self._grown[effect.place] = effect.growth
-            if not loads:
-                break
-            effects = [again for load in loads for again in self._loaded(load, now)]
-        return _Group(event, sent, persists)
+        group = _Group(event, [], [])
+        self._sort(effects, group, now, LOADS_MAX)
+        return group
+
+    def _sort(self, effects: Sequence[Any], group: _Group, now: Millis, loads_max: int) -> None:
+        """Sort effects into a group; what must be loaded is, and its event taken again, one by one."""
+        loads = []
+        for effect in effects:
+            if type(effect) not in _JOURNALED:
+                group.effects.append(effect)
+            elif type(effect) is Load:
+                loads.append(effect)
+            elif effect.again:
+                if (unwritten := self._lacking(effect.place)) is not None:
+                    group.persists.append(replace(effect, record=unwritten[effect.place]))
+                    self._batch[effect.place] = unwritten[effect.place]
+            else:
+                group.persists.append(effect)
+                self._batch[effect.place] = effect.record
+                if effect.growth is not None:
+                    self._grown[effect.place] = effect.growth
+        for load in loads if loads_max else ():
+            self._sort(self._loaded(load, now), group, now, loads_max - 1)
 
     def _loaded(self, load: Load, now: Millis) -> list[Any]:
         found = {place: self._read(place) for place in load.places}
@@ -255,16 +255,20 @@ class Journal:
         fallout = Fallout()
         verdicts = [self._judge(group, fallout) for group in groups]
         self._grown.clear()
+        again = [each.again for each in verdicts if each.again is not None and each.again.peer not in gone]
+        repeated = set(map(request_of, again)) - {None}
         for verdict in reversed(verdicts):
             if verdict.unwritten is not None:
                 self.unwritten += 1
                 said = self.core.handle(verdict.unwritten, now)
-                verdict.effects.extend(each for each in said if not answers(each, verdict.again))
+                undecided = repeated if verdict.again else repeated - {request_of(verdict.unwritten.event)}
+                verdict.effects.extend(each for each in said if request_of(each) not in undecided)
         effects = [effect for verdict in verdicts for effect in verdict.effects]
-        for verdict in verdicts:
-            if verdict.again is not None and verdict.again.peer not in gone:
-                effects += self.handle(verdict.again, now)
-        return effects + self._later(now).effects if self._refused and not self._armed else effects
+        for event in again:
+            effects += self.handle(event, now)
+        if self._refused and not self._armed:
+            effects += self._later(now).effects
+        return effects
 
     def _judge(self, group: _Group, fallout: Fallout) -> _Verdict:
         """Write what one event persists, unless it rests on a version that is to be taken back."""

@@ -152,7 +152,7 @@ class Keeper:
         else:
             effects += [Persist(place, None) for place in gone if self._written.pop(place, 0) is None]
         if self._bytes_max is not None and self._records.warm_bytes > self._bytes_max:
-            self._latest = (change,)  # until `shrink`
+            self._latest = () if record.lattice is None else (change,)  # until `shrink`; a deletion stays
         return effects
 
     def _growth(self, change: Change, part: AnyLattice | None) -> Growth | None:

@@ -239,6 +239,7 @@ class Pasts:
 
     def put_back(self, key: str, versions: list[Stored]) -> None:
         """Be as if these versions had not been dropped."""
+        versions = lacking(versions, map(origin, self.of.get(key, ())), NEVER)
         if not versions:
             return
         self.of[key] = sorted([*versions, *self.of.get(key, ())], key=origin)

@@ -62,7 +62,7 @@ class Repair:
         self._differing: dict[Part, None] = {}  # of which entries are to be asked for
         self._dues: dict[Part, Millis] = {}  # under way
         self._fully: dict[Part, None] = {}  # of these, the ones of which entries were asked for
-        self._pauses_until: Millis | None = None
+        self._rests_until: Millis | None = None
 
     def begin(self, todo: Mapping[Part, Sequence[PeerName]]) -> list[Part]:
         """Begin anew, with the parts that have changed hands; return those that were still to be compared."""
@@ -82,8 +82,8 @@ class Repair:
 
     def pause(self, now: Millis) -> None:
         """Ask nothing new for as long as an answer is waited for."""
-        if self._pauses_until is None:
-            self._pauses_until = now + self._resend_ms
+        if self._rests_until is None:
+            self._rests_until = now + self._resend_ms
 
     def compares(self, part: Part) -> bool:
         """Whether the part is compared, or will be."""
@@ -91,9 +91,9 @@ class Repair:
 
     def next(self, now: Millis) -> list[Question]:
         """What to ask now."""
-        if self._pauses_until is not None and now < self._pauses_until:
+        if self._rests_until is not None and now < self._rests_until:
             return []
-        self._pauses_until = None
+        self._rests_until = None
         questions: list[Question] = []
         for source in [source for source in self._unasked if self._is_worth_asking(source)]:
             names = list(self._unasked.pop(source))
@@ -158,4 +158,4 @@ class Repair:
     @property
     def due(self) -> Millis | None:
         """When to look for what is overdue."""
-        return min(self._dues.values(), default=self._pauses_until)
+        return min(self._dues.values(), default=self._rests_until)

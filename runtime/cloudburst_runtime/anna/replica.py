@@ -21,8 +21,6 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
-from msgspec.structs import replace
-
 from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
 from cloudburst_runtime.anna.durable import Recovered
@@ -31,7 +29,7 @@ from cloudburst_runtime.anna.keeper import Keeper
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.results import is_shown
-from cloudburst_runtime.anna.stored import Change, Cold, Stored, compact, type_of
+from cloudburst_runtime.anna.stored import Change, Cold, Stored, changes_in, compact, type_of
 from cloudburst_runtime.anna.watches import PARKED_MAX, Watches
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import (
@@ -157,7 +155,8 @@ class ReplicaCore:
             return self._unwritten(event)
         return []
 
-    def _received(self, event: Received) -> list[Effect]:
+    def _received(self, event: Received, amid: bool = False) -> list[Effect]:
+        """``amid``: of another message, for which all must stay in memory that is there."""
         message: Message = event.message
         handler = self._handlers.get(type(message))
         if handler is None:
@@ -181,7 +180,7 @@ class ReplicaCore:
         effects = handler(event.peer, message)
         if self.records.results.too_many and self.deltas is None:
             effects += self.expire()
-        if self.records.warm_bytes > self._warm_bytes_max:
+        if self.records.warm_bytes > self._warm_bytes_max and not amid:
             effects += self.keeper.shrink()
         return effects
 
@@ -241,12 +240,13 @@ class ReplicaCore:
     def _unwritten(self, event: Unwritten) -> list[Effect]:
         """It did not happen, and who asked for it learns why."""
         self.keeper.take_back(event)
+        for change in changes_in(event.persists):
+            if change.record.lattice is None:  # a repetition is to delete after all
+                self.watches.forget_deletion(change.record.writer, change.record.generation)
         asked = event.event
         if not isinstance(asked, Received) or (type(asked.message) is Put and asked.message.left):
             return self._end_trust()
         req = getattr(asked.message, "req", None)
-        if isinstance(asked.message, Delete):
-            self.watches.peer(asked.peer).deleted.pop(asked.message.req, None)
         return [] if req is None else [Send(asked.peer, Failed(req, event.failure))]
 
     @property
@@ -354,8 +354,10 @@ class ReplicaCore:
             return [*self.keeper.secured(delete.key), self._acknowledge(peer, delete.req, done)]
         known = self.records.generation(delete.key)
         if delete.generation < known and not self.records.alone:  # it must not end what was put after it
-            reply = self._acknowledge(peer, delete.req, known)
-            return [*self.keeper.secured(delete.key), Send(peer, replace(reply.message, outdated=True))]
+            return [
+                *self.keeper.secured(delete.key),
+                self._acknowledge(peer, delete.req, known, outdated=True),
+            ]
         try:
             self._check(delete.key, delete.stamp)
         except InvalidName as error:
@@ -427,7 +429,7 @@ class ReplicaCore:
             effects += self._publish(key, *self._news(change, part))
         if new:
             for peer, get in self.watches.awaken(key):
-                effects += self._received(Received(peer, get))
+                effects += self._received(Received(peer, get), amid=True)
         return effects
 
     @staticmethod
@@ -465,10 +467,13 @@ class ReplicaCore:
         entrusted: int = 0,
         begins: int = 0,
         deleted: bool = False,
+        outdated: bool = False,
     ) -> Send:
         seq, state = self.records.seq, self.watches.peers.get(peer)
         pushed, epoch = (0, 0) if state is None else (state.pushed, state.epoch)
-        return Send(peer, PutReply(req, generation, seq, pushed, epoch, entrusted, begins, deleted))
+        return Send(
+            peer, PutReply(req, generation, seq, pushed, epoch, entrusted, begins, deleted, None, outdated)
+        )
 
     # ------------------------------------------------------------ reads
 

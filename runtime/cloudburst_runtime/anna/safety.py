@@ -7,7 +7,7 @@ is safe at once.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.deltas import Deltas
@@ -95,11 +95,11 @@ class Safety:
                 out.append(effect)
         return out
 
-    def refuse(self, key: str, seq: int, failure: Failure) -> Effects:
-        """A change was taken back: nothing that was kept back for it is given out, and writers learn why."""
+    def refuse(self, changes: Container[tuple[str, int]], failure: Failure) -> Effects:
+        """Changes were taken back: nothing that waited for them is given out, and writers learn why."""
         return [
             Send(send.peer, Failed(send.message.req, failure))
-            for send in self._withheld.drop(key, seq)
+            for send in self._withheld.drop(changes)
             if isinstance(send.message, PutReply)
         ]
 
@@ -129,7 +129,7 @@ def _is_merged(write: Put | Delete | None, reply: Any) -> bool:
     """Whether this acknowledges a write that was merged, and not one that has to be put again."""
     if write is None or not isinstance(reply, PutReply):
         return False
-    return isinstance(write, Delete) or reply.generation == write.generation
+    return not reply.outdated if isinstance(write, Delete) else reply.generation == write.generation
 
 
 def _is_taken(reply: Any) -> bool:

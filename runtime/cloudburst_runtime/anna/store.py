@@ -31,7 +31,7 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
 from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
 from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.anna.stored import Change, Stored
+from cloudburst_runtime.anna.stored import Stored, changes_in
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -185,6 +185,8 @@ class StoreCore(Partner):
             if isinstance(asked.message, Gossip):
                 self.exchange.untake(asked.peer, asked.message)
             self.reconciler.begin_again(now)
+            for change in changes_in(event.persists):
+                self.reconciler.note(change.key, now)
             self.pulls.clear()  # what waits may count on it: that is asked for again
             return self._armed_with(refused, now)
         self.exchange.hasten(now)
@@ -193,13 +195,12 @@ class StoreCore(Partner):
     def _refused(self, event: Unwritten) -> Effects:
         """What writers are told whose acknowledgements were kept back: a write that has waited is served
         amid another event, and nothing else says that it was refused."""
-        undone = [each for persist in event.persists for each in persist.undo or () if type(each) is Change]
-        return [
-            refusal
-            for key, record, before, *_ in undone
+        undone = {
+            (key, record.seq)
+            for key, record, before, *_ in changes_in(event.persists)
             if before is None or before.seq != record.seq
-            for refusal in self.safety.refuse(key, record.seq, event.failure)
-        ]
+        }
+        return self.safety.refuse(undone, event.failure) if undone else []
 
     def _alone(self, event: Any, now: Millis) -> Effects:
         """Without a ring: the node's store is the only one, any other waits to be told."""
@@ -255,6 +256,7 @@ class StoreCore(Partner):
                 effects += self._informed(self.replica.handle(event, now))
             else:
                 effects += self._loads(event) or handler(event.peer, event.message, now)
+                effects += self.replica.make_room()
         return effects
 
     # ------------------------------------------------------------ requests
@@ -376,9 +378,10 @@ class StoreCore(Partner):
         if event is None:
             return []
         asked: Any = event.message
-        [mine] = self.replica.handle(event, now)
+        mine, *more = self.replica.handle(event, now)
+        replies = [mine.message, *replies]  # type: ignore[union-attr]
         merge = merged_names if asked.bare else merged_keys
-        return [Send(event.peer, merge(asked.req, [mine.message, *replies], asked.limit))]  # type: ignore
+        return [Send(event.peer, merge(asked.req, replies, asked.limit)), *more]
 
     def _on_past(self, peer: PeerName, message: History | GetVersion, now: Millis) -> Effects:
         """Each owner may know versions that another does not know yet: what all have is shown."""
@@ -399,13 +402,13 @@ class StoreCore(Partner):
         if event is None:
             return []
         asked: Any = event.message
-        [mine] = self.replica.handle(event, now)
+        mine, *more = self.replica.handle(event, now)
         if type(mine) is not Send:  # the version has come here meanwhile, and is to be loaded
             return [mine]
         replies = [mine.message, *replies]
         if isinstance(asked, GetVersion):
-            return [Send(event.peer, merged_version(asked.req, replies))]
-        return [Send(event.peer, merged_history(asked.req, replies, self._history_max))]
+            return [Send(event.peer, merged_version(asked.req, replies)), *more]
+        return [Send(event.peer, merged_history(asked.req, replies, self._history_max)), *more]
 
     def _on_inquire(self, peer: PeerName, message: Inquire, now: Millis) -> Effects:
         stats = StoreStats(self.name, self.key_count, self.nbytes, 0, 0.0, {}, message.req)

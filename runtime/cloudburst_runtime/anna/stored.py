@@ -6,11 +6,12 @@ element may be on disk alone: then a `Cold` stands for it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple, final
 
 import msgspec
 
+from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.compound import called
@@ -78,6 +79,11 @@ class Change(NamedTuple):
     before: Stored | None
     dropped: list[tuple[str, Stored]]
     beside: Sequence[Stored] = ()
+
+
+def changes_in(persists: Iterable[Persist]) -> list[Change]:
+    """The changes that are taken back if these cannot be written."""
+    return [each for persist in persists for each in persist.undo or () if type(each) is Change]
 
 
 NO_BUFFERS: list[memoryview] = []

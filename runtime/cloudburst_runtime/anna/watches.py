@@ -120,6 +120,12 @@ class Watches:
         if key is not None:
             self._forget_parked(name, req, key)
 
+    def forget_deletion(self, name: PeerName, generation: Micros) -> None:
+        """The peer's deletion that began this generation has not happened."""
+        state = self.peers.get(name)
+        if state is not None:
+            state.deleted = {req: begun for req, begun in state.deleted.items() if begun != generation}
+
     def lose(self, name: PeerName) -> None:
         """A peer is gone."""
         state = self.peers.pop(name, None)

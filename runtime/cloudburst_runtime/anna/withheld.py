@@ -6,6 +6,7 @@ said by whoever asks for it.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import NamedTuple
 
 from cloudburst_runtime.effects import Send
@@ -47,11 +48,11 @@ class Withheld:
         """The changes that it shows."""
         return [change for each in self._kept.values() for kept in each for change in kept.shows]
 
-    def drop(self, key: str, seq: int) -> list[Send]:
-        """What shows this change, for whichever key it was kept back; it is not any more."""
+    def drop(self, changes: Container[tuple[str, int]]) -> list[Send]:
+        """What shows one of these changes, for whichever key it was kept back; it is not any more."""
         dropped = []
         for kept in [kept for each in self.keys for kept in self.take(each)]:
-            if (key, seq) in kept.shows:
+            if any(change in changes for change in kept.shows):
                 dropped.append(kept.send)
             else:
                 self.add(kept)

@@ -18,7 +18,7 @@ from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.subscription import Subscription
 from cloudburst_runtime.anna.totals import Totals
-from cloudburst_runtime.errors import PASSING
+from cloudburst_runtime.errors import PASSING, RuntimeUnavailable
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.causal import EMPTY
@@ -100,7 +100,7 @@ class Writes:
         put.attempt, put.made = terms.attempt, terms.made
         return self.send(Writing(op, put, delta, None, terms), now)
 
-    def delete(self, op: int | None, key: str, now: Millis) -> list[Effect]:
+    def delete(self, op: int, key: str, now: Millis) -> list[Effect]:
         """Delete a key, in the generation that is known."""
         delete = Delete(self._next_req(), key, self._clock.tick(now), self._generation(key))
         return self.send(Change(op, delete), now)
@@ -179,8 +179,8 @@ class Writes:
         self._sources.see_change(store, reply.seq)
         if reply.version:
             self._sources.see(reply.version)
-        if reply.outdated:
-            return effects + self.delete(request.op, key, now)
+        if reply.outdated:  # who waits no more may have put the key since
+            return effects if request.op is None else effects + self.delete(request.op, key, now)
         if isinstance(request, Writing):
             if reply.generation > request.message.generation and not _is_over(request.terms.left, reply):
                 return effects + self._again(request, now)
@@ -211,7 +211,7 @@ class Writes:
         if isinstance(request, Writing) and request.draft is not None:
             if failure is None:
                 self._totals.commit(request.message.key, request.draft)
-            elif failure.kind in PASSING:
+            elif failure.kind in (*PASSING, RuntimeUnavailable.__name__):
                 self._totals.abandon(request.message.key)
             self.queues[request.message.key].popleft()
             effects += self._count(request.message.key, now)

@@ -169,14 +169,13 @@ class Requests:
 
     def on_unreached(self, event: Unreached, now: Millis) -> Effects:
         """What waits for this store fails. It is not lost, which would be for good."""
-        store, store_of = event.peer, self.store.store_of
-        waiting = [op for op, asked in self._asked.items() if store in map(store_of, asked.keys)]
+        store = event.peer
         questions = [
             req for req, each in self.unanswered.open.items() if self._peer_of(each.message) == store
         ]
         failure = Failure("RuntimeUnavailable", f"no connection to store {store} can be made: {event.reason}")
-        effects: Effects = []
-        for req in (*waiting, *questions):
+        effects = self._answered(list(self.store.refuse(store, failure, now)), now)
+        for req in questions:
             effects += [*self._told(req, failure, now), *self.forget(req, now)]
         return effects
 

@@ -73,7 +73,7 @@ def ends(history: History) -> list[str]:
 
 def _met_full(operation: Operation, history: History) -> bool:
     """Whether a disk had filled before it ended, and it may write: a block publishes what it finds due."""
-    writes = operation.act.kind in ("put", "grow", "delete", "call") or bool(operation.act.block)
+    writes = operation.act.kind in ("put", "grow", "churn", "delete", "call") or bool(operation.act.block)
     return writes and any(event.kind == "full" for event in history.events[: operation.end])
 
 

@@ -2,7 +2,8 @@
 
 Clients write in bursts, so that a store takes several requests together, of which some are refused. They add
 to sets, one of which is large enough to be a log, and to counters; each amount is another power of two, so
-that a count says which additions it has, and is checked as a set is. Now and then all processes end.
+that a count says which additions it has, and is checked as a set is. Another set is deleted again and
+again. Now and then all processes end.
 
 Law: nobody is shown what is taken back, and what was refused has not happened, unless it was sent twice.
 """
@@ -26,7 +27,7 @@ CLIENTS = 3
 LIVES = 3
 BURSTS = 14
 LIFE_MS = 3_000.0
-LARGE, SMALL, COUNTER = "large", "small", "bits"
+LARGE, SMALL, CHURNED, COUNTER = "large", "small", "churned", "bits"
 BALLAST = "." * 6_000
 """The element that makes a set large."""
 BITS_MAX = 60
@@ -47,7 +48,7 @@ class Filler(Session):
 
     def burst(self, life: int) -> None:
         """Several writes and reads at once, mostly of one key."""
-        keys = [LARGE, SMALL, f"{COUNTER}{life}", SHARED_KEYS[0]]
+        keys = [LARGE, SMALL, CHURNED, f"{COUNTER}{life}", SHARED_KEYS[0]]
         key = self.random.choice(keys)
         for _ in range(self.random.randint(1, 4) if self.client.alive else 0):
             key = key if self.random.random() < 0.8 else self.random.choice(keys)
@@ -62,6 +63,12 @@ class Filler(Session):
             self.client.write(key, amount, "counter", None, partial(self._answered, op))
         elif key in (LARGE, SMALL):
             self.grow(key)
+        elif key == CHURNED and self.random.random() < 0.15:
+            self.delete(key)
+        elif key == CHURNED:
+            element = self.unique()
+            op = self._invoke(Act("churn", key, element))
+            self.client.write(key, {element}, "set", None, partial(self._answered, op))
         elif key in SHARED_KEYS:
             self.put(key)
 
@@ -71,6 +78,8 @@ class Filler(Session):
             self._read(Act("grown", key), _powers)
         elif key in (LARGE, SMALL):
             self._read(Act("grown", key), lambda value: sorted(set(value or ()) - {BALLAST}))
+        elif key == CHURNED:
+            self._read(Act("churned", key), lambda value: sorted(value or ()))
         else:
             self.get(key)
 
@@ -112,8 +121,15 @@ def drive(world: World) -> list[str]:
     restarts.crash(world, [], amid=False)
     _last_reads(final, world.start_client("z1"))
     history = world.history
+    if not _has_changes(world):  # else a write may have gone to its old store and to its new one
+        wrong += refused(history, world.config.resend_ms)
     wrong += [*checkers.ends(history), *checkers.orders(history), *checkers.owned(history)]
-    return [*wrong, *growing.shrunk(history), *refused(history, world.config.resend_ms)]
+    return [*wrong, *growing.shrunk(history), *revived(history)]
+
+
+def _has_changes(world: World) -> bool:
+    """Whether stores die, join and leave."""
+    return world.config.stores_max > 1 and bool(world.faults.store_crashes)
 
 
 def _weigh_down(world: World) -> None:
@@ -136,7 +152,7 @@ def _live(world: World, life: int, added: Counter[str]) -> list[Filler]:
         filler.go()
         fillers.append(filler)
     crashes.plan_spells(world, LIFE_MS)
-    if world.config.stores_max > 1 and world.faults.store_crashes:
+    if _has_changes(world):
         crashes.plan_stores(world, fillers[0], LIFE_MS)
     world.run(world.now + LIFE_MS)
     return fillers
@@ -149,6 +165,24 @@ def _last_reads(final: Filler, client: ClientProcess) -> None:
     final.to_do += [partial(final.look, key) for key in keys]
     final.go()
     world.run(world.now + restarts.REST_MS, lambda: final.done)
+
+
+def revived(history: History) -> list[str]:
+    """Readings that show an element which their session had added before it deleted the set."""
+    done = [each for each in history.operations() if each.act.name == CHURNED and each.kind == "ok"]
+    return [
+        f"revived: {reading} shows {added.act.value}, though {deletion}"
+        for deletion in done
+        if deletion.act.kind == "delete"
+        for added in done
+        if added.act.kind == "churn" and _precedes(added, deletion)
+        for reading in done
+        if reading.act.kind == "churned" and _precedes(deletion, reading) and added.act.value in reading.value
+    ]
+
+
+def _precedes(one: Operation, other: Operation) -> bool:
+    return other.session in (one.session, "final") and one.end is not None and one.end < other.begin
 
 
 def refused(history: History, resend_ms: Millis) -> list[str]:

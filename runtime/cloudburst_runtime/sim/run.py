@@ -69,6 +69,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
     **{level + FULL: restarts.at(level, several=True) for level in LEVELS},
+    **{level + ABROAD + FULL: restarts.at(level, several=True, hosts=2) for level in LEVELS},
     **{level + ABROAD: restarts.at(level, several=True, hosts=2) for level in LEVELS},
 }
 """By name: drives a world, and returns what is wrong with its history."""
@@ -124,7 +125,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.copied(seed, config)
     if scenario.endswith((ESTATES, FULL)):
         config = faults.with_estates(seed, config)
-    if scenario.endswith(ABROAD):
+    if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
     if scenario in (MANY, SILENT):
         config = faults.with_company(seed, config)

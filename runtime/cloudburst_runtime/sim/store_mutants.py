@@ -52,18 +52,18 @@ class _Pretending(ReplicaCore):
 
 
 class _Trustful(ReplicaCore):
-    def _received(self, event: Received) -> Any:
+    def _received(self, event: Received, amid: bool = False) -> Any:
         if self.entrusted is not None:
             self.entrusted.disturbed = lambda peer, message: None  # type: ignore[method-assign]
-        return super()._received(event)
+        return super()._received(event, amid)
 
 
 class _Unmarking(ReplicaCore):
-    def _received(self, event: Received) -> Any:
+    def _received(self, event: Received, amid: bool = False) -> Any:
         if self.entrusted is None or type(event.message) is not Get:
-            return super()._received(event)
+            return super()._received(event, amid)
         marks, self.entrusted._marks = self.entrusted._marks, None
-        effects = super()._received(event)
+        effects = super()._received(event, amid)
         self.entrusted._marks = marks
         return effects
 
