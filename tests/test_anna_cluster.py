@@ -121,7 +121,7 @@ class AcknowledgesAlone(StoreCore):
 
     def __init__(self, config: Config, replica: ReplicaCore) -> None:
         super().__init__(config, replica)
-        self.safety = self.Rash(replica, self.exchange, self.deltas, self._partners)
+        self.safety = self.Rash(replica, self.exchange, self.deltas, self._partners, self._owns)
 
 
 class HandsOverIncompletely(StoreCore):

@@ -116,3 +116,16 @@ def test_what_was_added_before_another_stores_deletion_is_not_told_as_new_after_
     put("node", 5, 20, {"c3": (1, 0)})
     pair.rest()
     assert [reveal(replica.entry("n").lattice) for replica in pair.replicas.values()] == [1, 1]
+
+
+def test_a_store_that_keeps_a_key_no_more_acknowledges_once_two_of_its_owners_have_the_write() -> None:
+    store = StoreCore(Config(), ReplicaCore(Config()))
+    store.handle(Received("node", SETTLED), 0.0)
+    store.handle(Received("c1", Put(1, "k", element({"a"}))), 0.0)
+    ring = Ring(2, Members(["s3", "s4"]), 2, [SETTLED.current], ["node", "s2", "s3", "s4"], born=4)
+    store.handle(Received("node", ring), 0.0)
+    answers = [store.handle(Received(name, Heard(1, Told(2, 0, 0))), 0.0) for name in ("s3", "s4")]
+    assert [[type(each.message) for each in effects if type(each) is Send] for effects in answers] == [
+        [],
+        [PutReply],
+    ]

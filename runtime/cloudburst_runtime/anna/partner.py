@@ -84,7 +84,7 @@ class Partner:
         self.pulls = Pulls(config.resend_ms, is_amid)
         self.fences = Fences()
         self.usage = Usage(config.stats_ms)
-        self.safety = Safety(replica, self.exchange, self.deltas, self._partners)
+        self.safety = Safety(replica, self.exchange, self.deltas, self._partners, self._owns)
         self._early: list[Received] = []
         self._handlers: dict[type, Callable[[PeerName, Any, Millis], Effects]] = {
             Gossip: self._on_gossip,
@@ -108,6 +108,9 @@ class Partner:
     def _partners(self, key: str) -> list[PeerName]:
         """The other owners of a key."""
         return [name for name in self._ring().of(key) if self._is_store(name)]
+
+    def _owns(self, key: str) -> bool:
+        return self.name in self._ring().of(key)
 
     def _holders(self, key: str) -> list[PeerName]:
         """The other stores that may have something of a key: its former owners, too."""

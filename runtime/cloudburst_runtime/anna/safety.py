@@ -32,6 +32,8 @@ class Safety:
         Of the store.
     partners
         The other owners of a key.
+    owns
+        Whether this store is one.
     """
 
     def __init__(
@@ -40,11 +42,13 @@ class Safety:
         exchange: Exchange,
         deltas: Deltas,
         partners: Callable[[str], list[PeerName]],
+        owns: Callable[[str], bool],
     ) -> None:
         self._replica = replica
         self._exchange = exchange
         self._deltas = deltas
         self._partners = partners
+        self._owns = owns
         self._withheld = Withheld()
 
     @property
@@ -69,9 +73,13 @@ class Safety:
             self._exchange.change(key, part, first or record.seq, partners)
 
     def _is_safe(self, key: str, seq: int) -> bool:
-        """Whether another owner has the key's changes up to this one, or there is no other."""
+        """Whether two owners have the key's changes up to this one, or all if there are fewer.
+
+        This store does not count once the key is others': after two deaths, only owners are waited for.
+        """
         partners = self._partners(key)
-        return not partners or any(self._exchange.has(name, key, seq) for name in partners)
+        having = sum(self._exchange.has(name, key, seq) for name in partners)
+        return having == len(partners) or having >= 2 or (having == 1 and self._owns(key))
 
     def _unsafe(self, keys: Iterable[str]) -> list[tuple[str, int]]:
         """The keys whose last change only this store may have."""
