@@ -66,7 +66,7 @@ class ClusterWorld(World):
         return Config(
             resend_ms=60.0,
             cache_bytes_max=cache_bytes_max,
-            tombstones_max=1000,
+            tombstones_max=2,
             replication=self.net.choice([1, 2, 2, 3, 3]),
             anti_entropy_ms=400.0,
             stats_ms=100.0,

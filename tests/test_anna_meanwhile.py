@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna.partner import TIMER
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.results import result_key
+from cloudburst_runtime.anna.steward import Steward
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send, Timer
@@ -11,6 +15,7 @@ from cloudburst_runtime.lattices import Counter
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import (
     Delete,
+    Entry,
     Get,
     GetVersion,
     Gossip,
@@ -21,9 +26,11 @@ from cloudburst_runtime.messages import (
     Ring,
     Told,
     VersionReply,
+    Wanted,
 )
+from cloudburst_runtime.scheduler.events import Spawn
 from tests.test_logs import element
-from tests.test_refusals import SETTLED, Pair
+from tests.test_refusals import HANDING_OVER, SETTLED, Pair
 
 
 def test_a_write_is_not_acknowledged_because_a_new_owner_is_to_be_told_of_a_later_one() -> None:
@@ -129,3 +136,41 @@ def test_a_store_that_keeps_a_key_no_more_acknowledges_once_two_of_its_owners_ha
         [],
         [PutReply],
     ]
+
+
+def test_who_remembers_an_old_deletion_does_not_end_what_others_have_put_since() -> None:
+    pair = Pair(config=Config(state_dir="somewhere", tombstones_max=2))
+    for req, key in enumerate("kabc"):
+        pair.take("node", Received("c1", Delete(req, key, 100 + req)))
+    pair.take("s2", Received("c2", Put(1, "k", element({"a"}))))
+    assert pair.answers[-1].generation == 100  # it is to be put again
+
+
+def test_deleted_results_are_forgotten_among_the_keys_of_users_that_are_not() -> None:
+    pair = Pair(config=Config(state_dir="somewhere", tombstones_max=10))
+    for req, key in enumerate([*"abc", *(result_key("c1", number) for number in range(200))]):
+        pair.take("node", Received("c1", Delete(req, key, 100 + req)))
+    for replica in pair.replicas.values():
+        assert set("abc") < set(replica.records.deleted)
+        assert len(replica.records.deleted) < 20
+
+
+def test_all_stores_begin_unknown_keys_after_what_the_first_had_forgotten() -> None:
+    config = Config(tombstones_max=1)
+    steward = Steward(config, StoreCore(config, ReplicaCore(config)), Spawn)
+    for req, key in enumerate("ka"):
+        steward.handle(Received("c1", Delete(req, key, 100 + req)), 0.0)
+    ring = steward.join(steward.membership.spawn(), 0.0)[0].message
+    other = StoreCore(config, ReplicaCore(config, "s2"))
+    other.handle(Received("node", ring), 0.0)
+    assert [store.replica.records.generation("k") for store in (steward.store, other)] == [100, 100]
+
+
+def test_results_that_are_handed_over_do_not_push_out_later_ones() -> None:
+    pair = Pair(HANDING_OVER, config=Config(state_dir="somewhere", results_max=2))
+    for stamp in (30, 40):
+        pair.take("node", Received("c1", Put(stamp, result_key("c1", stamp), element(1, "lww", stamp))))
+    old = Entry(0, element(1, "lww", 10), {"s2": 99})
+    pair.take("node", Received("s2", Wanted(2, 0, [result_key("c1", 10)], [old])))
+    pair.take("node", Received("node", replace(SETTLED, epoch=3)))
+    assert sorted(pair.replicas["node"].records.live) == [result_key("c1", 30), result_key("c1", 40)]

@@ -150,7 +150,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """How much shared memory large values may take; None: three quarters of what there is; 0: none, they
     travel in the messages."""
     tombstones_max: int = 100_000
-    """Deleted keys that the store remembers, so that a late write does not revive them."""
+    """Deleted keys that the store remembers, so that a late write does not revive them. Several stores
+    remember all that are users'."""
     results_max: int = 10_000
     """Results under keys of their own (``future.key``, and every call of the original's client) that a store
     keeps; the oldest beyond these are deleted,"""

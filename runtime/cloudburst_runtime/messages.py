@@ -930,6 +930,9 @@ class Ring(Wire, tag=120):
         heir is asked, though it may have to be waited for.
     estates
         Of stores on other hosts with a disk that are away, or have just come back: what they may have alone.
+    forgotten
+        The generation in which keys begin that no store knows: it stands for the deletions that the node's
+        store had forgotten before the first ring, and is the same in all later ones.
     """
 
     epoch: int
@@ -942,6 +945,7 @@ class Ring(Wire, tag=120):
     afar: list[PeerName] = []
     heirs: dict[PeerName, PeerName] = {}
     estates: dict[PeerName, Estate] = {}
+    forgotten: Micros = 0
 
 
 class Elsewhere(Wire, tag=121):

@@ -14,13 +14,13 @@ own may come back, under another name; that is not waited for, except by who ask
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from cloudburst_runtime.anna import policy
 from cloudburst_runtime.anna.estates import Estates
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
-from cloudburst_runtime.ids import NODE, Millis, PeerName
+from cloudburst_runtime.ids import NODE, Micros, Millis, PeerName
 from cloudburst_runtime.messages import Estate, Members, Retire, Ring, Settled, StoreStats
 
 SILENT_PERIODS = 2.5
@@ -73,8 +73,10 @@ class Membership:
         config: Config,
         chosen: Mapping[str, int] | None = None,
         estates: Mapping[str, Estate] | None = None,
+        forgotten: Callable[[], Micros] = int,
     ) -> None:
         self._config = config
+        self._forgotten = forgotten  # by the node's own store
         self.ring = Ring(0, Members([NODE]), config.replication, live=[NODE])
         self._born = 1
         self.spawned: dict[PeerName, None] = {}
@@ -279,7 +281,10 @@ class Membership:
         epoch, replication = self.ring.epoch + 1, self.ring.replication
         coming, heirs = [*self.spawned, *self.abroad.away], dict(self.heirs)
         afar, estates = [name for name in live if name in self.afar], self.abroad.told()
-        return Ring(epoch, current, replication, former, live, self._born, coming, afar, heirs, estates)
+        forgotten = self.ring.forgotten if self.ring.epoch else self._forgotten()
+        return Ring(
+            epoch, current, replication, former, live, self._born, coming, afar, heirs, estates, forgotten
+        )
 
     def _publish(self, ring: Ring, to: Iterable[PeerName], now: Millis) -> list[Send]:
         self.ring = ring

@@ -8,7 +8,7 @@ it is *ready*. Besides, what has changed is compared between its owners some tim
 it then, and if for some reason it has not, this does. When nothing changes, nothing is compared.
 
 Which keys were deleted is compared only when parts change hands: a new owner that did not know would let an
-old write revive them. At rest it is not, for each store forgets deletions when it must.
+old write revive them. At rest it is not, for each store forgets those of results when it must.
 """
 
 from __future__ import annotations

@@ -16,12 +16,13 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
+from itertools import islice
 
 import msgspec
 
 from cloudburst_runtime.anna import meetings, past
 from cloudburst_runtime.anna.past import BESIDE, NEVER, Origin, Pasts, origin
-from cloudburst_runtime.anna.results import RESULTS_PREFIX, Results
+from cloudburst_runtime.anna.results import RESULTS_PREFIX, Results, is_users
 from cloudburst_runtime.anna.shelf import later
 from cloudburst_runtime.anna.stored import Change, Cold, Stored, type_of
 from cloudburst_runtime.config import Config
@@ -62,8 +63,9 @@ class Records:
     forgotten
         The newest generation among the deleted keys that are remembered no more.
     alone
-        Whether no other store has these keys. If others have, a key that is unknown here may live there in
-        its first generation, and what was forgotten says nothing about it.
+        Whether no other store has these keys. Once others have (`join`), the deletions of users' keys are
+        forgotten no more: owners would do so at different times, and a writer that remembers a generation
+        which they have forgotten would end what others have put since.
     base, former
         Up to which change another name counted, before this store began where that one had ended.
 
@@ -87,6 +89,7 @@ class Records:
         self.past = self.pasts.of
         self.forgotten: Micros = 0
         self.alone = True
+        self._begins: Micros = 0
         self.cold = 0
         self.base = 0
         self.former: PeerName = ""
@@ -102,7 +105,7 @@ class Records:
         """The generation that a put must know of."""
         record = self.find(key)
         if record is None:
-            return self.forgotten if self.alone else 0
+            return self.forgotten if self.alone else self._begins
         return record.generation
 
     def next_generation(self, key: str, stamp: Micros) -> Micros:
@@ -300,11 +303,31 @@ class Records:
         record = Stored(lattice, generation, self.seq, others, stamp, writer, nbytes, deps, met, since)
         dropped = [] if before is None else self._retire(key, before, record)
         self.put(key, record)
-        if len(self.deleted) > self._config.tombstones_max:
-            oldest = next(iter(self.deleted))
-            dropped.append((oldest, self.deleted[oldest]))
-            self.forgotten = max(self.forgotten, self.deleted.pop(oldest).generation)
+        if len(self.deleted) > self._config.tombstones_max and lattice is None:
+            dropped += self._forget()
         return Change(key, record, before, dropped)
+
+    def _forget(self) -> list[tuple[str, Stored]]:
+        """Forget the oldest deletions that may be. Two are looked at for each new one: so those that may be
+        never outnumber by much the bound, or those that may not."""
+        gone = []
+        for key in list(islice(self.deleted, min(2, len(self.deleted) - self._config.tombstones_max))):
+            if (self.alone and self.name == NODE) or not is_users(key):
+                gone.append((key, self.deleted.pop(key)))
+                self.forgotten = max(self.forgotten, gone[-1][1].generation)
+            else:
+                self.deleted.move_to_end(key)
+        return gone
+
+    def join(self, begins: Micros) -> None:
+        """There are other stores; all let the keys that they do not know begin in this generation."""
+        self.alone, self._begins = False, begins
+
+    def sort_results(self) -> None:
+        """Let results go in the order in which they were written, whenever they came here."""
+        self.results.sort(
+            sorted(self.results.keys, key=lambda key: (self.live[key].stamp, self.live[key].seq))
+        )
 
     def put(self, key: str, record: Stored | None) -> None:
         """Replace the record of a key, whatever it was, without counting a change."""

@@ -139,6 +139,7 @@ class ReplicaCore:
 
     def start(self, now: Millis) -> list[Effect]:
         """Say on disk whose store this is, if it is kept there."""
+        self.records.sort_results()  # with those that were taken over
         return list(self.keeper.begin())
 
     def handle(self, event: Event, now: Millis) -> list[Effect]:

@@ -94,6 +94,11 @@ class Results:
         many = len(self._sizes)
         self.too_many = many > 1 and (many > self._max or self._nbytes > self._bytes_max)
 
+    @property
+    def keys(self) -> Iterable[str]:
+        """The results that there are."""
+        return self._sizes.keys()
+
     def sort(self, keys: Iterable[str]) -> None:
         """They came in this order."""
         self._sizes = OrderedDict((key, self._sizes[key]) for key in keys if key in self._sizes)

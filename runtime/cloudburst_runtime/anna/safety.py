@@ -119,9 +119,11 @@ class Safety:
             if shows:
                 self._withheld.add(kept._replace(shows=shows))
                 continue
-            reply = kept.send.message
-            if isinstance(reply, PutReply):  # put into a generation that has ended: it will be put again
-                reply.generation = max(reply.generation, self._replica.records.generation(key))
+            reply, record = kept.send.message, self._replica.records.find(key)
+            if (
+                isinstance(reply, PutReply) and record is not None
+            ):  # if its generation has ended, it is put again
+                reply.generation = max(reply.generation, record.generation)
             effects.append(kept.send)
         return effects
 

@@ -263,6 +263,7 @@ def with_little_room(seed: int, config: Config) -> Config:
         history_bytes_max=2_000,
         memory_bytes_max=random.choice((None, 300, 3_000)),
         cold_bytes_min=1,
+        tombstones_max=random.choice((2, 100)),
     )
 
 
