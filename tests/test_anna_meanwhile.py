@@ -20,6 +20,7 @@ from cloudburst_runtime.messages import (
     GetVersion,
     Gossip,
     Heard,
+    History,
     Members,
     Put,
     PutReply,
@@ -172,5 +173,20 @@ def test_results_that_are_handed_over_do_not_push_out_later_ones() -> None:
         pair.take("node", Received("c1", Put(stamp, result_key("c1", stamp), element(1, "lww", stamp))))
     old = Entry(0, element(1, "lww", 10), {"s2": 99})
     pair.take("node", Received("s2", Wanted(2, 0, [result_key("c1", 10)], [old])))
-    pair.take("node", Received("node", replace(SETTLED, epoch=3)))
     assert sorted(pair.replicas["node"].records.live) == [result_key("c1", 30), result_key("c1", 40)]
+
+
+def test_the_generation_in_which_unknown_keys_begin_is_no_deletion_of_any() -> None:
+    pair = Pair(replace(SETTLED, forgotten=100), lost=(Gossip,))
+    pair.replicas["s2"].absorb("old", Entry(0, element(1, "lww", 10), {"s3": 1}))
+    pair.take("node", Received("c1", History(1, "old")))
+    assert len(pair.answers[-1].versions) == 1
+    pair.take("node", Received("c1", Put(2, "late", element(1, "lww", 50), 100, made=50)))
+    assert "late" in pair.replicas["node"].records.live
+
+
+def test_results_that_several_stores_forget_say_nothing_of_other_keys_after_a_restart() -> None:
+    pair = Pair(config=Config(state_dir="somewhere", tombstones_max=1))
+    for number in range(5):
+        pair.take("node", Received("c1", Delete(number, result_key("c1", number), 100)))
+    assert (len(pair.replicas["node"].records.deleted), pair.replicas["node"].records.forgotten) == (1, 0)

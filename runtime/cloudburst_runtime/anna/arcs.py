@@ -117,7 +117,7 @@ class Arcs:
     def digest(self, part: Part, deleted: bool = False) -> bytes:
         """Equal, as good as surely, for stores that have the same keys, in the same versions, after the same.
 
-        Deleted keys count only if they are asked for: each store forgets them when it must.
+        Deleted keys count only if they are asked for: each store forgets those of results.
         """
         if not isinstance(part, str) and not self._keys.get(part):
             return b""

@@ -101,7 +101,7 @@ class Keeper:
         for places in found.damaged.values():  # a place is never used again while something else lies there
             records.seq = max(records.seq, *map(change_of, places))
         records.deleted = OrderedDict(sorted(records.deleted.items(), key=lambda item: item[1].seq))
-        records.sort_results()
+        records.results.sort(sorted(records.live, key=lambda key: records.live[key].seq))
         if found.here is not None:
             records.succeed(found.here.name)
         self._damaged = found.damaged

@@ -73,7 +73,7 @@ class Membership:
         config: Config,
         chosen: Mapping[str, int] | None = None,
         estates: Mapping[str, Estate] | None = None,
-        forgotten: Callable[[], Micros] = int,
+        forgotten: Callable[[], Micros] = lambda: 0,
     ) -> None:
         self._config = config
         self._forgotten = forgotten  # by the node's own store

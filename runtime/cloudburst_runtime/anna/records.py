@@ -55,7 +55,7 @@ class Records:
     warm_bytes, cold
         How many bytes of values, past ones too, are in memory; how many values are on disk alone.
     live, deleted
-        The records of the keys that exist; of those that were deleted, the oldest first.
+        The records of the keys that exist; of those that were deleted, the next to be forgotten first.
     results
         Which of the live keys are results, that go when there are too many.
     pasts, past
@@ -63,9 +63,9 @@ class Records:
     forgotten
         The newest generation among the deleted keys that are remembered no more.
     alone
-        Whether no other store has these keys. Once others have (`join`), the deletions of users' keys are
-        forgotten no more: owners would do so at different times, and a writer that remembers a generation
-        which they have forgotten would end what others have put since.
+        Whether no other store has these keys. Only the node's store forgets deletions of users' keys, and
+        only until then (`join`): owners would do so at different times, and a writer that remembers a
+        generation which they have forgotten would end what others have put since.
     base, former
         Up to which change another name counted, before this store began where that one had ended.
 
@@ -89,7 +89,7 @@ class Records:
         self.past = self.pasts.of
         self.forgotten: Micros = 0
         self.alone = True
-        self._begins: Micros = 0
+        self._first_generation: Micros = 0
         self.cold = 0
         self.base = 0
         self.former: PeerName = ""
@@ -105,8 +105,12 @@ class Records:
         """The generation that a put must know of."""
         record = self.find(key)
         if record is None:
-            return self.forgotten if self.alone else self._begins
+            return self.forgotten if self.alone else self._first_generation
         return record.generation
+
+    def known(self, key: str) -> Micros:
+        """The generation that a key is known to have reached: one that is not here may live elsewhere."""
+        return self.generation(key) if self.alone or self.find(key) else 0
 
     def next_generation(self, key: str, stamp: Micros) -> Micros:
         """What a deletion begins: later than the plain value that it ends, whatever its clock says."""
@@ -122,7 +126,7 @@ class Records:
         """
         record = self.find(key)
         if record is None:
-            return heard > stamp and not self.alone
+            return heard > max(stamp, self._first_generation) and not self.alone
         return max(record.generation, heard) > stamp
 
     def version(self, record: Stored) -> Vector:
@@ -304,30 +308,25 @@ class Records:
         dropped = [] if before is None else self._retire(key, before, record)
         self.put(key, record)
         if len(self.deleted) > self._config.tombstones_max and lattice is None:
-            dropped += self._forget()
+            dropped += self._forget_deletions()
         return Change(key, record, before, dropped)
 
-    def _forget(self) -> list[tuple[str, Stored]]:
-        """Forget the oldest deletions that may be. Two are looked at for each new one: so those that may be
-        never outnumber by much the bound, or those that may not."""
+    def _forget_deletions(self) -> list[tuple[str, Stored]]:
+        """Forget the oldest deletions; those that must stay go to the back. Two are looked at for each new
+        one, so that the others hardly outnumber either the bound or these."""
         gone = []
         for key in list(islice(self.deleted, min(2, len(self.deleted) - self._config.tombstones_max))):
-            if (self.alone and self.name == NODE) or not is_users(key):
-                gone.append((key, self.deleted.pop(key)))
-                self.forgotten = max(self.forgotten, gone[-1][1].generation)
-            else:
+            if self.alone and self.name == NODE:
+                self.forgotten = max(self.forgotten, self.deleted[key].generation)
+            elif is_users(key):
                 self.deleted.move_to_end(key)
+                continue
+            gone.append((key, self.deleted.pop(key)))
         return gone
 
-    def join(self, begins: Micros) -> None:
+    def join(self, first_generation: Micros) -> None:
         """There are other stores; all let the keys that they do not know begin in this generation."""
-        self.alone, self._begins = False, begins
-
-    def sort_results(self) -> None:
-        """Let results go in the order in which they were written, whenever they came here."""
-        self.results.sort(
-            sorted(self.results.keys, key=lambda key: (self.live[key].stamp, self.live[key].seq))
-        )
+        self.alone, self._first_generation = False, first_generation
 
     def put(self, key: str, record: Stored | None) -> None:
         """Replace the record of a key, whatever it was, without counting a change."""
@@ -336,7 +335,10 @@ class Records:
             self._account(before, -1)
             self.nbytes -= len(key) + before.nbytes
         if key.startswith(RESULTS_PREFIX):
-            self.results.note(key, record.nbytes if record is not None and record.lattice else None)
+            if record is None or record.lattice is None:
+                self.results.note(key, None)
+            else:
+                self.results.note(key, record.nbytes, record.stamp)
         self.deleted.pop(key, None)
         if record is None:
             return

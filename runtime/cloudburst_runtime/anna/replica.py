@@ -7,8 +7,8 @@ a key or waits for it in `watches`.
 An entry is the pair (generation, lattice), ordered lexicographically, and so a lattice again: a deletion
 begins a new generation, in which the key is empty. A put names the generation that its writer knows of;
 one that is too old is not merged but answered with the newer generation, so a late write never revives
-a deleted key. Deleted keys are remembered, up to a bound; past it, the newest generation that was
-dropped stands for all keys that are unknown.
+a deleted key. Deleted keys are remembered, by the only store up to a bound; past it, the newest generation
+that was dropped stands for all keys that are unknown.
 
 Who reads with ``watch`` is pushed each later change. Updates are numbered per peer and *epoch*, and each
 answer says how many have been sent: so a cache finds out what it has missed, and begins a new epoch.
@@ -139,7 +139,6 @@ class ReplicaCore:
 
     def start(self, now: Millis) -> list[Effect]:
         """Say on disk whose store this is, if it is kept there."""
-        self.records.sort_results()  # with those that were taken over
         return list(self.keeper.begin())
 
     def handle(self, event: Event, now: Millis) -> list[Effect]:
@@ -522,12 +521,12 @@ class ReplicaCore:
 
     def _history(self, peer: PeerName, history: History) -> list[Effect]:
         versions = [self.records.describe(version) for version in self.records.versions(history.key)]
-        return [Send(peer, HistoryReply(history.req, versions, self.records.generation(history.key)))]
+        return [Send(peer, HistoryReply(history.req, versions, self.records.known(history.key)))]
 
     def _get_version(self, peer: PeerName, get: GetVersion) -> list[Effect]:
         version = self.records.asked(get)
         entry = None if version is None else self.records.entry(version, True)
-        return [Send(peer, VersionReply(get.req, entry, self.records.generation(get.key)))]
+        return [Send(peer, VersionReply(get.req, entry, self.records.known(get.key)))]
 
     # ------------------------------------------------------------ watches
 

@@ -1,4 +1,4 @@
-"""The results that calls have left under keys of their own: in which order they came, and which are to go.
+"""The results that calls have left under keys of their own: how old they are, and which are to go.
 
 Law: this file counts, and whoever keeps the records deletes. A client makes such a key for each call that is
 to leave its result in the store, as the original's client does for every call. Nobody deletes them, so each
@@ -7,18 +7,22 @@ store keeps the latest up to two bounds, a number and the bytes that they have t
 
 from __future__ import annotations
 
+import heapq
+import itertools
 import re
-from collections import OrderedDict
 from collections.abc import Iterable
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices.atomic import is_record
 
 RESULTS_PREFIX = "result/"
 """How results begin, and the records of atomic calls; a user's keys may, too."""
 
 _RESULT = re.compile(r"result/c[0-9a-f]+/[0-9]+")
+
+_Rank = tuple[Micros, int, str]
+"""When a result was written, as which it came, and its key."""
 
 
 def result_key(client: PeerName, number: int) -> str:
@@ -79,30 +83,38 @@ class Results:
         self.too_many = False
         self._max = config.results_max
         self._bytes_max = config.results_bytes_max
-        self._sizes: OrderedDict[str, int] = OrderedDict()  # in the order in which they came
+        self._sizes: dict[str, int] = {}
+        self._ranks: dict[str, _Rank] = {}
+        self._heap: list[_Rank] = []  # also of some that are gone
+        self._turns = itertools.count()
         self._nbytes = 0
 
-    def note(self, key: str, nbytes: int | None) -> None:
-        """A key has a value of so many bytes now; None: it has none any more."""
+    def note(self, key: str, nbytes: int | None, stamp: Micros = 0) -> None:
+        """A key has a value of so many bytes now, written at ``stamp``; None: it has none any more."""
         if not is_result(key):
             return
         self._nbytes += (nbytes or 0) - self._sizes.get(key, 0)
         if nbytes is None:
             self._sizes.pop(key, None)
+            self._ranks.pop(key, None)
         else:
+            if key not in self._sizes:
+                self._ranks[key] = (stamp, next(self._turns), key)
+                heapq.heappush(self._heap, self._ranks[key])
             self._sizes[key] = nbytes
         many = len(self._sizes)
+        if len(self._heap) > 2 * many:
+            self._heap = sorted(self._ranks.values())
         self.too_many = many > 1 and (many > self._max or self._nbytes > self._bytes_max)
 
-    @property
-    def keys(self) -> Iterable[str]:
-        """The results that there are."""
-        return self._sizes.keys()
-
     def sort(self, keys: Iterable[str]) -> None:
-        """They came in this order."""
-        self._sizes = OrderedDict((key, self._sizes[key]) for key in keys if key in self._sizes)
+        """Those that were written at the same time came in this order."""
+        ranks = self._ranks
+        self._ranks = {key: (ranks[key][0], next(self._turns), key) for key in keys if key in ranks}
+        self._heap = sorted(self._ranks.values())
 
     def oldest(self) -> str:
-        """Which goes first."""
-        return next(iter(self._sizes))
+        """Which goes first: also if it has come last, from another store."""
+        while self._ranks.get(self._heap[0][2]) is not self._heap[0]:
+            heapq.heappop(self._heap)
+        return self._heap[0][2]

@@ -1,8 +1,8 @@
 """What one crash could lose, and that nobody sees it before a second store has it.
 
 Law: a change that only this store has is neither acknowledged nor shown, to readers or to caches; whatever
-shows it is kept back (`withheld`), and given out once another owner has acknowledged it. A key with one owner
-is safe at once.
+shows it is kept back (`withheld`), and given out once two owners have it, this store being one while it
+is an owner. A key with one owner is safe once that has it.
 """
 
 from __future__ import annotations
@@ -51,16 +51,11 @@ class Safety:
         self._owns = owns
         self._withheld = Withheld()
 
-    @property
-    def withheld(self) -> list[str]:
-        """The keys for which something is kept back."""
-        return self._withheld.keys
-
     def tell_anew(self) -> Effects:
         """Keys have other owners, who have none of what is kept back; give out what needs none any more."""
         for key, seq in self._withheld.shown:
             self.tell(key, seq)
-        return [effect for key in self.withheld for effect in self.release(key)]
+        return [effect for key in self._withheld.keys for effect in self.release(key)]
 
     def tell(self, key: str, first: int | None = None) -> None:
         """The other owners are to be told of the key's last change, or of all from the ``first`` on."""
@@ -120,9 +115,7 @@ class Safety:
                 self._withheld.add(kept._replace(shows=shows))
                 continue
             reply, record = kept.send.message, self._replica.records.find(key)
-            if (
-                isinstance(reply, PutReply) and record is not None
-            ):  # if its generation has ended, it is put again
+            if isinstance(reply, PutReply) and record is not None:  # if that has ended, it is put again
                 reply.generation = max(reply.generation, record.generation)
             effects.append(kept.send)
         return effects

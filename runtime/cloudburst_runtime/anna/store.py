@@ -159,7 +159,7 @@ class StoreCore(Partner):
             if loads:
                 return loads
             effects = handler(event.peer, event.message, now)
-            if self.replica.records.results.too_many and self.owners.is_settled:
+            if self.replica.records.results.too_many:
                 effects += self._expire(now)
             if type(event.message) in BETWEEN_STORES:
                 effects += self.replica.make_room()
@@ -233,7 +233,6 @@ class StoreCore(Partner):
         self.reconciler.begin(owners)
         effects = self.safety.tell_anew()
         if owners.is_settled:
-            self.replica.records.sort_results()  # those that were handed over came last
             effects += self.reconciler.find_strays()
         effects += [Send(name, ring) for name in self.replica.watches.peers if not self._is_store(name)]
         effects += self._send_away()

@@ -114,7 +114,7 @@ class ClientCore:
         address: str = "unix:…",
         has_read: Callable[[PeerName], bool | None] = lambda peer: True,
         is_amid: Callable[[PeerName], bool] = at_rest,
-        shortage: Callable[[], str] = str,
+        shortage: Callable[[], str] = lambda: "",
     ) -> None:
         self._shortage = shortage
         self.config = config
