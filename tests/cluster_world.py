@@ -54,7 +54,9 @@ class ClusterWorld(World):
         self.mixing = self.rng("mixing")
         self.mixed: dict[str, list[AnyLattice]] = {}
         self.unsettled_death = False
-        self.membership = Membership(self.config)
+        self.membership = Membership(
+            self.config, forgotten=lambda: self.stores[NODE].replica.records.forgotten
+        )
         self.add_store(NODE)
         for _ in range(self.fate.randrange(0, 4)):
             self.begin_store()
