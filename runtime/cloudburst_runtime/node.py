@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.anna.durable import Recovered
-from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.replica import REQUESTS, ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Loaded, PeerLost, Received, Timer, Unwritten
 from cloudburst_runtime.ids import GATEWAY, STORE_ROLE, Millis, PeerName, is_store
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 STORE_TIMERS = "store"
 """What the names of the stores' timers begin with."""
 
+_REQUESTS = frozenset(REQUESTS)
 _ABOUT_STORES = (AddStore, RemoveStore, Replicate, Stores)
 
 
@@ -107,6 +108,8 @@ class NodeCore:
         """Take one event; return what is to be done, in order."""
         kind = type(event)
         if kind is Received:
+            if self.steward is None and type(event.message) in _REQUESTS:
+                return self.replica.handle(event, now)
             if type(event.message) is Status and self.steward is not None and self.steward.store.owners:
                 return self.steward.census.count(event, now)
             if not self.scheduler.takes(event.message):

@@ -46,9 +46,9 @@ WARM_BYTES_MAX = 65_536
 
 HERE = b"m"
 
-_sums = struct.Struct(
-    "<III"
-)  # checksum of what follows and the place, length of the head, checksum of the value
+_sums = struct.Struct("<III")
+"""The checksum of the place and what follows, the length of the head, and the checksum of the value."""
+_total, _tail = struct.Struct("<I"), struct.Struct("<II")
 _seq, _piece = struct.Struct(">Q"), struct.Struct(">IQ")
 _ENDS = {b"k": -_seq.size, b"p": -_piece.size}
 _encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
@@ -274,8 +274,8 @@ def is_whole(place: bytes, data: memoryview | bytes) -> bool:
 
 
 def _checked(place: bytes, head: bytes, body: bytes) -> bytes:
-    tail = _sums.pack(0, len(head), zlib.crc32(body))[4:]
-    return zlib.crc32(place + tail + head).to_bytes(4, "little") + tail + head + body
+    summed = _tail.pack(len(head), zlib.crc32(body)) + head
+    return _total.pack(zlib.crc32(place + summed)) + summed + body
 
 
 def _parts(place: bytes, data: memoryview) -> tuple[memoryview, memoryview, int]:

@@ -33,6 +33,7 @@ from cloudburst_runtime.effects import (
     PeerLost,
     Persist,
     Received,
+    Record,
     Send,
     SetTimer,
     Timer,
@@ -51,7 +52,7 @@ LOADS_MAX = 10
 _JOURNALED = frozenset((Persist, Load))
 
 
-class _Group(NamedTuple):
+class _Group(Record, frozen=True):
     """What one event has led to."""
 
     event: Any
@@ -272,7 +273,7 @@ class Journal:
 
     def _judge(self, group: _Group, fallout: Fallout) -> _Verdict:
         """Write what one event persists, unless it rests on a version that is to be taken back."""
-        event, effects, persists = group
+        event, effects, persists = group.event, group.effects, group.persists
         again = event if type(event) is Received and type(event.message) in REPEATABLE else None
         failure = fallout.under(event, persists)
         if failure is None and persists:

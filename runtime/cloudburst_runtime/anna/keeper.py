@@ -132,38 +132,43 @@ class Keeper:
             self._heavy[key] = None
         elif key in self._heavy or change.beside:
             self._weigh(key)
-        effects: list[Persist] = []
-        if self._durable:
-            if record is not change.before:
-                place, growth = version_place(key, record.seq), self._growth(change, part)
-                effects.append(Persist(place, record, sync, (change,), moved, False, growth))
-            effects += [
-                Persist(version_place(key, version.seq), version, sync, (change,), moved)
-                for version in change.beside
-            ]
-        gone: list[bytes] = []
-        if self._durable or self._written or self._damaged:  # else there is nothing on disk
-            gone = [version_place(other, version.seq) for other, version in change.dropped]
-            gone += self._damaged.pop(key, ())
-        if self._durable:
-            effects += [Persist(place, None, sync) for place in gone]
-            if any(other != key for other, _ in change.dropped):  # a deletion is forgotten
-                effects.append(Persist(HERE, self._here(), sync))
-        else:
-            effects += [Persist(place, None) for place in gone if self._written.pop(place, 0) is None]
         if self._bytes_max is not None and self._records.warm_bytes > self._bytes_max:
             self._latest = () if record.lattice is None else (change,)  # until `shrink`; a deletion stays
+        if self._durable:
+            return self._write(change, sync, moved, part)
+        return self._erase(change) if self._written or self._damaged else []
+
+    def _write(self, change: Change, sync: bool, moved: bool, part: AnyLattice | None) -> list[Persist]:
+        """With a ``state_dir``: write the versions that have come, and remove those that have gone."""
+        key, record, before = change.key, change.record, change.before
+        effects: list[Persist] = []
+        if record is not before:
+            is_large = before is not None and before.nbytes > self._whole_bytes_max
+            growth = _growth(change, part) if is_large else None
+            effects.append(
+                Persist(version_place(key, record.seq), record, sync, (change,), moved, False, growth)
+            )
+        if change.beside:
+            effects += _beside(change, sync, moved)
+        forgets = False
+        for other, version in change.dropped:
+            effects.append(Persist(version_place(other, version.seq), None, sync))
+            forgets |= other != key
+        if self._damaged:
+            effects += [Persist(place, None, sync) for place in self._damaged.pop(key, ())]
+        if forgets:  # a deletion
+            effects.append(Persist(HERE, self._here(), sync))
         return effects
 
-    def _growth(self, change: Change, part: AnyLattice | None) -> Growth | None:
-        """Only of a value that is too large to be kept as an earlier version: others are written whole, so
-        that there is one to fall back on."""
-        before = change.before
-        if part is None or before is None or before.nbytes <= self._whole_bytes_max:
-            return None
-        if not stands_for(part, change):
-            return None
-        return Growth(version_place(change.key, before.seq), part)
+    def _erase(self, change: Change) -> list[Persist]:
+        """Without: remove the versions that have gone, of those that had left memory."""
+        gone = [version_place(key, version.seq) for key, version in change.dropped]
+        return self._remove([*gone, *self._damaged.pop(change.key, ())])
+
+    def _remove(self, places: list[bytes]) -> list[Persist]:
+        return [
+            Persist(place, None) for place in places if self._durable or self._written.pop(place, 0) is None
+        ]
 
     def secured(self, key: str) -> list[Persist]:
         """What is to wait until the current version of a key, or its deletion, is on disk."""
@@ -176,9 +181,7 @@ class Keeper:
         for key, version in versions:
             places.append(version_place(key, version.seq))
             self._weigh(key)
-        if self._durable:
-            return [Persist(place, None) for place in places]
-        return [Persist(place, None) for place in places if self._written.pop(place, 0) is None]
+        return self._remove(places)
 
     def take_back(self, event: Unwritten) -> None:
         """What could not be written has not happened."""
@@ -308,3 +311,17 @@ class Keeper:
             return []
         self._written[place] = None
         return [Persist(place, version, True, (*undo, _Demotion(key, version)), moved, not undo)]
+
+
+def _beside(change: Change, sync: bool, moved: bool) -> list[Persist]:
+    """Write the earlier versions that have come from another store."""
+    key = change.key
+    return [Persist(version_place(key, each.seq), each, sync, (change,), moved) for each in change.beside]
+
+
+def _growth(change: Change, part: AnyLattice | None) -> Growth | None:
+    """How a value came about that is too large to be kept as an earlier version. Others are written whole, so
+    that there is one to fall back on."""
+    if part is None or change.before is None or not stands_for(part, change):
+        return None
+    return Growth(version_place(change.key, change.before.seq), part)

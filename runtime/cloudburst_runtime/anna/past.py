@@ -191,6 +191,10 @@ class Pasts:
         self._account(version, 1)
         if len(kept) > 1 and kept[-2].stamp >= version.stamp:
             kept.sort(key=origin)
+        elif len(kept) == self._versions_max and version.nbytes <= kept[0].nbytes:  # the others need no look
+            self._account(kept[0], -1)
+            self.cuts.pop(key, None)
+            return [kept.pop(0)]
         return self.trim(key)
 
     def trim(self, key: str) -> list[Stored]:
@@ -247,6 +251,13 @@ class Pasts:
             self._account(version, 1)
         if self.cuts.get(key, NEVER) >= origin(self.of[key][0]):
             self.cuts.pop(key, None)
+
+    def take_twins(self, key: str, version: Stored) -> list[Stored]:
+        """Keep no versions that have the origin of this one; return them."""
+        twins = [each for each in self.of.get(key, ()) if origin(each) == origin(version)]
+        for twin in twins:
+            self.take_out(key, twin.seq)
+        return twins
 
     def take_out(self, key: str, seq: int) -> Stored | None:
         """Be as if a version had not come to lie here; return it if it had."""

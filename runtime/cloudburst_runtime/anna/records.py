@@ -209,14 +209,18 @@ class Records:
         since: int = 0,
     ) -> Change:
         """A change of the key: count it, and replace the record; without a lattice the key is deleted."""
-        before = self.find(key)
-        others = None if before is None else self._others(before)
+        before = self.live.get(key) or self.deleted.get(key)
         stamp, writer = past.said(lattice, (stamp, writer))
-        if lattice is not None and type(lattice) is not LWW and before is not None:
-            stamp = max(stamp, before.stamp + 1)
-        return self._replace(
-            key, before, generation, lattice, others, stamp, writer, self._deps(before, deps), met, since
-        )
+        others = known = None
+        if before is not None:
+            known = before.deps
+            if before.others is not None or before.seq <= self.base:
+                others = self._foreign_part(self.version(before)) or None
+            if lattice is not None and type(lattice) is not LWW:
+                stamp = max(stamp, before.stamp + 1)
+        if deps:
+            known = joined(known or {}, self._foreign_part(deps)) or None
+        return self._replace(key, before, generation, lattice, others, stamp, writer, known, met, since)
 
     def note(self, key: str, met: Met) -> Change:
         """Something met the current version, and left it as it is: no change is counted."""
@@ -305,9 +309,10 @@ class Records:
         nbytes = 0 if lattice is None else lattice.nbytes  # raises if it is nested too deeply
         self.seq += 1
         record = Stored(lattice, generation, self.seq, others, stamp, writer, nbytes, deps, met, since)
-        dropped = [] if before is None else self._retire(key, before, record)
+        gone = () if before is None else self._retire(key, before, record)
+        dropped = [(key, version) for version in gone] if gone else []
         self.put(key, record)
-        if len(self.deleted) > self._config.tombstones_max and lattice is None:
+        if lattice is None and len(self.deleted) > self._config.tombstones_max:
             dropped += self._forget_deletions()
         return Change(key, record, before, dropped)
 
@@ -330,24 +335,24 @@ class Records:
 
     def put(self, key: str, record: Stored | None) -> None:
         """Replace the record of a key, whatever it was, without counting a change."""
-        before = self.live.pop(key, None) if record is None or record.lattice is None else self.live.get(key)
-        if before is not None:
+        before = self.live.get(key)
+        if before is None:
+            self.deleted.pop(key, None)
+        else:
             self._account(before, -1)
             self.nbytes -= len(key) + before.nbytes
-        if key.startswith(RESULTS_PREFIX):
-            if record is None or record.lattice is None:
-                self.results.note(key, None)
-            else:
+        if record is not None and record.lattice is not None:
+            self.live[key] = record
+            self._account(record, 1)
+            self.nbytes += len(key) + record.nbytes
+            if key.startswith(RESULTS_PREFIX):
                 self.results.note(key, record.nbytes, record.stamp)
-        self.deleted.pop(key, None)
-        if record is None:
             return
-        if record.lattice is None:
+        self.live.pop(key, None)
+        if key.startswith(RESULTS_PREFIX):
+            self.results.note(key, None)
+        if record is not None:
             self.deleted[key] = record
-            return
-        self.live[key] = record
-        self._account(record, 1)
-        self.nbytes += len(key) + record.nbytes
 
     def undo(self, change: Change) -> None:
         """Take the latest change of a key back, unless there was one after it."""
@@ -424,19 +429,9 @@ class Records:
             return ()
         return () if covers(version, entry.version) else meetings.between(mine, theirs)
 
-    def _others(self, record: Stored) -> Vector | None:
-        """The changes that a version includes and that do not count under our name."""
-        if record.others is None and record.seq > self.base:
-            return None
-        return {store: number for store, number in self.version(record).items() if store != self.name} or None
-
-    def _deps(self, before: Stored | None, more: Vector | None) -> Vector | None:
-        """What a version depends on, after the one before."""
-        deps = None if before is None else before.deps
-        if not more:
-            return deps
-        foreign = {store: number for store, number in more.items() if store != self.name}
-        return joined(deps or {}, foreign) or None
+    def _foreign_part(self, changes: Vector) -> Vector:
+        """Those of some changes that do not count under our name."""
+        return {store: number for store, number in changes.items() if store != self.name}
 
     def lay(self, key: str, versions: Iterable[Earlier]) -> Change | None:
         """Merge earlier versions that another store has of a key; None if nothing is kept of them."""
@@ -459,20 +454,19 @@ class Records:
         new = past.lacking(foreign, [*map(origin, self.versions(key))], NEVER)
         kept, dropped = self.pasts.merge(key, new)
         gone = [*change.dropped, *((key, version) for version in dropped)]
-        return change._replace(dropped=gone, beside=kept)
+        return msgspec.structs.replace(change, dropped=gone, beside=kept)
 
-    def _retire(self, key: str, before: Stored, record: Stored) -> list[tuple[str, Stored]]:
-        """The version that is replaced joins the past, which ends with the key's generation."""
+    def _retire(self, key: str, before: Stored, record: Stored) -> list[Stored]:
+        """The version that is replaced joins the past, which ends with the key's generation; return what is
+        kept no more."""
         if record.lattice is None or before.lattice is None or record.generation > before.generation:
-            return [(key, version) for version in [*self.pasts.end(key), before]]
+            return [*self.pasts.end(key), before]
         if before.stamp == record.stamp and before.writer == record.writer:  # it is the same one
-            return [(key, before)]
-        dropped, kept = [], self.past.get(key)
+            return [before]
+        kept = self.past.get(key)
         if kept and kept[-1].stamp >= record.stamp:  # another store may have had it as an earlier one
-            dropped = [each for each in kept if origin(each) == origin(record)]
-            for twin in dropped:
-                self.pasts.take_out(key, twin.seq)
-        return [(key, version) for version in [*dropped, *self.pasts.add(key, before)]]
+            return [*self.pasts.take_twins(key, record), *self.pasts.add(key, before)]
+        return self.pasts.add(key, before)
 
     def _account(self, record: Stored, sign: int) -> None:
         if type(record.lattice) is Cold:

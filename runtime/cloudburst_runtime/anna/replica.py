@@ -276,7 +276,8 @@ class ReplicaCore:
 
     def _put(self, peer: PeerName, put: Put) -> list[Effect]:
         key, theirs = put.key, put.lattice
-        known = self.records.generation(key)
+        record = self.records.live.get(key)
+        known = self.records.generation(key) if record is None else record.generation
         if put.once and self.records.find(key) is not None:
             return [Send(peer, Failed(put.req, Failure(TAKEN, f"there is a key {key!r}, or was one")))]
         if put.generation < known:
@@ -287,7 +288,6 @@ class ReplicaCore:
         if is_lost(theirs):
             text = f"the store cannot reach the shared memory in which the value for key {key!r} lies"
             return [Send(peer, Failed(put.req, Failure(LOST, text)))]
-        record = self.records.live.get(key)
         mine = None if record is None else record.lattice
         met: Sequence[Met] = ()
         part: AnyLattice | None = None
@@ -305,7 +305,7 @@ class ReplicaCore:
                 whole = join(mine, theirs, key)
                 merged = bounded(whole, self._siblings_max)
                 part = brought(theirs, whole, merged)
-            if record is not None and put.generation == known:
+            if record is not None and put.generation == known and record.writer != peer:
                 met = self._met(record, put, peer)
             merged = compact(merged, peer)
             change = self.records.keep(key, put.generation, merged, put.stamp, peer, put.deps, met, put.left)
@@ -334,8 +334,8 @@ class ReplicaCore:
         return self.entrusted.entrust(key, peer)
 
     def _met(self, record: Stored, put: Put, peer: PeerName) -> Sequence[Met]:
-        """The write itself, if its writer had surely not seen the version that it comes upon."""
-        if record.writer == peer or not self.records.unseen(record, put.seen):
+        """The write itself, if its writer had surely not seen the version of another that it comes upon."""
+        if not self.records.unseen(record, put.seen):
             return ()
         return () if isinstance(record.lattice, meetings.KEEP_BOTH) else meetings.over(put, peer)
 
@@ -425,7 +425,7 @@ class ReplicaCore:
         """Write a change, tell who watches the key, answer who waits for it; ``part``: what it brought."""
         key = change.key
         effects: list[Effect] = [*self.keeper.changed(change, sync, moved, part)]
-        if self.watches.readers(key):
+        if self.watches.is_watched(key):
             effects += self._publish(key, *self._news(change, part))
         if new:
             for peer, get in self.watches.awaken(key):

@@ -196,9 +196,9 @@ class StoreCore(Partner):
         """What writers are told whose acknowledgements were kept back: a write that has waited is served
         amid another event, and nothing else says that it was refused."""
         undone = {
-            (key, record.seq)
-            for key, record, before, *_ in changes_in(event.persists)
-            if before is None or before.seq != record.seq
+            (change.key, change.record.seq)
+            for change in changes_in(event.persists)
+            if change.before is None or change.before.seq != change.record.seq
         }
         return self.safety.refuse(undone, event.failure) if undone else []
 

@@ -7,7 +7,7 @@ element may be on disk alone: then a `Cold` stands for it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple, final
+from typing import final
 
 import msgspec
 
@@ -67,7 +67,7 @@ class Stored(msgspec.Struct, gc=False):
     since: int = 0
 
 
-class Change(NamedTuple):
+class Change(msgspec.Struct, gc=False, frozen=True):
     """A key's new version, the one before, and the versions (by key) that are kept no more.
 
     ``beside``: earlier versions that came from another store. If nothing but these came, ``record`` is

@@ -55,6 +55,10 @@ class Watches:
         """Who watches a key."""
         return list(self._readers.get(key, ()))
 
+    def is_watched(self, key: str) -> bool:
+        """Whether anybody watches a key."""
+        return key in self._readers
+
     def is_read(self, key: str, besides: PeerName) -> bool:
         """Whether anybody else watches a key."""
         readers = self._readers.get(key)
