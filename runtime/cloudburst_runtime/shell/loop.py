@@ -29,6 +29,7 @@ from cloudburst_runtime.effects import Core, Send, SetTimer, Timer
 from cloudburst_runtime.ids import PeerName, is_client
 from cloudburst_runtime.messages import Update
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.coalescing import coalesced
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.transport import Hub
@@ -82,6 +83,8 @@ class Loop:
     together
         Takes all events that are there at once, in place of the core: what is to be done for them goes
         together too.
+    answers
+        Whether the core is a store's: without ``together``, its answers are `coalesced`.
     """
 
     def __init__(
@@ -92,9 +95,11 @@ class Loop:
         on_away: Callable[[], list[Any]] | None = None,
         interrupts: Interrupts | None = None,
         together: Callable[[list[Any], float], list[Any]] | None = None,
+        answers: bool = False,
     ) -> None:
         self.core = core
         self._together = together
+        self._answers = answers
         self.hub = hub
         lock: Any = threading.RLock()
         self.lock = lock
@@ -332,6 +337,11 @@ class Loop:
             if HOLDING.ended:
                 HOLDING.settle()
             self.perform(effects)
+        elif self._answers and len(events) > 1:
+            for effects in coalesced(self.core, events, now_ms):
+                if HOLDING.ended:
+                    HOLDING.settle()
+                self.perform(effects)
         else:
             several = len(events) > 1
             for event in events:

@@ -87,7 +87,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
         replica.keeper.logs,
     )
     served.at_end = core.flush
-    loop = Loop(core, hub, {}, together=None if disk is None else core.handle_all)
+    loop = Loop(core, hub, {}, together=None if disk is None else core.handle_all, answers=True)
     hub.listen()
     loop.start()
     if hub.connect(NODE) is None:
