@@ -128,6 +128,26 @@ def test_nothing_is_shown_where_all_was_replaced():
     assert siblings(Causal()) == []
 
 
+@given(STRATEGIES["causal"], STRATEGIES["causal"], st.sampled_from("abc"), st.integers(1, 5), st.data())
+def test_a_merge_with_one_write_keeps_what_the_definition_says(value, earlier, writer, number, data):
+    """Mostly its writer has seen the value, for which there is a short way."""
+    seen = data.draw(st.sampled_from([value.seen, value.context, earlier.seen]))
+    part = write("new", writer, number, 99, seen)
+    mine, theirs = ({(one.writer, one.number) for one in each.siblings} for each in (value, part))
+    kept = {dot for dot in mine if not part.context.has(*dot)} | (mine & theirs)
+    kept |= {dot for dot in theirs if not value.context.has(*dot)}
+    plain = value.plain if value.plain is not None and value.upto > seen.plain else None
+    for whole in (value.merge(part), part.merge(value)):
+        assert [(one.writer, one.number) for one in whole.siblings] == sorted(kept)
+        assert (whole.plain, whole.context) == (plain, value.context.joined(part.context))
+
+
+@given(STRATEGIES["causal"])
+def test_what_is_shown_of_a_value_is_its_latest_write(value):
+    assert value.reveal() is next(iter(value.values), None)
+    assert value.newest == max((one.stamp for one in (*value.siblings, value.plain) if one), default=0)
+
+
 dots = st.lists(st.tuples(st.sampled_from("abc"), st.integers(1, 9)), max_size=12)
 
 

@@ -262,7 +262,7 @@ class Endings:
 
     def _takes_much_along(self, task: Task, targets: tuple[int, ...]) -> bool:
         """Whether the writes that go with a task's triggers are too large to be kept for a repetition."""
-        if task.session is None or not targets:
+        if task.session is None or not task.session.writes or not targets:
             return False
         return sum(value.nbytes for value in sessions.written(task.session)) > self._output_kept_bytes_max
 

@@ -22,6 +22,7 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Callable, Sequence
 from heapq import nsmallest
+from operator import attrgetter
 from typing import ClassVar, TypeAlias
 
 import msgspec
@@ -45,6 +46,8 @@ NEVER: Order = (0, "")
 
 ADDS = -1
 """The number of a write that has none yet, and is to replace nothing."""
+
+_stamp, _value = attrgetter("stamp"), attrgetter("value")
 
 
 class Context(msgspec.Struct, array_like=True, frozen=True):
@@ -79,6 +82,8 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
 
     def plus(self, writer: PeerName, number: int) -> Context:
         """The same with one dot more."""
+        if self.upto.get(writer) == number - 1 and writer not in self.beyond:  # the next one, as mostly
+            return Context({**self.upto, writer: number}, self.beyond, self.plain)
         return self.joined(Context({writer: 1}) if number == 1 else Context(beyond={writer: [number]}))
 
     def joined(self, other: Context) -> Context:
@@ -116,8 +121,10 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
     @property
     def nbytes(self) -> int:
         """About how many bytes it takes."""
-        names = sum(len(writer) + 8 for writer in self.upto)
-        return names + sum(len(writer) + 8 * len(more) for writer, more in self.beyond.items()) + 16
+        size = 16 + len("".join(self.upto)) + 8 * len(self.upto)
+        for writer, more in self.beyond.items():
+            size += len(writer) + 8 * len(more)
+        return size
 
 
 EMPTY = Context()
@@ -167,6 +174,8 @@ class Causal(Lattice, tag="causal", frozen=True, array_like=True):
     context: Context = EMPTY
 
     def merge(self, other: Causal) -> Causal:
+        if self._gives_way(other):
+            return other
         upto, beyond = other.context.upto, other.context.beyond
         theirs = {(one.writer, one.number): one for one in other.siblings}
         kept = []
@@ -185,6 +194,14 @@ class Causal(Lattice, tag="causal", frozen=True, array_like=True):
         plain = _alive(_later(self.plain, other.plain), context)
         merged = Causal(tuple(kept), plain, context)
         return self if merged == self else merged
+
+    def _gives_way(self, other: Causal) -> bool:
+        """Whether the other is one new write, whose writer had seen all of this: as most are."""
+        if len(other.siblings) != 1 or other.plain is not None:
+            return False
+        new, context = other.siblings[0], other.context
+        is_new = not self.context.has(new.writer, new.number)
+        return is_new and self.context <= context and _alive(self.plain, context) is None
 
     def __le__(self, other: Causal) -> bool:
         if not self.context <= other.context:
@@ -207,18 +224,19 @@ class Causal(Lattice, tag="causal", frozen=True, array_like=True):
         """The values of all writes that nothing has replaced, the latest first."""
         return [one.value for one in sorted(self._all(), key=_order, reverse=True)]
 
-    def _all(self) -> list[Sibling | Plain]:
-        return [*self.siblings] if self.plain is None else [*self.siblings, self.plain]
+    def _all(self) -> tuple[Sibling | Plain, ...]:
+        return self.siblings if self.plain is None else (*self.siblings, self.plain)
 
     @property
     def contents(self) -> list[Value]:
         """The same values, in no order that means anything."""
-        return [one.value for one in self._all()]
+        return list(map(_value, self._all()))
 
     @property
     def newest(self) -> Micros:
         """The latest stamp in it."""
-        return max([one.stamp for one in self._all()], default=0)
+        writes = self._all()
+        return writes[0].stamp if len(writes) == 1 else max(map(_stamp, writes), default=0)
 
     @property
     def upto(self) -> Order:
@@ -229,17 +247,24 @@ class Causal(Lattice, tag="causal", frozen=True, array_like=True):
     @property
     def seen(self) -> Context:
         """The context of a write by whoever has read this."""
-        if self.plain is None:
-            return self.context
-        return self.context.joined(Context(plain=_order(self.plain)))
+        context = self.context
+        if self.plain is None or _order(self.plain) <= context.plain:
+            return context
+        return Context(context.upto, context.beyond, _order(self.plain))
 
     def reveal(self) -> Value | None:
         """The latest of the values; None if all were replaced."""
-        return self.values[0] if self.siblings or self.plain is not None else None
+        writes = self._all()
+        if len(writes) > 1:
+            return max(writes, key=_order).value
+        return writes[0].value if writes else None
 
     @property
     def nbytes(self) -> int:
-        return self.context.nbytes + sum([value.nbytes + 24 for value in self.contents])
+        size = self.context.nbytes
+        for one in self._all():
+            size += one.value.nbytes + 24
+        return size
 
     def bounded(self, siblings_max: int) -> Causal:
         """The same, with the oldest siblings replaced where there are too many: a write of nothing.

@@ -181,10 +181,10 @@ def newest(lattice: AnyLattice | None) -> Micros:
     """The latest stamp in an element, 0 if there is none: what a hybrid clock must not fall behind."""
     if type(lattice) in WITHOUT_VALUES:
         return 0
+    if type(lattice) is Causal:
+        return lattice.newest
     if type(lattice) is LWW or isinstance(lattice, Stamped):
         return lattice.stamp
-    if isinstance(lattice, Causal):
-        return lattice.newest
     if isinstance(lattice, Custom):
         return lattice.parts.newest
     if isinstance(lattice, MapLattice):

@@ -38,6 +38,7 @@ from cloudburst_runtime.lattices.compound import FAMILIES, WITHOUT_VALUES, MapLa
 from cloudburst_runtime.lattices.counters import Counter, Grow, VectorClock
 from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
 from cloudburst_runtime.levels import CAUSAL
+from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, encode
 
 DEPTH_MAX = 16
@@ -193,7 +194,9 @@ def siblings(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode
 
 def counts(lattice: AnyLattice) -> bool:
     """Whether there is a counter in an element."""
-    if type(lattice) is LWW:  # as below, for classes of msgspec take long to say what is of them
+    if (
+        type(lattice) is LWW or type(lattice) is Causal
+    ):  # as below, for classes of msgspec take long to say what is of them
         return False
     if isinstance(lattice, MapLattice):
         return any(map(counts, lattice.entries.values()))
@@ -218,11 +221,11 @@ def dotted(element: AnyLattice, writer: PeerName, number: int, seen: Context) ->
 
 def seen_of(lattice: AnyLattice | None) -> Context | None:
     """The context of a causal write by whoever has read this, or written it; None of other types."""
+    if type(lattice) is Causal:
+        return lattice.seen
     if isinstance(lattice, Pair):
         return Context(plain=(lattice.stamp, lattice.writer))
-    if isinstance(lattice, Custom):
-        return lattice.parts.seen
-    return lattice.seen if isinstance(lattice, Causal) else None
+    return lattice.parts.seen if isinstance(lattice, Custom) else None
 
 
 def bounded(lattice: AnyLattice, siblings_max: int) -> AnyLattice:
@@ -262,14 +265,14 @@ def is_shared(lattice: AnyLattice | None) -> bool:
     """Whether a value of an element lies in shared memory. Of maps, only records have such values."""
     if type(lattice) is LWW:
         return lattice.value.shared is not None
-    return type(lattice) not in WITHOUT_VALUES and any(value.shared is not None for value in _values(lattice))
+    return type(lattice) not in WITHOUT_VALUES and bool(_shared(lattice))
 
 
 def is_lost(lattice: AnyLattice | None) -> bool:
     """Whether a value of an element lies in shared memory that has it no longer, or cannot be reached."""
     if type(lattice) is LWW:
         return lattice.value.shared is not None and lattice.value.shared.held is None
-    return any(value.shared is not None and value.shared.held is None for value in _values(lattice))
+    return any(shared.held is None for shared in _shared(lattice))
 
 
 def plain(lattice: AnyLattice) -> AnyLattice:
@@ -286,18 +289,26 @@ def private_bytes(lattice: AnyLattice) -> int:
 
 def shared_bytes(lattice: AnyLattice) -> int:
     """How many bytes of an element lie in shared memory."""
-    return sum(value.shared.nbytes for value in _values(lattice) if value.shared is not None)
+    found = _shared(lattice)
+    return sum(shared.nbytes for shared in found) if found else 0
+
+
+def _shared(lattice: AnyLattice | None) -> list[Shared]:
+    """Where those values of an element lie that are in shared memory."""
+    return [value.shared for value in _values(lattice) if value.shared is not None]
 
 
 def _values(lattice: AnyLattice | None) -> list[Value]:
     """The values of an element that may lie in shared memory."""
+    if type(lattice) is Causal:  # first: classes of msgspec take long to say what is not of them
+        return lattice.contents
     if type(lattice) is LWW or isinstance(lattice, Pair):
         return [lattice.value]
     if isinstance(lattice, Mixed):
         return [value for part in lattice.parts.values() for value in _values(part)]
     if isinstance(lattice, MapLattice) and RESULT in lattice.entries:  # others may be long, and have none
         return [value for part in lattice.entries.values() for value in _values(part)]
-    return lattice.contents if isinstance(lattice, Causal) else []
+    return []
 
 
 def _with_values(lattice: AnyLattice, change: Callable[[Value], Value]) -> AnyLattice:
