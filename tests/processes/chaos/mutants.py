@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import msgspec
+from msgspec.structs import replace
 
 
 def acknowledge_before_persisting() -> None:
@@ -24,7 +24,7 @@ def acknowledge_before_persisting() -> None:
 
     def hasty(self: Journal, groups: list[Any], now: float, flush: bool = False) -> list[Any]:
         later = [
-            group._replace(persists=[msgspec.structs.replace(each, sync=False) for each in group.persists])
+            replace(group, persists=[replace(each, sync=False) for each in group.persists])
             for group in groups
         ]
         self._flush_ms = 500.0
