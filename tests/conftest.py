@@ -6,6 +6,7 @@ import gc
 import signal
 import sys
 
+import pytest
 from hypothesis import HealthCheck, find, settings, strategies
 
 sys.modules.setdefault("rfc3987_syntax", None)  # type: ignore[arg-type]  # see tests/absent
@@ -24,5 +25,12 @@ def pytest_collection_finish() -> None:
     # Hypothesis makes its generator at its first use, and asks the collector who holds it: that sees nothing
     # that is frozen.
     find(strategies.none(), lambda _: True)
+    gc.collect()
+    gc.freeze()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _frozen_before() -> None:
+    """Nor need it look at what earlier files have left: late in a run that took a second each time."""
     gc.collect()
     gc.freeze()
