@@ -57,6 +57,8 @@ def complete(line: str, namespace: Mapping[str, Any]) -> list[str]:
     done = words[1:] if line[-1:].isspace() else words[1:-1]
     if not done:
         return list(USAGES)
+    if done == ["keys"]:
+        return _keys("" if line[-1:].isspace() else words[-1])
     return _arguments(done, namespace)
 
 
@@ -88,7 +90,7 @@ def complete_call(line: str, namespace: Mapping[str, Any]) -> tuple[str, list[st
     if found is None or not client.is_api(namespace.get(found["owner"])):
         return None
     what = CALLS[found["method"]]
-    names = _keys() if what == "keys" else _registered_as(what)
+    names = _keys(found["begun"]) if what == "keys" else _registered_as(what)
     return found["begun"], [name for name in names if name.startswith(found["begun"])]
 
 
@@ -105,8 +107,6 @@ def _arguments(done: list[str], namespace: Mapping[str, Any]) -> list[str]:
         return [] if done[-1] in UP_OPTIONS else [option for option in UP_OPTIONS if option not in done]
     if command in ("list", "call", "plot") and count == 1:
         return _sorted(_registered(dags=True), _handles(namespace))
-    if command == "keys" and count == 1:
-        return _keys()
     if command == "dag" and count >= 2:
         return _sorted(_registered(dags=False), _handles(namespace))
     if command == "plot":
@@ -123,15 +123,15 @@ def _registered(dags: bool) -> list[str]:
     return [*_registered_as("functions"), *(_registered_as("dags") if dags else [])]
 
 
-def _keys() -> list[str]:
-    return _registered_as("keys")[:KEYS_MAX]
+def _keys(begun: str) -> list[str]:
+    return _registered_as("keys", begun)[:KEYS_MAX]
 
 
-def _registered_as(what: str) -> list[str]:
-    """The names of all ``functions``, ``dags`` or ``keys``."""
+def _registered_as(what: str, *prefix: str) -> list[str]:
+    """The names of all ``functions`` or ``dags``, or of the ``keys`` with a prefix."""
     try:
         api = client.api()
-        return list(getattr(api, what)()) if api.running() else []
+        return list(getattr(api, what)(*prefix)) if api.running() else []
     except Exception:  # a key press must not end in a traceback
         return []
 

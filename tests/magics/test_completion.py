@@ -4,7 +4,7 @@ from IPython.core.completer import provisionalcompleter
 
 import cloudburst_nb
 from cloudburst_kernel import client, commands, magics
-from cloudburst_kernel.completion import complete
+from cloudburst_kernel.completion import KEYS_MAX, complete, complete_call, complete_magic
 from cloudburst_kernel.line import OPTIONS
 
 
@@ -50,6 +50,14 @@ def test_completion_knows_where_it_stands(cb):
     assert complete("%%cloudburst --name ", {}) == []
     assert complete("%%cloudburst --gpu ", {}) == ["--name", "--retries", "--timeout", "--batching"]
     assert complete("%cloudburst down ", {}) == []
+
+
+def test_a_key_is_completed_however_many_come_before_it(cb):
+    keys = [*(f"a{number:04}" for number in range(KEYS_MAX + 1)), "zebra"]
+    cb.is_running, cb.keys = True, lambda prefix="": [key for key in keys if key.startswith(prefix)]
+    assert complete_magic("%cloudburst keys ze", {}) == ("ze", ["zebra"])
+    assert complete_call("cb.get('ze", {"cb": cloudburst_nb}) == ("ze", ["zebra"])
+    assert complete("%cloudburst keys ", {}) == keys[:KEYS_MAX]
 
 
 def test_completion_never_starts_a_runtime_nor_raises(cb, make_function):
@@ -106,7 +114,7 @@ def test_names_in_quotes_are_completed_by_a_real_shell(shell, cb):
     assert completed('cb.get_dag("') == [("pipe", 12)]
     assert completed('f(cb.ref( "a') == [("a1", 11), ("a2", 11)]
     assert ("a1", 11) not in completed("other.get('a")
-    cb.keys = lambda: 1 / 0
+    cb.keys = lambda prefix: 1 / 0
     assert ("a1", 11) not in completed("cb.delete('a")
     magics.unload_ipython_extension(shell)
     assert ("square", 17) not in completed("cb.get_function('sq")
