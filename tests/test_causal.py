@@ -168,6 +168,12 @@ def test_a_context_is_the_set_of_its_dots(left, right):
             assert one.has(writer, number) is ((writer, number) in left)
 
 
+@given(STRATEGIES["causal"], st.sampled_from("abc"), st.integers(1, 5))
+def test_one_dot_more_leaves_all_else_that_a_context_has(value, writer, number):
+    dot = Context({writer: 1}) if number == 1 else Context(beyond={writer: [number]})
+    assert value.seen.plus(writer, number) == value.seen.joined(dot)
+
+
 def test_a_context_without_gaps_takes_one_number_per_writer():
     context = EMPTY
     for number in range(1, 1000):

@@ -29,7 +29,7 @@ class Asked(Record, frozen=True):
     peer: str
     req: int
     takes: float = 0.0
-    acts: bool = False
+    more: tuple[Any, ...] = ()
 
 
 class Store:
@@ -50,16 +50,18 @@ class Store:
 
 
 def effects_of(event: Asked) -> list[Any]:
-    return [Send(event.peer, Done(event.req)), *[SetTimer("acted", event.req)] * event.acts]
+    return [*event.more, Send(event.peer, Done(event.req))]
 
 
 def pieces(events: list[Asked]) -> list[list[Asked]]:
-    """The events that the core had taken when each piece came, whose effects that piece is."""
+    """For each piece, the events whose effects it is."""
     store, found = Store(), []
-    for piece in coalesced(store, events, lambda: store.now):
-        assert piece == [effect for event in store.taken for effect in effects_of(event)]
-        found.append(store.taken)
-        store.taken = []
+    for piece in filter(None, coalesced(store, events, lambda: store.now)):
+        answered = [events[each.message.req] for each in piece if type(each) is Send and each.peer != "e1"]
+        assert piece == [effect for event in answered for effect in effects_of(event)]
+        assert sum(event.takes for event in store.taken[answered[0].req : -1]) < WAIT_MS
+        assert {event.peer for event in store.taken[answered[0].req :]} == {answered[0].peer}
+        found.append(answered)
         store.now += 1.0  # to send takes time, too
     return found
 
@@ -69,16 +71,16 @@ def test_what_one_peer_has_asked_is_answered_in_pieces_of_bounded_work() -> None
     assert [len(piece) for piece in pieces(events)] == [3, 3, 2]
 
 
-@given(st.lists(st.tuples(st.sampled_from("ab"), st.sampled_from([0.0, 0.125, 5.0]), st.booleans())))
-def test_an_answer_waits_only_briefly_and_only_for_others_to_the_same_peer(
-    drawn: list[tuple[str, float, bool]],
-) -> None:
-    events = [Asked(peer, req, takes, acts) for req, (peer, takes, acts) in enumerate(drawn)]
+MORE = [(), (), (SetTimer("later", 1.0),), (Send("e1", Done(0)),)]
+
+
+@given(st.lists(st.tuples(st.sampled_from("ab"), st.sampled_from([0.0, 0.125, 5.0]), st.sampled_from(MORE))))
+def test_only_answers_wait_briefly_and_for_their_own_peer(drawn: list[tuple[str, float, Any]]) -> None:
+    """What others are told of a change goes with no earlier answer: the writer's would overtake it."""
+    events = [Asked(peer, req, takes, more) for req, (peer, takes, more) in enumerate(drawn)]
     found = pieces(events)
     assert [event for piece in found for event in piece] == events
-    for *waited, last in found:
-        assert all(event.peer == last.peer and not event.acts for event in waited)
-        assert sum(event.takes for event in waited) < WAIT_MS
+    assert all(len(piece) == 1 for piece in found if any(event.more for event in piece))
 
 
 def test_a_store_acknowledges_many_puts_with_one_system_call(
@@ -86,7 +88,7 @@ def test_a_store_acknowledges_many_puts_with_one_system_call(
 ) -> None:
     monkeypatch.setattr(coalescing, "WAIT_MS", float("inf"))
     replica = ReplicaCore(Config())
-    loop = Loop(replica, Hub(str(tmp_path), Hello(NODE, NODE)), {}, answers=True)
+    loop = Loop(replica, Hub(str(tmp_path), Hello(NODE, NODE)), {}, coalesces=True)
     loop.hub.listen()
     client = Hub(str(tmp_path), Hello("c1", "client"))
     client.begin_batch()

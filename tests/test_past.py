@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna import past
-from cloudburst_runtime.anna.past import NEVER, Origin, Past, bounded, merged, origin
+from cloudburst_runtime.anna.past import NEVER, Origin, Past, Pasts, bounded, merged, origin
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
@@ -81,6 +81,20 @@ def test_putting_one_version_after_the_other_leaves_what_the_bounds_say(sizes: l
     kept = records.pasts.whole("k")
     assert [each.stamp for each in kept.versions] == [each.stamp for each in expected.versions]
     assert kept.cut[0] == expected.cut[0]
+
+
+@given(st.lists(st.integers(1, 12), min_size=8, max_size=30), st.integers(2, 4))
+def test_a_full_past_stays_within_its_bytes_whatever_comes_next(sizes: list[int], versions_max: int) -> None:
+    config = Config(history_max=versions_max, history_bytes_max=20)
+    accounted: list[int] = []
+    pasts = Pasts(config, lambda version, sign: accounted.append(sign * version.nbytes))
+    for stamp, nbytes in enumerate(sizes, 1):
+        before, version = pasts.whole("k"), Stored(None, 0, stamp, stamp=stamp, nbytes=nbytes)
+        dropped = pasts.add("k", version)
+        after = pasts.whole("k")
+        assert after == bounded([*before.versions, version], before.cut, config)
+        assert [*dropped, *after.versions] == [*before.versions, version]
+        assert sum(accounted) == sum(each.nbytes for each in after.versions)
 
 
 def test_who_keeps_nothing_up_to_some_version_lacks_none_of_those() -> None:

@@ -135,14 +135,18 @@ class Keeper:
         if self._bytes_max is not None and self._records.warm_bytes > self._bytes_max:
             self._latest = () if record.lattice is None else (change,)  # until `shrink`; a deletion stays
         if self._durable:
-            return self._write(change, sync, moved, part)
-        return self._erase(change) if self._written or self._damaged else []
+            return self._lasting(change, sync, moved, part)
+        if not self._written and not self._damaged:  # there is nothing on disk
+            return []
+        gone = [version_place(other, version.seq) for other, version in change.dropped]
+        return self._remove([*gone, *self._damaged.pop(key, ())])
 
-    def _write(self, change: Change, sync: bool, moved: bool, part: AnyLattice | None) -> list[Persist]:
+    def _lasting(self, change: Change, sync: bool, moved: bool, part: AnyLattice | None) -> list[Persist]:
         """With a ``state_dir``: write the versions that have come, and remove those that have gone."""
         key, record, before = change.key, change.record, change.before
         effects: list[Persist] = []
         if record is not before:
+            # what can be kept as an earlier version is written whole, so that there is one to fall back on
             is_large = before is not None and before.nbytes > self._whole_bytes_max
             growth = _growth(change, part) if is_large else None
             effects.append(
@@ -156,16 +160,12 @@ class Keeper:
             forgets |= other != key
         if self._damaged:
             effects += [Persist(place, None, sync) for place in self._damaged.pop(key, ())]
-        if forgets:  # a deletion
+        if forgets:  # a deletion of another key is remembered no more
             effects.append(Persist(HERE, self._here(), sync))
         return effects
 
-    def _erase(self, change: Change) -> list[Persist]:
-        """Without: remove the versions that have gone, of those that had left memory."""
-        gone = [version_place(key, version.seq) for key, version in change.dropped]
-        return self._remove([*gone, *self._damaged.pop(change.key, ())])
-
     def _remove(self, places: list[bytes]) -> list[Persist]:
+        """Have nothing under these places any more; without a ``state_dir``, only some were written."""
         return [
             Persist(place, None) for place in places if self._durable or self._written.pop(place, 0) is None
         ]
@@ -320,8 +320,7 @@ def _beside(change: Change, sync: bool, moved: bool) -> list[Persist]:
 
 
 def _growth(change: Change, part: AnyLattice | None) -> Growth | None:
-    """How a value came about that is too large to be kept as an earlier version. Others are written whole, so
-    that there is one to fall back on."""
+    """How a value came about, if that is worth writing in its place."""
     if part is None or change.before is None or not stands_for(part, change):
         return None
     return Growth(version_place(change.key, change.before.seq), part)

@@ -191,8 +191,8 @@ class Pasts:
         self._account(version, 1)
         if len(kept) > 1 and kept[-2].stamp >= version.stamp:
             kept.sort(key=origin)
-        elif len(kept) == self._versions_max and version.nbytes <= kept[0].nbytes:  # the others need no look
-            self._account(kept[0], -1)
+        elif len(kept) == self._versions_max and version.nbytes <= kept[0].nbytes:
+            self._account(kept[0], -1)  # the past was within its bytes, and gets no larger
             self.cuts.pop(key, None)
             return [kept.pop(0)]
         return self.trim(key)

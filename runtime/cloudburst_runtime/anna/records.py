@@ -209,18 +209,18 @@ class Records:
         since: int = 0,
     ) -> Change:
         """A change of the key: count it, and replace the record; without a lattice the key is deleted."""
-        before = self.live.get(key) or self.deleted.get(key)
+        before = self.find(key)
         stamp, writer = past.said(lattice, (stamp, writer))
-        others = known = None
+        others = all_deps = None
         if before is not None:
-            known = before.deps
+            all_deps = before.deps
             if before.others is not None or before.seq <= self.base:
                 others = self._foreign_part(self.version(before)) or None
             if lattice is not None and type(lattice) is not LWW:
                 stamp = max(stamp, before.stamp + 1)
         if deps:
-            known = joined(known or {}, self._foreign_part(deps)) or None
-        return self._replace(key, before, generation, lattice, others, stamp, writer, known, met, since)
+            all_deps = joined(all_deps or {}, self._foreign_part(deps)) or None
+        return self._replace(key, before, generation, lattice, others, stamp, writer, all_deps, met, since)
 
     def note(self, key: str, met: Met) -> Change:
         """Something met the current version, and left it as it is: no change is counted."""

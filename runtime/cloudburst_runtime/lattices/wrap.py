@@ -194,9 +194,7 @@ def siblings(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode
 
 def counts(lattice: AnyLattice) -> bool:
     """Whether there is a counter in an element."""
-    if (
-        type(lattice) is LWW or type(lattice) is Causal
-    ):  # as below, for classes of msgspec take long to say what is of them
+    if type(lattice) in (LWW, Causal):  # as below, for classes of msgspec take long to say what is of them
         return False
     if isinstance(lattice, MapLattice):
         return any(map(counts, lattice.entries.values()))

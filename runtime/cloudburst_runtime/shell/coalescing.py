@@ -1,8 +1,8 @@
 """Answers that leave together: those to requests of one peer that have come together.
 
-Law: only messages wait, in their order, and only for the next event of the same peer. To send one takes a
-system call and may wake the peer, which is half as much work as the request was; so they wait, but not for
-long, and the peer goes on with the first ones while the others are made.
+Law: only answers wait, and only for the next event of their own peer; all is done in the order in which the
+core has said it. To send an answer takes a system call and may wake the peer, which is half as much work as
+the request was; so they wait, but not for long, and the peer goes on with the first while others are made.
 """
 
 from __future__ import annotations
@@ -12,19 +12,17 @@ from itertools import zip_longest
 from typing import Any
 
 from cloudburst_runtime.effects import Core, Send
-from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.ids import Millis, PeerName
 
 WAIT_MS = 0.3
-"""No further event is taken while something has waited so long."""
-
-_MESSAGES = frozenset((Send,))
+"""No further event is taken while an answer has waited so long; one that has begun may take longer."""
 
 
 def coalesced(core: Core, events: list[Any], clock: Callable[[], Millis]) -> Iterator[list[Any]]:
     """Let a core take events, each of which names its peer; yield its effects, in order, in pieces.
 
-    A piece is to be carried out before the next is asked for. Only its last event has led to anything but
-    messages.
+    A piece is to be carried out before the next is asked for. It has answers to one peer, or the effects of
+    one event.
 
     Examples
     --------
@@ -36,14 +34,22 @@ def coalesced(core: Core, events: list[Any], clock: Callable[[], Millis]) -> Ite
     >>> [[send.peer for send in piece] for piece in coalesced(ReplicaCore(Config()), events, lambda: 0.0)]
     [['c1', 'c1'], ['c2']]
     """
-    piece: list[Any] = []
+    answers: list[Any] = []
     since = now = clock()
     for event, following in zip_longest(events, events[1:]):
         effects = core.handle(event, now)
-        piece += effects
         now = clock()
-        goes_on = following is not None and following.peer == event.peer and now - since < WAIT_MS
-        if not (goes_on and _MESSAGES.issuperset(map(type, effects))):
-            yield piece
-            piece = []
-            since = now = clock()
+        if not _only_answer(effects, event.peer):
+            yield answers  # else later ones would go with these, before what others are to hear first
+            yield effects
+        elif following is None or following.peer != event.peer or now - since >= WAIT_MS:
+            yield answers + effects
+        else:
+            answers += effects
+            continue
+        answers = []
+        since = now = clock()
+
+
+def _only_answer(effects: list[Any], peer: PeerName) -> bool:
+    return all(type(effect) is Send and effect.peer == peer for effect in effects)

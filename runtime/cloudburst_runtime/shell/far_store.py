@@ -149,7 +149,7 @@ class FarStore:
             self.served, storage, self._open_scratch, self.config.flush_ms, replica.keeper.logs
         )
         together = None if self._disk is None else self._journal.handle_all
-        self.loop = Loop(self._journal, self.hub, {}, together=together, answers=True)
+        self.loop = Loop(self._journal, self.hub, {}, together=together, coalesces=True)
 
     def _hello(self, name: PeerName) -> Hello:
         return Hello(name, STORE_ROLE, os.getpid(), 0, self._host)

@@ -83,8 +83,8 @@ class Loop:
     together
         Takes all events that are there at once, in place of the core: what is to be done for them goes
         together too.
-    answers
-        Whether the core is a store's: without ``together``, its answers are `coalesced`.
+    coalesces
+        Whether answers are `coalesced` where there is no ``together``: in processes that have a store.
     """
 
     def __init__(
@@ -95,11 +95,11 @@ class Loop:
         on_away: Callable[[], list[Any]] | None = None,
         interrupts: Interrupts | None = None,
         together: Callable[[list[Any], float], list[Any]] | None = None,
-        answers: bool = False,
+        coalesces: bool = False,
     ) -> None:
         self.core = core
         self._together = together
-        self._answers = answers
+        self._coalesces = coalesces
         self.hub = hub
         lock: Any = threading.RLock()
         self.lock = lock
@@ -337,7 +337,7 @@ class Loop:
             if HOLDING.ended:
                 HOLDING.settle()
             self.perform(effects)
-        elif self._answers and len(events) > 1:
+        elif self._coalesces and len(events) > 1:
             for effects in coalesced(self.core, events, now_ms):
                 if HOLDING.ended:
                     HOLDING.settle()

@@ -139,7 +139,7 @@ def run_node(
             TakeLeft: lambda effect: _take(loop, hub.take_all_left(), effect.event),
         },
         together=None if disk is None else core.handle_all,
-        answers=True,
+        coalesces=True,
     )
     if disk is None:
         replica.entrusted = Entrusted(_marks(directory))

@@ -50,7 +50,7 @@ class _Served:
             self.heir.inherit(event.peer)
         elif type(event) is Received and type(event.message) is Retire:
             remove_state(self.config, self.core.name)
-            os._exit(0)
+            os._exit(0)  # as a death, to whoever still waits for an answer
         return self.core.handle(event, now)
 
 
@@ -87,7 +87,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
         replica.keeper.logs,
     )
     served.at_end = core.flush
-    loop = Loop(core, hub, {}, together=None if disk is None else core.handle_all, answers=True)
+    loop = Loop(core, hub, {}, together=None if disk is None else core.handle_all, coalesces=True)
     hub.listen()
     loop.start()
     if hub.connect(NODE) is None:
