@@ -250,6 +250,8 @@ def test_a_signal_handler_that_raises_loses_no_call_that_waits_for_company(tmp_p
     send_all = dispatcher.send_all
 
     def interrupted(*args):
+        if threading.current_thread() is not threading.main_thread():  # the only one that handlers run in
+            return send_all(*args)
         monkeypatch.setattr(dispatcher, "send_all", send_all)
         raise TimeoutError("an alarm, say")
 
