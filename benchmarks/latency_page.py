@@ -198,8 +198,7 @@ WHY = {
     "down": "each process of the runtime is told to end, and waited for",
     "memory at rest": "the client, which is the user's own interpreter, is over a quarter of it, and NumPy, "
     "which the supervisor imports for all executors, a sixth. A forked process copies each page on which it "
-    "counts a reference: 5 MB for a single call. To fill the heap's holes before the fork, to rehearse a "
-    "call there, or to fork the node last saves 1 MB at most each; where executors import NumPy themselves, "
+    "counts a reference: 4 to 5 MB. Where executors import NumPy themselves, "
     "a cancel can leave it half imported for good",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "more keys": "a call touches no key; the time differs with which processes share a core",

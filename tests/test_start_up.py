@@ -2,44 +2,43 @@
 
 from __future__ import annotations
 
-import json
+import os
 import subprocess
 import sys
+from pathlib import Path
 
-PARTING = """
-import importlib, json, os, sys
-from cloudburst_runtime.launch import zygote
-for name in zygote.SHARED:
-    importlib.import_module(name)
-shared = set(sys.modules)
-own = {}
-for name, modules in (("node", ["cloudburst_runtime.shell.node"]), ("executor", zygote.PRELOADED)):
-    read, write = os.pipe()
-    if os.fork() == 0:
-        for each in modules:
-            importlib.import_module(each)
-        os.write(write, json.dumps(sorted(set(sys.modules) - shared)).encode())
-        os._exit(0)
-    os.close(write)
-    own[name] = json.loads(open(read).read())
-    os.wait()
-print(json.dumps(own))
+import pytest
+
+HOOK = """
+import os, sys
+if sys.argv[-1] == "owned":
+    def note(event, arguments):
+        if event in ("import", "os.fork"):
+            with open(os.environ["EVENTS"], "a") as file:
+                print(*arguments[:1] or [event], file=file)
+    sys.addaudithook(note)
+"""
+
+LIFE = """
+import os, cloudburst_nb as cb
+with cb.up(executors=(2, 2), preload=["theirs"]):
+    cb.put("k", 1)
+    assert cb.function(lambda x: x, name="same")(cb.ref("k")).get(timeout=60) == 1
+    print(open(os.environ["EVENTS"]).read())
 """
 
 
-def parting() -> dict[str, list[str]]:
-    """What the node imports after it has been forked, and what the supervisor does then for the executors."""
-    done = subprocess.run([sys.executable, "-c", PARTING], check=True, stdout=subprocess.PIPE)
-    found: dict[str, list[str]] = json.loads(done.stdout)
-    return found
-
-
-def test_what_node_and_executors_both_need_is_imported_before_they_part() -> None:
-    own = parting()
-    assert "cloudburst_runtime.scheduler.core" in own["node"]
-    assert "numpy" in own["executor"]
-    assert "cloudburst_runtime.executor.core" in own["executor"]
-    assert not set(own["node"]) & set(own["executor"])
+@pytest.mark.processes
+def test_only_the_users_modules_are_imported_after_the_first_fork(tmp_path: Path) -> None:
+    """Each later import would cost its process a copy of much that they share."""
+    (tmp_path / "sitecustomize.py").write_text(HOOK)
+    (tmp_path / "theirs.py").write_text("import colorsys")
+    path = os.pathsep.join([str(tmp_path), *sys.path])
+    environment = {**os.environ, "PYTHONPATH": path, "EVENTS": str(tmp_path / "events")}
+    events = subprocess.check_output([sys.executable, "-c", LIFE], env=environment, text=True).split()
+    first = events.index("os.fork")
+    assert any(name.startswith("numpy.") for name in events[:first])
+    assert set(events[first:]) - {"theirs"} == {"os.fork", "colorsys"}
 
 
 def test_a_start_does_without_what_only_the_end_needs() -> None:

@@ -6,12 +6,13 @@ Law: processes and what the system says of them; nothing here knows what a child
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import signal
 import traceback
 from collections.abc import Callable
 from typing import NoReturn
+
+from cloudburst_runtime.shell.libc import LIBC
 
 EXIT_ERROR, EXIT_MEMORY = 70, 71
 PR_SET_PDEATHSIG = 1
@@ -24,7 +25,7 @@ EXPENDABLE = 500
 def adopt_orphans() -> None:
     """Become the parent of what executors leave behind in sessions of its own, where the system can."""
     with contextlib.suppress(OSError, AttributeError):
-        ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
+        LIBC.prctl(PR_SET_CHILD_SUBREAPER, 1)
 
 
 def end_adopted() -> None:
@@ -67,7 +68,7 @@ def become_child(mortal: bool) -> None:
     os.setsid()
     if mortal:
         with contextlib.suppress(OSError, AttributeError):
-            ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+            LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     null = os.open(os.devnull, os.O_RDONLY)
     os.dup2(null, 0)
     os.close(null)

@@ -1,10 +1,9 @@
-"""The supervisor: forks the node at once, then imports what executors need, then forks them when told, and
-stores besides the node's own.
+"""The supervisor: imports what its children need, forks the node, and then executors and stores when told.
 
 A fork of a process that has NumPy takes 6 ms, a new interpreter 223 ms; so this process imports everything
-once and stays single-threaded, which is what makes forking it safe. What node and executors both need it
-imports before it forks the node, so that they share the memory; the node imports the rest of its own while
-this process goes on with that of the executors. It is also the parent of all others:
+once and stays single-threaded, which is what makes forking it safe. An import writes to pages all over the
+heap, which are shared no more then; so all of them come before the first fork, but for the user's own, which
+may take long and which the node does without. It is also the parent of all others:
 it reports each exit, and when its owner is gone (the pipe on its standard input closes, even if the owner
 was killed) it ends them all, with whatever they have started, and removes the runtime's directory.
 """
@@ -25,12 +24,15 @@ import sys
 import time
 import traceback
 import warnings
+from collections.abc import Iterable
 from typing import Any, NoReturn
 
 from cloudburst_runtime.config import from_json
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
+from cloudburst_runtime.executor import figures, workers
 from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, is_store
+from cloudburst_runtime.launch import sharing
 from cloudburst_runtime.launch.children import (
     adopt_orphans,
     be_expendable,
@@ -42,25 +44,15 @@ from cloudburst_runtime.launch.children import (
 )
 from cloudburst_runtime.messages import Exited, Hello, Kill, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
+from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
 
 OWNER = "owner"
-SHARED = (
-    "random",
-    "cloudburst_runtime.anna.shelf",
-    "cloudburst_runtime.anna.transactions",
-    "cloudburst_runtime.lattices.wrap",
-    "cloudburst_runtime.runs",
-    "cloudburst_runtime.scheduler.dag",
-    "cloudburst_runtime.shell.arena",
-    "cloudburst_runtime.shell.leaving",
-    "cloudburst_runtime.shell.loop",
-)
-"""Modules with all that node and executors both import, besides what this one does."""
-PRELOADED = ("numpy", "cloudpickle", "cloudburst_runtime.shell.executor")
-"""Modules with all that executors import."""
+PRELOADED = ("numpy",)
+"""What executors have besides the runtime's own modules, whether the user asks for it or not."""
 STORES = "cloudburst_runtime.shell.store"
 """What stores run, besides the node's own."""
 EXIT_MILLISECONDS_MAX = 20
@@ -105,17 +97,11 @@ class Supervisor:
     # ------------------------------------------------------------ life
 
     def run(self) -> NoReturn:
-        """Fork the node, import, serve, clean up."""
+        """Import, fork the node, serve, clean up."""
         try:
             self._claim_state()
             arena_file.make_directory(self.directory)
-            for name in SHARED:
-                importlib.import_module(name)
-            self._start_node()
-            if self.config.listen:
-                self._start_gateway()
-            self._report_ready()
-            self._preload()
+            self._start()
             self._serve()
         finally:
             self._end()
@@ -131,9 +117,26 @@ class Supervisor:
             except StorageError as error:
                 self._refuse(str(error))
 
-    def _start_node(self) -> None:
-        """The node's socket is bound here, so that the client may connect before the node runs."""
+    def _start(self) -> None:
+        """The node's socket is bound here, so that the client may connect, and go on, before the node runs:
+        unless it may yet have to be told that its state cannot be read, or that its port is taken."""
+        config = self.config
         listener = bind(os.path.join(self.directory, NODE))
+        may_refuse = config.state_dir or config.listen
+        if not may_refuse:
+            self._report_ready()
+        sys.meta_path[:0] = (figures.StandIn, workers.Finder)  # theirs may be among what is to be imported
+        _preload((*PRELOADED, STORES) if config.stores_max > 1 else PRELOADED)
+        self._start_node(listener)
+        if config.listen:
+            self._start_gateway()
+        if may_refuse:
+            self._report_ready()
+        if config.preload:
+            _preload(config.preload)
+        gc.enable()
+
+    def _start_node(self, listener: socket.socket) -> None:
         mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
         told, tell = os.pipe()
         pid = self._fork(NODE)
@@ -141,7 +144,8 @@ class Supervisor:
             mine.close()
             os.close(told)
             self._let_go(state=False)
-            run_child(lambda: self._run_node(listener, theirs, tell))
+            report = functools.partial(_report, tell)
+            run_child(lambda: run_node(self.directory, self.config, listener, theirs, report))
         theirs.close()
         listener.close()
         os.close(tell)
@@ -150,11 +154,6 @@ class Supervisor:
         if trouble:
             self._refuse(trouble)
         self.hub.adopt(mine, NODE)
-
-    def _run_node(self, listener: socket.socket, supervisor: socket.socket, tell: int) -> NoReturn:
-        from cloudburst_runtime.shell.node import run_node  # while the supervisor imports something else
-
-        run_node(self.directory, self.config, listener, supervisor, functools.partial(_report, tell))
 
     def _refuse(self, why: str) -> NoReturn:
         """Tell whoever started us why there will be no runtime."""
@@ -186,20 +185,6 @@ class Supervisor:
         with contextlib.suppress(OSError):
             os.write(1, b"ready\n")
         os.dup2(2, 1)
-
-    def _preload(self) -> None:
-        from cloudburst_runtime.executor import workers  # the node need not wait for this
-        from cloudburst_runtime.executor.figures import StandIn
-
-        stores = (STORES,) if self.config.stores_max > 1 else ()
-        sys.meta_path[:0] = (StandIn, workers.Finder)  # first: theirs may be among what is to be imported
-        for name in (*PRELOADED, *stores, *self.config.preload):
-            try:
-                importlib.import_module(name)
-            except Exception:  # a preload that fails must not end the runtime: calls that need it will say so
-                traceback.print_exc()
-        gc.freeze()  # else a collection would look at all of that now
-        gc.enable()
 
     def _serve(self) -> None:
         signal.set_wakeup_fd(self.wakeup_w, warn_on_full_buffer=False)
@@ -273,8 +258,6 @@ class Supervisor:
         run_store(self.directory, message.name, self.config, message.estates)
 
     def _run_executor(self, name: str) -> NoReturn:
-        from cloudburst_runtime.shell.executor import ExecutorProcess
-
         be_expendable()
         if self.config.executor_memory_bytes:
             limit = self.config.executor_memory_bytes
@@ -347,6 +330,16 @@ class Supervisor:
             if not any(name in self.pids for name in names):
                 return
             time.sleep(0.001)
+
+
+def _preload(modules: Iterable[str]) -> None:
+    """Import for those that are forked from now on."""
+    for name in modules:
+        try:
+            importlib.import_module(name)
+        except Exception:  # a preload that fails must not end the runtime: calls that need it will say so
+            traceback.print_exc()
+    sharing.prepare()
 
 
 def _report(pipe: int, trouble: str) -> None:

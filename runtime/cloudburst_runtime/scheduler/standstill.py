@@ -9,10 +9,14 @@ one that has lasted for a while.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Standstill
-from cloudburst_runtime.scheduler.pool import Pool
+
+if TYPE_CHECKING:  # clients import this file for its `words`
+    from cloudburst_runtime.scheduler.pool import Pool
 
 LASTS_MS = 1_000.0
 AGAIN_MS = 60_000.0

@@ -13,6 +13,7 @@ already. Others see the same pages; those whose mapping agrees too need one faul
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import mmap
 import os
@@ -20,6 +21,7 @@ from typing import Any
 
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.segments import HUGE_BYTES
+from cloudburst_runtime.shell.libc import LIBC
 
 MADV_POPULATE_WRITE = 23
 MADV_COLLAPSE = 25
@@ -72,12 +74,9 @@ def punch(fd: int, offset: int, size: int) -> None:
     That takes half a second for each gigabyte. Python's own way to it (``madvise``) would keep the
     interpreter meanwhile; and it is done in stretches, because who writes to the file waits too.
     """
-    import ctypes  # a client that shares no memory does without
-
-    fallocate = ctypes.CDLL(None).fallocate
     for at in range(0, size, PUNCH_BYTES):
         length = min(PUNCH_BYTES, size - at)
-        fallocate(fd, PUNCH_HOLE, ctypes.c_long(offset + at), ctypes.c_long(length))
+        LIBC.fallocate(fd, PUNCH_HOLE, ctypes.c_long(offset + at), ctypes.c_long(length))
 
 
 class Backing:

@@ -9,7 +9,7 @@ anew: for arrays of 8 MB that takes more time than to compute with them.
 
 from __future__ import annotations
 
-import ctypes
+from cloudburst_runtime.shell.libc import LIBC
 
 TRIM_THRESHOLD, MMAP_THRESHOLD = -1, -3
 """As ``malloc.h`` numbers them."""
@@ -20,17 +20,15 @@ RECYCLED_BYTES_MAX = 1 << 25
 REST_MS = 1_000.0
 """An executor without calls for so long gives back what is free."""
 
-_libc = ctypes.CDLL(None)
-
 
 def keep() -> None:
     """From now on, keep what is freed in this process."""
-    if hasattr(_libc, "mallopt"):
-        _libc.mallopt(MMAP_THRESHOLD, RECYCLED_BYTES_MAX)
-        _libc.mallopt(TRIM_THRESHOLD, KEPT_BYTES_MAX)
+    if hasattr(LIBC, "mallopt"):
+        LIBC.mallopt(MMAP_THRESHOLD, RECYCLED_BYTES_MAX)
+        LIBC.mallopt(TRIM_THRESHOLD, KEPT_BYTES_MAX)
 
 
 def give_back() -> None:
     """Give back all memory that is free."""
-    if hasattr(_libc, "malloc_trim"):
-        _libc.malloc_trim(0)
+    if hasattr(LIBC, "malloc_trim"):
+        LIBC.malloc_trim(0)

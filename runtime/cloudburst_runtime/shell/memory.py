@@ -13,7 +13,6 @@ from __future__ import annotations
 import contextlib
 import mmap
 import os
-import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -35,12 +34,14 @@ class _Names(NamedTuple):
 
     limit: str
     used: str
-    files: str
+    files: tuple[str, str]
 
 
 _NAMES = {
-    "": _Names("memory.max", "memory.current", r"^(?:in)?active_file (\d+)"),
-    "memory": _Names("memory.limit_in_bytes", "memory.usage_in_bytes", r"^total_(?:in)?active_file (\d+)"),
+    "": _Names("memory.max", "memory.current", ("active_file", "inactive_file")),
+    "memory": _Names(
+        "memory.limit_in_bytes", "memory.usage_in_bytes", ("total_active_file", "total_inactive_file")
+    ),
 }
 
 
@@ -84,16 +85,22 @@ def places() -> int:
 
 
 def _machine(name: str, unknown: int = UNLIMITED) -> int:
-    found = re.search(rf"^{name}: +(\d+)", _read("/proc/meminfo"), re.MULTILINE)
-    return unknown if found is None else int(found[1]) * 1024
+    kilobytes = _entry(_read("/proc/meminfo"), f"{name}:")
+    return unknown if kilobytes is None else kilobytes * 1024
 
 
 def _left(group: str, names: _Names) -> int:
     limit = _number(group, names.limit)
     if limit >= UNLIMITED:
         return UNLIMITED
-    files = re.findall(names.files, _read(os.path.join(group, "memory.stat")), re.MULTILINE)
-    return limit - _number(group, names.used) + sum(map(int, files))
+    table = _read(os.path.join(group, "memory.stat"))
+    return limit - _number(group, names.used) + sum(_entry(table, name) or 0 for name in names.files)
+
+
+def _entry(table: str, name: str) -> int | None:
+    """The number in the line that begins with this word."""
+    _, found, rest = f"\n{table}".partition(f"\n{name} ")
+    return int(rest.split(maxsplit=1)[0]) if found else None
 
 
 def _groups() -> Iterator[tuple[str, _Names]]:

@@ -7,13 +7,14 @@ interrupt may prevent that; who catches it calls `free`.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import threading
 from collections.abc import Callable
 from typing import Any
 
-_getcpu = getattr(ctypes.CDLL(None), "sched_getcpu", None)
+from cloudburst_runtime.shell.libc import LIBC
+
+_getcpu = getattr(LIBC, "sched_getcpu", None)
 
 _bound: dict[int, set[int]] = {}
 """The threads that may not use all their processors at the moment, and what those are."""
