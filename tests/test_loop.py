@@ -102,18 +102,19 @@ def test_what_is_to_be_sent_has_been_when_the_next_effect_is_carried_out(
     assert pending(peer) == [Done(3)]
 
 
-def test_a_client_is_told_of_a_change_before_its_writer(
-    loop: Loop, peer: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("watcher", ["c2", "e2"])
+def test_who_holds_a_key_is_told_of_a_change_before_its_writer(
+    watcher: str, loop: Loop, peer: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Though the writer has had a message just before, and what goes to one peer goes in one piece."""
-    client = Hub(str(tmp_path), Hello("c2", "test"))
+    client = Hub(str(tmp_path), Hello(watcher, "test"))
     client.listen()
     told: list[str] = []
     monkeypatch.setattr(Connection, "send", lambda self, data, near=True: not told.append(self.peer))
     update, written = Update(1, 1, 7, "k", Entry(0, None)), PutReply(2, 0, 7)
-    loop.post(Say([Send("e1", Done(1)), Send("c2", update), Send("e1", written)]))
+    loop.post(Say([Send("e1", Done(1)), Send(watcher, update), Send("e1", written)]))
     client.close()
-    assert told == ["e1", "c2", "e1"]
+    assert told == ["e1", watcher, "e1"]
 
 
 def test_an_effect_that_fails_does_not_hold_back_what_is_sent_later(loop: Loop, peer: Hub) -> None:

@@ -40,7 +40,7 @@ def coalesced(core: Core, events: list[Any], clock: Callable[[], Millis]) -> Ite
         effects = core.handle(event, now)
         now = clock()
         if not _only_answer(effects, event.peer):
-            yield answers  # else later ones would go with these, before what others are to hear first
+            yield answers
             yield effects
         elif following is None or following.peer != event.peer or now - since >= WAIT_MS:
             yield answers + effects

@@ -65,7 +65,6 @@ class Connection:
     """One stream socket with its buffers; ``peer`` is empty until the other side said Hello."""
 
     __slots__ = (
-        "batch",
         "filled",
         "handed",
         "large",
@@ -81,7 +80,6 @@ class Connection:
     def __init__(self, sock: Stream, peer: PeerName = "") -> None:
         self.sock = sock
         self.peer = peer
-        self.batch: list[bytes] = []
         self.rest = b""
         self.large: bytearray | None = None
         self.filled = 0

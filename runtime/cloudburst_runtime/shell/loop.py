@@ -26,8 +26,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.effects import Core, Send, SetTimer, Timer
-from cloudburst_runtime.ids import PeerName, is_client
-from cloudburst_runtime.messages import Update
+from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.coalescing import coalesced
 from cloudburst_runtime.shell.holding import HOLDING
@@ -251,9 +250,6 @@ class Loop:
                         hub.begin_batch()
                         begun = True
                     hub.send(effect.peer, effect.message)
-                    if type(effect.message) is Update and is_client(effect.peer):
-                        hub.end_batch()  # a client trusts what it holds: it hears before the writer
-                        begun = False
                 else:
                     if begun:
                         hub.end_batch()  # for this effect may end the process

@@ -249,7 +249,7 @@ class RemoteHub(Hub):
         connection = self.peers.get(peer)
         if connection is not None:
             self._doubted[_channel(connection)] = None
-            if self._batches is None:
+            if self._batch is None:
                 self._ask()
 
     def end_batch(self) -> None:

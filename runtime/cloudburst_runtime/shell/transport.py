@@ -1,8 +1,8 @@
 """The connections of a process: making them, sending to a name, and noticing that a peer is gone.
 
 Law: this file moves messages and knows nothing of what they mean, but for `Hello`, and for `Update`, which
-can do without its value. A peer is a name, and the name is a socket in the runtime's directory, which only
-the user can enter; besides, the kernel is asked for the uid of whoever connects.
+can do without its value and is not to be overtaken. A peer is a name, and the name is a socket in the
+runtime's directory, which only the user can enter; besides, the kernel is asked for the uid of who connects.
 
 A `Hub` is one process's end of all its connections. It is not thread-safe: the loop's lock guards it,
 but for `wait`, `catch` and what only looks at shared memory (`linger`, `waits_here`, `in_memory`).
@@ -27,6 +27,7 @@ from cloudburst_runtime.effects import PeerLost, Received, Unreached
 from cloudburst_runtime.ids import PeerName, is_client
 from cloudburst_runtime.messages import Hello, Update
 from cloudburst_runtime.shell import descriptors, lines, processors
+from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.poller import Poller
@@ -69,7 +70,7 @@ class Hub:
         self.tells_unreached = False
         """Whether a connection that there is no descriptor for is an event (`Unreached`), not an OSError."""
         self._unreached: dict[PeerName, None] = {}
-        self._batches: list[Connection] | None = None
+        self._batch: Batch[Connection] | None = None
         self._poller = Poller()
         self._wake_r, self._wake_w = os.pipe()
         os.set_blocking(self._wake_r, False)
@@ -235,8 +236,8 @@ class Hub:
         data = length_bytes(len(body)) + body  # as `frame`
         if connection is not None:
             line = connection.line
-            if line is None or not line.near or self._batches is not None:
-                self.send_on(connection, data)
+            if line is None or not line.near or self._batch is not None:
+                self.send_on(connection, data, is_update=type(message) is Update)
             elif rest := line.put(data):  # seldom, if it is spoken to again and again
                 self.send_on(connection, rest, near=False)
         elif is_client(peer):  # it is expected to call back
@@ -300,9 +301,14 @@ class Hub:
                 handed.clear()  # the peer does not count
         self._handing = [each for each in self._handing if each.keeps() and self.peers.get(each.peer) is each]
 
-    def send_on(self, connection: Connection, data: bytes, near: bool = True) -> None:
-        if self._batches is not None and self._batched(connection, data):
-            return
+    def send_on(
+        self, connection: Connection, data: bytes, near: bool = True, is_update: bool = False
+    ) -> None:
+        if self._batch is not None:
+            if len(data) <= BATCHED_BYTES_MAX:
+                self._batch.add(connection, data, is_update)
+                return
+            self._send_batch()
         if connection.line is not None and not connection.line.near:
             self._poller.lines.use(connection.line)
         if not connection.send(data, near):
@@ -311,7 +317,7 @@ class Hub:
             self._flush_later(connection)
 
     def _send_long(self, connection: Connection, body: bytes) -> None:
-        if self._batches is not None:
+        if self._batch is not None:
             self._send_batch()
         if not connection.send_long(body):
             self.drop(connection, "the connection broke")
@@ -392,18 +398,7 @@ class Hub:
 
     def begin_batch(self) -> None:
         """Until `end_batch`, what is sent waits, so that what goes to one peer goes in one piece."""
-        self._batches = []
-
-    def _batched(self, connection: Connection, data: bytes) -> bool:
-        """Let a message wait for the end of the batch; False if it is to go now, after those before it."""
-        assert self._batches is not None
-        if len(data) > BATCHED_BYTES_MAX:
-            self._send_batch()
-            return False
-        if not connection.batch:
-            self._batches.append(connection)
-        connection.batch.append(data)
-        return True
+        self._batch = Batch()
 
     def _send_batch(self) -> None:
         """Send what waits, since something is not to overtake it; what follows waits again."""
@@ -412,10 +407,9 @@ class Hub:
 
     def end_batch(self) -> None:
         """Send what has waited since `begin_batch`."""
-        batches, self._batches = self._batches, None
-        for connection in batches or ():
-            messages, connection.batch = connection.batch, []
-            self.send_on(connection, messages[0] if len(messages) == 1 else b"".join(messages))
+        batch, self._batch = self._batch, None
+        for connection, messages in () if batch is None else batch.pieces:
+            self.send_on(connection, b"".join(messages))
 
     # ------------------------------------------------------------ receiving
 
