@@ -341,8 +341,8 @@ def test_who_asks_what_the_core_knows_is_not_away(
 ) -> None:
     """Else the background thread would begin to read, and each wait would have to send it away first."""
     loop.post(Say([Send("e1", Done(1))]))
-    monkeypatch.setattr(loop._nudge, "wait", lambda timeout: loop.known(lambda: "this", "e1"))
-    assert not loop._is_away()
+    monkeypatch.setattr(loop._background.bell, "wait", lambda timeout: loop.known(lambda: "this", "e1"))
+    assert not loop._background._is_away()
     loop.set_timer(SetTimer("tea", 0.0))
     assert loop.known(lambda: "this", "e1") is None
     loop.glance()

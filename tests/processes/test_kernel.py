@@ -348,7 +348,7 @@ import os, signal, threading
 from cloudburst_nb import awaiting
 loop = cb.up()._shell.loop
 def interrupt():
-    while not loop._inside and not awaiting._watches:
+    while not loop._background.attended and not awaiting._watches:
         time.sleep(0.01)
     os.kill(os.getpid(), signal.SIGINT)
 def soon():

@@ -5,10 +5,9 @@ calls) polls the sockets itself: a hop through a reader thread costs half a roun
 thread waits, and user code runs, a background thread reads instead, so that a busy process still answers.
 
 Two locks: the *role* is held by the one thread that polls; the *lock* guards core and hub and is held only
-while an event is handled, never while waiting. The background thread takes the role when the foreground
-has been away for `AWAY_MS`, gives it back as soon as a foreground thread waits, or has glanced in vain
-`REFUSED_MAX` times, and sleeps for good while nothing happens: an idle process has no wake-ups but its
-timers'. What lies in shared memory already may be picked up without the role, as that is no poll.
+while an event is handled, never while waiting. The `background` thread takes the role when the foreground
+has been away for a while, and gives it back as soon as a foreground thread waits, or has glanced in vain
+`REFUSED_MAX` times. What lies in shared memory already may be picked up without the role: that is no poll.
 
 An interrupt (SIGINT) must not cut a core's transition in two: `interrupts` has it wait until that is over.
 
@@ -19,22 +18,21 @@ thread reads on.
 
 from __future__ import annotations
 
-import heapq
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import Any
 
 from cloudburst_runtime.effects import Core, Send, SetTimer, Timer
 from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.shell.background import Background
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.coalescing import coalesced
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.interrupts import Interrupts
+from cloudburst_runtime.shell.timers import Timers
 from cloudburst_runtime.shell.transport import Hub
-
-AWAY_MS = 25.0
-"""How long the foreground is away before the background thread reads in its place."""
 
 REPORT_MS = 100.0
 """How often the background thread reports of user code that still runs."""
@@ -111,21 +109,15 @@ class Loop:
         self.afterwards: deque[Callable[[], None]] = deque()
         """Users' callbacks: appended to with the lock held, called by the background thread."""
         self._carry: dict[type, Callable[[Any], None]] = {SetTimer: self.set_timer, **carry}
-        self._timers: list[tuple[float, str]] = []
-        self._due: dict[str, float] = {}
+        self._timers = Timers()
         self._role = threading.RLock()  # user code may come between taking it and the note of that, and wait
         self._waiters: list[_Waiter] = []
-        self._entries = 0
         self.read_at = 0.0  # when the sockets were last looked at
-        self._inside = False
-        self._dormant = False
-        self._eager = False
         self._polling = False
         self._refused = 0
         self._reads = False
         self._unwanted = False
-        self._nudge = threading.Event()
-        self._background: threading.Thread | None = None
+        self._background = Background(self.afterwards)
         self.interrupts = interrupts
         self.watched = 0
         """How many event loops sleep until the hub's descriptor is readable: then no message may come another
@@ -187,7 +179,7 @@ class Loop:
             found = look()
             if found is not None and (self.hub.has_news(peer) or self._has_due()):
                 found = None
-            self._entries += 1  # who asks again and again reads what comes: the background thread need not
+            self._background.visits += 1  # who asks again and again reads what comes
         self.settle()
         return found
 
@@ -217,7 +209,7 @@ class Loop:
     def settle(self) -> None:
         """After a transition: have callbacks called, and an interrupt raised that came meanwhile."""
         if self.afterwards:
-            self._nudge.set()
+            self._background.bell.set()
         if self.interrupts is not None and self.interrupts.pending:
             self.interrupts.settle()
 
@@ -264,8 +256,7 @@ class Loop:
 
     def set_timer(self, effect: SetTimer) -> None:
         """Set a timer; the lock is held."""
-        self._due[effect.key] = effect.due
-        heapq.heappush(self._timers, (effect.due, effect.key))
+        self._timers.set(effect.key, effect.due)
 
     def fire_due(self) -> None:
         """Fire the timers that are due, from any thread."""
@@ -275,21 +266,18 @@ class Loop:
 
     def _fire_timers(self) -> None:
         now = now_ms()
-        while self._timers and self._timers[0][0] <= now:
-            due, key = heapq.heappop(self._timers)
-            if self._due.get(key) == due:
-                del self._due[key]
-                self.perform(self.core.handle(Timer(key), now))
+        for key in self._timers.take(now):
+            self.perform(self.core.handle(Timer(key), now))
 
     def _has_due(self) -> bool:
         """Whether a timer is to be fired, by whoever reads next."""
-        return bool(self._timers) and self._timers[0][0] <= now_ms()
+        return self._timers.earliest <= now_ms()
 
     def _timeout_ms(self, deadline: float | None) -> float | None:
-        due = self._timers[0][0] if self._timers else None
-        if deadline is not None and (due is None or deadline < due):
+        due = self._timers.earliest
+        if deadline is not None and deadline < due:
             due = deadline
-        return None if due is None else max(0.0, due - now_ms())
+        return None if due == inf else max(0.0, due - now_ms())
 
     def _step(self, deadline: float | None, guard: Interrupts | None = None, eager: bool = False) -> None:
         """Wait once, at most until ``deadline``, and handle what came. The caller has the role.
@@ -323,7 +311,7 @@ class Loop:
             self.read_at = now_ms()
             self._handle(ready, self.read_at)
         if self.afterwards:
-            self._nudge.set()
+            self._background.bell.set()
 
     def _handle(self, ready: list[tuple[int, int]], now: float) -> None:
         """Read what is ready, and handle that and the timers that are due; the lock is held."""
@@ -347,7 +335,7 @@ class Loop:
                 self.perform(effects)
                 if several:
                     now = now_ms()
-        if self._timers and self._timers[0][0] <= now:
+        if self._timers.earliest <= now:
             self._fire_timers()
         if HOLDING.ended:
             HOLDING.settle()
@@ -385,15 +373,15 @@ class Loop:
         thread = threading.get_ident()
         if self._reader == thread:
             return self._read_on(done, deadline)
-        guard = self._guard()
+        guard, background = self._guard(), self._background
         try:
             while not self._role.acquire(False):
                 if self._wait_for_role(done, deadline, guard):
                     return done()
             try:
                 self._reader = thread
-                self._entries += 1
-                self._inside = True
+                background.visits += 1
+                background.attended = True
                 while not (finished := done()) and not self.closed:
                     self._step(deadline, guard, eager)
                     if self._waiters:
@@ -402,10 +390,10 @@ class Loop:
                         return done()
                 return finished
             finally:
-                self._entries += 1
-                self._inside = False
-                if self._dormant:
-                    self._nudge.set()
+                background.visits += 1
+                background.attended = False
+                if background.dormant:
+                    background.bell.set()
                 self._reader = 0
                 self._role.release()
                 if self._waiters:
@@ -451,7 +439,7 @@ class Loop:
                 return
             try:
                 self._refused = 0
-                self._entries += 1
+                self._background.visits += 1
                 self._reader = thread
                 self._step(0.0, eager=eager)
                 if self._waiters:
@@ -519,50 +507,25 @@ class Loop:
 
     def start_background(self, name: str) -> None:
         """Start the thread that reads while no foreground thread does."""
-        self._background = threading.Thread(target=self._run_background, name=name, daemon=True)
-        self._background.start()
+        self._background.start(name, self._stand_in)
 
     def nudge(self) -> None:
         """Have the background thread read at once: somebody waits for a callback, not in `wait`."""
-        self._eager = True
-        self._nudge.set()
+        self._background.nudge()
 
-    def _run_background(self) -> None:
-        while not self.closed:
-            if self.afterwards:
-                self.afterwards.popleft()()
-            elif self._inside:
-                self._doze()
-            elif self._is_away() and self._role.acquire(False):
-                try:
-                    self._reads = True
-                    self._reader = threading.get_ident()
-                    self._read_in_background()
-                finally:
-                    self._reads = self._unwanted = False
-                    self._reader = 0
-                    self._role.release()
-                    self._promote()
-
-    def _doze(self) -> None:
-        """The foreground reads. Look again in a while; if nothing happened at all, sleep until it leaves."""
-        entries = self._entries
-        if not self._nudge.wait(AWAY_MS / 1000) and self._inside and self._entries == entries:
-            self._dormant = True
-            if self._inside and self._entries == entries and not self.afterwards:
-                self._nudge.wait()
-            self._dormant = False
-        self._nudge.clear()
-
-    def _is_away(self) -> bool:
-        """True once the foreground has been outside for a while, or somebody is eager."""
-        entries = self._entries
-        if not self._eager:
-            self._nudge.wait(AWAY_MS / 1000)
-        self._nudge.clear()
-        away = not self._inside and not self.closed and (self._eager or self._entries == entries)
-        self._eager = False
-        return away
+    def _stand_in(self) -> None:
+        """Take the role for as long as the foreground is away."""
+        if not self._role.acquire(False):
+            return
+        try:
+            self._reads = True
+            self._reader = threading.get_ident()
+            self._read_in_background()
+        finally:
+            self._reads = self._unwanted = False
+            self._reader = 0
+            self._role.release()
+            self._promote()
 
     def _read_in_background(self) -> None:
         report_at = now_ms()
@@ -582,10 +545,8 @@ class Loop:
         """Stop reading; threads that wait return."""
         self.closed = True
         self.hub.wake()
-        self._nudge.set()
         for waiter in list(self._waiters):
             waiter.release()
-        if self._background is not None and self._background is not threading.current_thread():
-            self._background.join(timeout=5)
+        self._background.stop()
         with self._role, self.lock:
             self.hub.close()

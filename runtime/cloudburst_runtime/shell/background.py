@@ -1,0 +1,90 @@
+"""The thread that reads while no other does, and that calls users' callbacks.
+
+Law: this file says when that thread is to read; how is the `loop`'s business. It steps in when the foreground
+has been away for `AWAY_MS`, and sleeps for good while the foreground waits and nothing happens: an idle
+process has no wake-ups but its timers'. The foreground only counts its visits, which wakes nobody.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable
+
+AWAY_MS = 25.0
+"""How long the foreground is away before the background thread reads in its place."""
+
+
+class Background:
+    """That of one loop.
+
+    Parameters
+    ----------
+    callbacks
+        What it is to call, and to take out.
+
+    Attributes
+    ----------
+    visits
+        Grows whenever the foreground begins or ends a wait, or looks.
+    attended
+        Whether the foreground waits, and reads meanwhile.
+    dormant
+        Whether the thread sleeps until it is told that this is over.
+    bell
+        Wakes it.
+    """
+
+    def __init__(self, callbacks: deque[Callable[[], None]]) -> None:
+        self.visits = 0
+        self.attended = self.dormant = False
+        self.bell = threading.Event()
+        self._callbacks = callbacks
+        self._eager = self._stopped = False
+        self._thread: threading.Thread | None = None
+
+    def start(self, name: str, read: Callable[[], None]) -> None:
+        """Start the thread; ``read`` returns when the foreground is back, or there are callbacks."""
+        self._thread = threading.Thread(target=self._run, args=(read,), name=name, daemon=True)
+        self._thread.start()
+
+    def nudge(self) -> None:
+        """Have it read at once."""
+        self._eager = True
+        self.bell.set()
+
+    def stop(self) -> None:
+        """End the thread, and wait for that."""
+        self._stopped = True
+        self.bell.set()
+        if self._thread is not None and self._thread is not threading.current_thread():
+            self._thread.join(timeout=5)
+
+    def _run(self, read: Callable[[], None]) -> None:
+        while not self._stopped:
+            if self._callbacks:
+                self._callbacks.popleft()()
+            elif self.attended:
+                self._doze()
+            elif self._is_away():
+                read()
+
+    def _doze(self) -> None:
+        """The foreground reads. Look again in a while; if nothing happened at all, sleep until it leaves."""
+        visits = self.visits
+        if not self.bell.wait(AWAY_MS / 1000) and self.attended and self.visits == visits:
+            self.dormant = True
+            if self.attended and self.visits == visits and not self._callbacks:
+                self.bell.wait()
+            self.dormant = False
+        self.bell.clear()
+
+    def _is_away(self) -> bool:
+        """True once the foreground has been outside for a while, or somebody is eager."""
+        visits = self.visits
+        if not self._eager:
+            self.bell.wait(AWAY_MS / 1000)
+        self.bell.clear()
+        away = not self.attended and not self._stopped and (self._eager or self.visits == visits)
+        self._eager = False
+        return away

@@ -1,0 +1,56 @@
+"""The timers that a core has set.
+
+Law: decides from times that it is told, and owns no clock. Of a key only the time that was set last counts.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterator
+from math import inf
+
+from cloudburst_runtime.ids import Millis
+
+
+class Timers:
+    """Keys, each with the time at which it is due.
+
+    Attributes
+    ----------
+    earliest
+        None is due before; infinite if there is none.
+
+    Examples
+    --------
+    >>> timers = Timers()
+    >>> for key, due in [("tea", 3.0), ("egg", 5.0), ("tea", 9.0)]:
+    ...     timers.set(key, due)
+    >>> list(timers.take(now=6.0)), timers.earliest
+    (['egg'], 9.0)
+    >>> list(timers.take(now=9.0)), timers.earliest
+    (['tea'], inf)
+    """
+
+    __slots__ = ("_due", "_heap", "earliest")
+
+    def __init__(self) -> None:
+        self.earliest: Millis = inf
+        self._heap: list[tuple[Millis, str]] = [(inf, "")]
+        self._due: dict[str, Millis] = {}
+
+    def set(self, key: str, due: Millis) -> None:
+        """Set a timer, or move it."""
+        self._due[key] = due
+        if due < self.earliest:  # first, as a signal's handler may raise amid this
+            self.earliest = due
+        heapq.heappush(self._heap, (due, key))
+
+    def take(self, now: Millis) -> Iterator[str]:
+        """The keys that are due, the earliest first; also those that are set meanwhile."""
+        heap = self._heap
+        while heap[0][0] <= now:
+            due, key = heapq.heappop(heap)
+            if self._due.get(key) == due:
+                del self._due[key]
+                yield key
+        self.earliest = heap[0][0]
