@@ -468,6 +468,48 @@ def test_half_an_execution_remains(tale):
     assert all("final read" in reason for reason in tale.found(atomic.partial))
 
 
+def lose_to_the_first_attempt(tale):
+    """The second attempt reads back what it wrote, and then learns that the first had committed."""
+    call = tale.call("c1").put(0, "x", "a/0").put(0, "y", "b/0")
+    call.again().get(0, "y", "b/0").put(0, "x", "a/1").put(0, "y", "b/1").get(1, "x", "a/1", after=(0,))
+    return call
+
+
+def end_with_the_first_attempt(tale, call):
+    tale.end(call.session, call.op, attempt=0)
+    tale.get("final", "y", "b/0")
+
+
+def test_an_attempt_that_reads_its_own_write_has_not_published_it():
+    tale = Tale("atomic")
+    end_with_the_first_attempt(tale, lose_to_the_first_attempt(tale))
+    assert broken(tale.history) == []
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        pytest.param(lambda tale, call: tale.get("c1", "x", "a/1"), id="its client"),
+        pytest.param(lambda tale, call: tale.call("c2").get(0, "x", "a/1").done(), id="another call"),
+        pytest.param(lambda tale, call: call.again().get(0, "x", "a/1"), id="another attempt"),
+        pytest.param(lambda tale, call: tale.get("final", "x", "a/1"), id="a last read"),
+    ],
+)
+def test_an_attempt_whose_write_anybody_else_reads_has_published_all(read):
+    tale = Tale("atomic")
+    call = lose_to_the_first_attempt(tale)
+    read(tale, call)
+    end_with_the_first_attempt(tale, call)
+    only(tale.found(atomic.partial), "final read y → b/0 and misses b/1")
+
+
+def test_an_attempt_that_was_acknowledged_must_remain_though_nobody_else_has_read_it():
+    tale = Tale("atomic")
+    tale.call("c1").put(0, "x", "a").put(0, "y", "b").get(0, "x", "a").done()
+    tale.get("final", "y", None)
+    assert survival.acknowledged in dict(judge(tale.record, "atomic"))
+
+
 # ---------------------------------------------------------------- in the end
 
 

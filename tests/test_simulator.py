@@ -81,6 +81,7 @@ LEVEL_REGRESSIONS = (
     (SILENT, 1216),  # an executor that a client's last call had gone past was taken for silent from then on
     (SILENT, 900142),  # a pinned input hid that a task's handover was lost, and its call never ended
     ("atomic/stores", 2067),  # after a put that changed nothing, its writer read what was before it
+    ("atomic/stores", 1161),  # the checker took what a losing attempt had read back for published
     ("versions", 130031),  # a store that was removed while it was added counted as two less
     ("dsrr", 74),  # a read under way replaced the absence that another branch had read
     ("dsrr", 95),  # a version was recalled from a dead executor, for ever

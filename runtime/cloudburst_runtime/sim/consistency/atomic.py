@@ -89,9 +89,17 @@ def twice(causality: Causality) -> Iterator[Violation]:
 
 
 def partial(causality: Causality) -> Iterator[Violation]:
-    """Of an execution of which one write was read, all are there in the end."""
+    """Of an execution of which one write was read by others, all are there in the end.
+
+    It reads its own writes before it commits, which it may never do: it fails, or another attempt was first.
+    """
     record, left = causality.record, published(causality)
-    seen = {record.accesses[source].execution for sources in causality.read_from for source in sources}
+    seen = {
+        record.accesses[source].execution
+        for read, sources in zip(record, causality.read_from, strict=True)
+        for source in sources
+        if record.accesses[source].execution != read.execution
+    }
     due = causality.bits(w for name in sorted(seen & set(left)) for w in left[name].values())
     for position, access in enumerate(record):
         if access.final and access.kind == "read":
