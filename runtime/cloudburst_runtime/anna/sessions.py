@@ -134,8 +134,7 @@ def after(entry: Entry) -> Vector:
 
 
 def _see(session: Session, key: str, generation: Micros, writes: Context) -> None:
-    known = session.seen.pop(key, None)
-    session.seen[key] = (generation, writes) if known is None else _joined(known, generation, writes)
+    session.seen[key] = _joined(session.seen.pop(key, None), generation, writes)
     if len(session.seen) > SEEN_MAX:
         del session.seen[next(iter(session.seen))]
 
