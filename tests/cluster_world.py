@@ -55,7 +55,7 @@ class ClusterWorld(World):
         self.mixed: dict[str, list[AnyLattice]] = {}
         self.unsettled_death = False
         self.membership = Membership(
-            self.config, forgotten=lambda: self.stores[NODE].replica.records.forgotten
+            self.config, forgotten=lambda: self.stores[NODE].replica.records.deletions.forgotten
         )
         self.add_store(NODE)
         for _ in range(self.fate.randrange(0, 4)):

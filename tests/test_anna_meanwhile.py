@@ -189,4 +189,7 @@ def test_results_that_several_stores_forget_say_nothing_of_other_keys_after_a_re
     pair = Pair(config=Config(state_dir="somewhere", tombstones_max=1))
     for number in range(5):
         pair.take("node", Received("c1", Delete(number, result_key("c1", number), 100)))
-    assert (len(pair.replicas["node"].records.deleted), pair.replicas["node"].records.forgotten) == (1, 0)
+    assert (
+        len(pair.replicas["node"].records.deleted),
+        pair.replicas["node"].records.deletions.forgotten,
+    ) == (1, 0)

@@ -64,7 +64,7 @@ def test_the_seeds_reach_what_they_are_for() -> None:
     for seed in range(64):
         world = World(seed, cache=Watched)
         world.run()
-        seen["forgotten"] += world.replica.records.forgotten > 0
+        seen["forgotten"] += world.replica.records.deletions.forgotten > 0
     assert min(seen.values()) >= 10, seen
 
 

@@ -35,7 +35,7 @@ def refuse(cluster: Cluster, key: str, kind: str, **writes: object) -> None:
 def delete_others(cluster: Cluster) -> None:
     for number in range(1, 6):
         cluster.tell("c9", "node", Delete(number, f"other{number}", LATER + number))
-    assert cluster.replica.records.forgotten > LATER
+    assert cluster.replica.records.deletions.forgotten > LATER
 
 
 def test_a_refused_write_does_not_bring_back_a_key_of_whose_deletion_its_cache_has_heard(cluster):

@@ -97,7 +97,7 @@ def test_what_may_have_been_published_and_deleted_since_does_not_come_back(confi
     """A record stays for half a minute after its writes, and the oldest deletions are forgotten."""
     leave(config)
     disk, replica = begin(config)
-    replica.records.forgotten = 60
+    replica.records.deletions.forgotten = 60
     publish_rest(disk, replica)
     assert [found(replica, disk, key) for key in KEYS] == [None] * 3
     disk.storage.close()

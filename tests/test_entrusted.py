@@ -433,7 +433,7 @@ def test_another_type_is_refused_where_a_value_was_left(marked: Bench) -> None:
 def test_a_key_begins_though_deletions_were_forgotten(marked: Bench) -> None:
     """Whoever has no generation for a key has that of the last one that was forgotten."""
     marked.put("e1", 0, key="begun")
-    marked.store.records.forgotten = 77
+    marked.store.records.deletions.forgotten = 77
     assert marked.put("e1", 1)
     assert marked.put("e1", 2)
     assert marked.get("c1") == 2
@@ -496,7 +496,7 @@ def test_what_was_left_just_before_there_was_a_mark_does_not_bring_a_key_back(ma
 
 def test_what_was_left_in_vain_begins_a_key_though_deletions_were_forgotten(marked: Bench) -> None:
     marked.put("e1", 0, key="begun")
-    marked.store.records.forgotten = 77
+    marked.store.records.deletions.forgotten = 77
     value = delta("after all", None, "e1", 60)
     marked.leave_in_vain("e1", value)
     marked.put_after_all("e1", value)
@@ -506,7 +506,7 @@ def test_what_was_left_in_vain_begins_a_key_though_deletions_were_forgotten(mark
 def test_the_later_of_two_first_values_stays_though_it_is_on_disk_alone() -> None:
     store = ReplicaCore(Config(memory_bytes_max=10_000))
     store.entrusted = Entrusted(Marks(bytearray(PLACES)))
-    store.records.forgotten = 77
+    store.records.deletions.forgotten = 77
     store.handle(Received("e1", Put(1, "k", _text(51, 20_000), left=-1)), 0.0)
     assert store.records.cold
     earlier = Received("e2", Put(1, "k", _text(50, 10, "e2"), left=-1))

@@ -139,7 +139,7 @@ ROOMY = Config(history_max=4)
 
 def both(config: Config = ROOMY) -> tuple[Records, Records]:
     one, other = Records(config, "node"), Records(config, "s2")
-    one.alone = other.alone = False
+    one.deletions.alone = other.deletions.alone = False
     return one, other
 
 
@@ -260,7 +260,7 @@ def test_stores_that_compare_have_the_same_versions_and_have_lost_none(
     luck = Random(f"{operations}")
     kept: dict[int, str] = {}
     for records in stores:
-        records.alone = False
+        records.deletions.alone = False
     for number, (at, kind, whom) in enumerate(operations):
         records, other = stores[at], stores[whom]
         if kind == "put":

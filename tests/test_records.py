@@ -268,7 +268,7 @@ def describe(store: Store) -> Any:
         "history": history,
         "numbers": [store.numbers(key) for key in keys],
         "deleted": {key: record.generation for key, record in records.deleted.items()},
-        "forgotten": records.forgotten,
+        "forgotten": records.deletions.forgotten,
         "bytes": records.nbytes,
     }
 

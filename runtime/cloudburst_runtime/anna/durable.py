@@ -68,7 +68,7 @@ class Here(msgspec.Struct, array_like=True):
     name
         Under which its changes count.
     forgotten
-        As in `Records`.
+        As in `Deletions`.
     life
         How often a runtime has begun with it.
     papers

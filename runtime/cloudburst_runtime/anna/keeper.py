@@ -11,7 +11,6 @@ no room, whoever writes is refused. Who reads is not: until the next change, onl
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -91,7 +90,7 @@ class Keeper:
         records = self._records
         self._life = found.life
         if found.here is not None:
-            records.forgotten = found.here.forgotten
+            records.deletions.forgotten = found.here.forgotten
         for key, places in self.logs.recover(found).items():
             found.damaged.setdefault(key, []).extend(places)
         for key, versions in found.versions.items():
@@ -100,7 +99,7 @@ class Keeper:
             self._weigh(key)
         for places in found.damaged.values():  # a place is never used again while something else lies there
             records.seq = max(records.seq, *map(change_of, places))
-        records.deleted = OrderedDict(sorted(records.deleted.items(), key=lambda item: item[1].seq))
+        records.deletions.sort()
         records.results.sort(sorted(records.live, key=lambda key: records.live[key].seq))
         if found.here is not None:
             records.succeed(found.here.name)
@@ -117,7 +116,7 @@ class Keeper:
         return [Persist(HERE, self._here()), *begun, *self.shrink()]
 
     def _here(self) -> Here:
-        return Here(FORMAT, self._records.name, self._records.forgotten, self._life, self.papers)
+        return Here(FORMAT, self._records.name, self._records.deletions.forgotten, self._life, self.papers)
 
     # ------------------------------------------------------------ changes
 

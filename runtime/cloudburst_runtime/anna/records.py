@@ -14,15 +14,14 @@ stores' versions, when they hear of each other, is a microsecond later than both
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Iterable, Sequence
-from itertools import islice
 
 import msgspec
 
 from cloudburst_runtime.anna import meetings, past
+from cloudburst_runtime.anna.deletions import Deletions
 from cloudburst_runtime.anna.past import BESIDE, NEVER, Origin, Pasts, origin
-from cloudburst_runtime.anna.results import RESULTS_PREFIX, Results, is_users
+from cloudburst_runtime.anna.results import RESULTS_PREFIX, Results
 from cloudburst_runtime.anna.shelf import later
 from cloudburst_runtime.anna.stored import Change, Cold, Stored, type_of
 from cloudburst_runtime.config import Config
@@ -54,18 +53,14 @@ class Records:
         About how many bytes the keys and their current values have, wherever they are.
     warm_bytes, cold
         How many bytes of values, past ones too, are in memory; how many values are on disk alone.
-    live, deleted
-        The records of the keys that exist; of those that were deleted, the next to be forgotten first.
+    live
+        The records of the keys that exist.
+    deletions, deleted
+        What is remembered of the keys that were deleted; by key, their records.
     results
         Which of the live keys are results, that go when there are too many.
     pasts, past
         The earlier versions of keys; by key, those that are kept, the oldest first.
-    forgotten
-        The newest generation among the deleted keys that are remembered no more.
-    alone
-        Whether no other store has these keys. Only the node's store forgets deletions of users' keys, and
-        only until then (`join`): owners would do so at different times, and a writer that remembers a
-        generation which they have forgotten would end what others have put since.
     base, former
         Up to which change another name counted, before this store began where that one had ended.
 
@@ -83,13 +78,11 @@ class Records:
         self.nbytes = 0
         self.warm_bytes = 0
         self.live: dict[str, Stored] = {}
-        self.deleted: OrderedDict[str, Stored] = OrderedDict()  # of a dict the oldest is long to find
+        self.deletions = Deletions(config.tombstones_max, name)
+        self.deleted = self.deletions.of
         self.results = Results(config)
         self.pasts = Pasts(config, self._account)
         self.past = self.pasts.of
-        self.forgotten: Micros = 0
-        self.alone = True
-        self._first_generation: Micros = 0
         self.cold = 0
         self.base = 0
         self.former: PeerName = ""
@@ -103,14 +96,12 @@ class Records:
 
     def generation(self, key: str) -> Micros:
         """The generation that a put must know of."""
-        record = self.find(key)
-        if record is None:
-            return self.forgotten if self.alone else self._first_generation
-        return record.generation
+        record = self.live.get(key)
+        return self.deletions.generation(key) if record is None else record.generation
 
     def known(self, key: str) -> Micros:
         """The generation that a key is known to have reached: one that is not here may live elsewhere."""
-        return self.generation(key) if self.alone or self.find(key) else 0
+        return self.generation(key) if self.deletions.alone or self.find(key) else 0
 
     def next_generation(self, key: str, stamp: Micros) -> Micros:
         """What a deletion begins: later than the plain value that it ends, whatever its clock says."""
@@ -120,13 +111,10 @@ class Records:
         return max(stamp, self.generation(key) + 1)
 
     def is_deleted_after(self, key: str, stamp: Micros, heard: Micros) -> bool:
-        """Whether a key was deleted after some time, for all that is known here and a writer has ``heard``.
-
-        Of a key that is unknown here, what was `forgotten` does not count: that stands for any keys.
-        """
+        """Whether a key was deleted after some time, by what is known here and a writer has ``heard``."""
         record = self.find(key)
         if record is None:
-            return heard > max(stamp, self._first_generation) and not self.alone
+            return self.deletions.was_elsewhere_after(stamp, heard)
         return max(record.generation, heard) > stamp
 
     def version(self, record: Stored) -> Vector:
@@ -188,7 +176,8 @@ class Records:
     def entry(self, record: Stored | None, as_plain: bool = False) -> Entry | None:
         """A record as it is sent; ``as_plain``: with the value itself, not where it lies in shared memory."""
         if record is None:
-            return Entry(self.forgotten, None) if self.forgotten and self.alone else None
+            forgotten = self.deletions.forgotten
+            return Entry(forgotten, None) if forgotten and self.deletions.alone else None
         lattice = record.lattice
         assert type(lattice) is not Cold, "a value is sent that was not loaded"
         if as_plain and lattice is not None:
@@ -312,26 +301,9 @@ class Records:
         gone = () if before is None else self._retire(key, before, record)
         dropped = [(key, version) for version in gone] if gone else []
         self.put(key, record)
-        if lattice is None and len(self.deleted) > self._config.tombstones_max:
-            dropped += self._forget_deletions()
+        if lattice is None:
+            dropped += self.deletions.trim()
         return Change(key, record, before, dropped)
-
-    def _forget_deletions(self) -> list[tuple[str, Stored]]:
-        """Forget the oldest deletions; those that must stay go to the back. Two are looked at for each new
-        one, so that the others hardly outnumber either the bound or these."""
-        gone = []
-        for key in list(islice(self.deleted, min(2, len(self.deleted) - self._config.tombstones_max))):
-            if self.alone and self.name == NODE:
-                self.forgotten = max(self.forgotten, self.deleted[key].generation)
-            elif is_users(key):
-                self.deleted.move_to_end(key)
-                continue
-            gone.append((key, self.deleted.pop(key)))
-        return gone
-
-    def join(self, first_generation: Micros) -> None:
-        """There are other stores; all let the keys that they do not know begin in this generation."""
-        self.alone, self._first_generation = False, first_generation
 
     def put(self, key: str, record: Stored | None) -> None:
         """Replace the record of a key, whatever it was, without counting a change."""

@@ -353,7 +353,7 @@ class ReplicaCore:
         if done is not None:
             return [*self.keeper.secured(delete.key), self._acknowledge(peer, delete.req, done)]
         known = self.records.generation(delete.key)
-        if delete.generation < known and not self.records.alone:  # it must not end what was put after it
+        if delete.generation < known and not self.records.deletions.alone:  # it must not end a later put
             return [
                 *self.keeper.secured(delete.key),
                 self._acknowledge(peer, delete.req, known, outdated=True),

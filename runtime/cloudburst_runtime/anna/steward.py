@@ -101,7 +101,7 @@ class Steward:
         look_again: Callable[[bool, Millis], Effects] = lambda at_once, now: [],
     ) -> None:
         self.store = store
-        self.membership = Membership(config, chosen, known, lambda: store.replica.records.forgotten)
+        self.membership = Membership(config, chosen, known, lambda: store.replica.records.deletions.forgotten)
         self.enlisting = Enlisting(config, self.membership, store.replica.keeper.papers or Papers(""))
         self._config = config
         self._spawn = spawn

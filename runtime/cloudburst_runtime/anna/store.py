@@ -221,7 +221,7 @@ class StoreCore(Partner):
 
     def _on_ring(self, peer: PeerName, ring: Ring, now: Millis) -> Effects:
         if self.owners is None:
-            self.replica.records.join(ring.forgotten)
+            self.replica.records.deletions.join(ring.forgotten)
             self.replica.deltas = self.deltas
             self.reconciler.index()
         elif ring.epoch <= self.owners.epoch:
