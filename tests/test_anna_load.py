@@ -6,8 +6,9 @@ from typing import Any
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import Factor, factor_place, pack, recover
+from cloudburst_runtime.anna.durable import Factor, factor_place, pack
 from cloudburst_runtime.anna.membership import Membership
+from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.steward import (
     FACTORS_MAX,
     LOAD_TIMER,

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from cloudburst_runtime.anna.durable import Recovered, known_place, pack, recover, version_place
+from cloudburst_runtime.anna.durable import known_place, pack, version_place
 from cloudburst_runtime.anna.enlisting import ANOTHERS, GIVEN_UP, NEEDS_A_DISK, NEEDS_NO_DISK, Enlisting
 from cloudburst_runtime.anna.estates import ESTATES_MAX, Estates, Held, awaited, come_back
 from cloudburst_runtime.anna.membership import Membership
@@ -15,6 +15,7 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import TIMER
 from cloudburst_runtime.anna.past import BESIDE
 from cloudburst_runtime.anna.records import Records
+from cloudburst_runtime.anna.recovery import Recovered, recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import Circle, Part, partition_of
 from cloudburst_runtime.anna.store import StoreCore

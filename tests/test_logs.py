@@ -10,9 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna import logs
-from cloudburst_runtime.anna.durable import key_of, recover, unpack
+from cloudburst_runtime.anna.durable import key_of, unpack
 from cloudburst_runtime.anna.estates import come_back
 from cloudburst_runtime.anna.journal import TIMER
+from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Persist, Received, Send, Timer
 from cloudburst_runtime.lattices import AnyLattice, below, lub

@@ -12,16 +12,15 @@ from cloudburst_runtime.anna.durable import (
     FORMAT,
     Damaged,
     Here,
-    Recovered,
     dag_place,
     function_place,
     key_of,
     pack,
-    recover,
     unpack,
     version_place,
 )
 from cloudburst_runtime.anna.journal import TIMER, Journal
+from cloudburst_runtime.anna.recovery import Recovered, recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Cold, Stored

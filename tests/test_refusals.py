@@ -7,9 +7,10 @@ from typing import Any
 
 import pytest
 
-from cloudburst_runtime.anna.durable import recover, version_place
+from cloudburst_runtime.anna.durable import version_place
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.partner import TIMER
+from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.steward import Steward

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from cloudburst_runtime.anna.durable import Recovered
+from cloudburst_runtime.anna.recovery import Recovered
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, Unwritten

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import pytest
 
-from cloudburst_runtime.anna.durable import recover
+from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.sim import faults

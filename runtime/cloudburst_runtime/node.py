@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from cloudburst_runtime.anna.durable import Recovered
 from cloudburst_runtime.anna.replica import REQUESTS, ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Loaded, PeerLost, Received, Timer, Unwritten
@@ -23,6 +22,7 @@ from cloudburst_runtime.scheduler.questions import Stored
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from cloudburst_runtime.anna.recovery import Recovered
     from cloudburst_runtime.anna.steward import Steward
     from cloudburst_runtime.anna.store import StoreCore
 

@@ -10,6 +10,7 @@ import os
 import random
 import signal
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -491,3 +492,14 @@ def test_what_executors_add_and_keep_side_by_side_goes_on_after_a_restart(tmp_pa
             cb.gather([noted(10 * run + number) for number in range(5)], timeout=DEADLINE)
             assert client.get("count") == 5 * (run + 1)
             assert len(client.get("notes", siblings=True)) == 5 * (run + 1)
+
+
+def test_a_node_without_a_state_dir_imports_nothing_that_reads_one():
+    code = (
+        "import sys; from cloudburst_runtime.shell import node\n"
+        "assert node.open_state(node.Config(), 'node') is None\n"
+        "print(*sys.modules)"
+    )
+    imported = set(subprocess.check_output([sys.executable, "-c", code], text=True, timeout=60).split())
+    readers = ("anna.recovery", "anna.inherit", "anna.commits", "shell.storage")
+    assert not imported & {f"cloudburst_runtime.{name}" for name in readers}

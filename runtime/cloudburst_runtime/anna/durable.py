@@ -1,4 +1,4 @@
-"""What is written to disk: under which *place*, in which form, and what is found there again.
+"""What is written to disk: under which *place*, and in which form.
 
 Law: pure functions between records and bytes. Each record is checked by itself: its bytes begin with a
 checksum over its place and all that follows, so that one which is damaged, or has come to lie elsewhere, is
@@ -24,7 +24,6 @@ from __future__ import annotations
 
 import struct
 import zlib
-from collections.abc import Iterable
 from typing import Any, TypeAlias
 
 import msgspec
@@ -40,9 +39,6 @@ from cloudburst_runtime.vectors import Vector
 
 FORMAT = 2
 """The version of all this; a store of a later one is refused. The first had no pieces."""
-
-WARM_BYTES_MAX = 65_536
-"""A value larger than this stays on disk until it is asked for."""
 
 HERE = b"m"
 
@@ -139,6 +135,31 @@ def version_place(key: str, seq: int) -> bytes:
 def piece_place(key: str, first: int, index: int) -> bytes:
     """Where a piece lies of the log of a key that began with the change ``first``."""
     return b"p" + key.encode() + _piece.pack(index, first)
+
+
+def is_piece(place: bytes) -> bool:
+    """Whether a piece of a log lies at this place."""
+    return place[:1] == b"p"
+
+
+def piece_of(place: bytes) -> tuple[int, int]:
+    """The change with which the log began that has a piece at this place, and the piece's index.
+
+    Raises
+    ------
+    Damaged
+        If the place is too short for that.
+
+    Examples
+    --------
+    >>> piece_of(piece_place("k", 7, 2))
+    (7, 2)
+    """
+    try:
+        index, first = _piece.unpack(place[1:][-_piece.size :])
+    except struct.error as error:
+        raise Damaged(str(error)) from None
+    return first, index
 
 
 def is_version(place: bytes) -> bool:
@@ -273,6 +294,14 @@ def is_whole(place: bytes, data: memoryview | bytes) -> bool:
     return True
 
 
+def check_head(place: bytes, data: memoryview | bytes) -> None:
+    """Raise `Damaged` unless all before a record's value is what was written under this place."""
+    try:
+        _parts(place, memoryview(data))
+    except struct.error as error:
+        raise Damaged(str(error)) from None
+
+
 def _checked(place: bytes, head: bytes, body: bytes) -> bytes:
     summed = _tail.pack(len(head), zlib.crc32(body)) + head
     return _total.pack(zlib.crc32(place + summed)) + summed + body
@@ -291,119 +320,3 @@ def _parts(place: bytes, data: memoryview) -> tuple[memoryview, memoryview, int]
 def _check(body: memoryview, total: int) -> None:
     if zlib.crc32(body) != total:
         raise Damaged("the checksum of its value is wrong")
-
-
-class Recovered:
-    """What was found on disk.
-
-    Attributes
-    ----------
-    here
-        Which store it is; None: a new one.
-    life
-        Which time this is that a runtime begins with it.
-    versions
-        Of each key, by the number of the change.
-    pieces
-        Of each key, by log and index, how many bytes they have.
-    functions, dags
-        By name.
-    factors
-        The replication factors of the keys that have their own.
-    known
-        By identity, what the stores on other hosts may have alone.
-    damaged
-        By key, the places whose records are damaged; keys are those of versions only.
-    said
-        A line for people on each record that is damaged.
-    """
-
-    def __init__(self) -> None:
-        self.here: Here | None = None
-        self.life = 1
-        self.versions: dict[str, dict[int, Stored]] = {}
-        self.pieces: dict[str, dict[tuple[int, int], int]] = {}
-        self.functions: dict[str, FunctionSpec] = {}
-        self.dags: dict[str, DagSpec] = {}
-        self.factors: dict[str, int] = {}
-        self.known: dict[str, Estate] = {}
-        self.damaged: dict[str, list[bytes]] = {}
-        self.said: list[str] = []
-
-    @property
-    def is_strange(self) -> bool:
-        """Whether there was something, and none of it is a store's."""
-        known = (self.here, self.versions, self.functions, self.dags, self.factors, self.known)
-        return bool(self.said) and not any(known)
-
-
-KINDS = {
-    b"k": "key",
-    b"p": "a piece of key",
-    b"f": "function",
-    b"d": "DAG",
-    b"r": "replication of",
-    b"s": "what is known of store",
-    HERE: "the store's own",
-}
-
-
-def recover(
-    found: Iterable[tuple[bytes, memoryview | bytes]], warm_bytes_max: int = WARM_BYTES_MAX
-) -> Recovered:
-    """Read everything that lies on disk; what is damaged is left out, and said.
-
-    Examples
-    --------
-    >>> from cloudburst_runtime.lattices import Max
-    >>> place = version_place("k", 7)
-    >>> recover([(place, pack(place, Stored(Max(3), 0, 7)))]).versions["k"][7].lattice
-    Max(value=3)
-    >>> recover([(place, b"something else")]).said
-    ["key 'k', change 7: it is cut off"]
-    """
-    recovered = Recovered()
-    for place, data in found:
-        try:
-            if place[:1] == b"p":
-                _note_piece(recovered, place, data)
-            else:
-                _take(recovered, place, unpack(place, data, warm_bytes_max))
-        except Damaged as damage:
-            _say(recovered, place, str(damage))
-    return recovered
-
-
-def _note_piece(recovered: Recovered, place: bytes, data: memoryview | bytes) -> None:
-    """As of a large version, its value is checked when it is asked for."""
-    try:
-        index, first = _piece.unpack(place[1:][-_piece.size :])
-        recovered.pieces.setdefault(key_of(place), {})[first, index] = len(data)
-        _parts(place, memoryview(data))
-    except struct.error as error:
-        raise Damaged(str(error)) from None
-
-
-def _take(recovered: Recovered, place: bytes, record: Kept) -> None:
-    if isinstance(record, Stored):
-        recovered.versions.setdefault(key_of(place), {})[record.seq] = record
-    elif isinstance(record, FunctionSpec):
-        recovered.functions[record.name] = record
-    elif isinstance(record, DagSpec):
-        recovered.dags[record.name] = record
-    elif isinstance(record, Factor):
-        recovered.factors[record.key] = record.copies
-    elif isinstance(record, Known):
-        recovered.known[record.identity] = record.estate
-    elif isinstance(record, Here):
-        recovered.here = record
-        recovered.life = record.life + 1
-
-
-def _say(recovered: Recovered, place: bytes, why: str) -> None:
-    key = key_of(place)
-    what = f"{KINDS.get(place[:1], 'something')} {key!r}"
-    if is_version(place):
-        what += f", change {change_of(place)}"
-        recovered.damaged.setdefault(key, []).append(place)
-    recovered.said.append(f"{what}: {why}")

@@ -19,15 +19,19 @@ longer than needed, and is never shorter.)
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import Recovered, piece_place, version_place
+from cloudburst_runtime.anna.durable import piece_place, version_place
 from cloudburst_runtime.anna.inherit import begin_anew
 from cloudburst_runtime.anna.past import BESIDE
 from cloudburst_runtime.anna.ring import PARTITIONS, Circle, Part, partition_of
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Estate, Ring
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 ESTATES_MAX = 256
 """Stores with a disk of their own that may be known: each is waited for until it is given up."""

@@ -15,9 +15,10 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import Recovered, version_place
+from cloudburst_runtime.anna.durable import version_place
 from cloudburst_runtime.anna.past import BESIDE, in_order, origin
 from cloudburst_runtime.anna.records import Records
+from cloudburst_runtime.anna.recovery import Recovered
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Change, Cold, Stored
 from cloudburst_runtime.effects import Persist

@@ -12,20 +12,11 @@ no room, whoever writes is refused. Who reads is not: until the next change, onl
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from cloudburst_runtime.anna import tiers
 from cloudburst_runtime.anna.deltas import stands_for
-from cloudburst_runtime.anna.durable import (
-    FORMAT,
-    HERE,
-    Here,
-    Recovered,
-    change_of,
-    key_of,
-    seq_of,
-    version_place,
-)
+from cloudburst_runtime.anna.durable import FORMAT, HERE, Here, change_of, key_of, seq_of, version_place
 from cloudburst_runtime.anna.logs import Growth, Logs
 from cloudburst_runtime.anna.past import in_order
 from cloudburst_runtime.anna.records import Records
@@ -34,6 +25,9 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Loaded, Persist, Unwritten
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Papers
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 
 class _Demotion(NamedTuple):

@@ -13,24 +13,18 @@ value of many megabytes its share of one rewrite; and a value takes about twice 
 from __future__ import annotations
 
 from functools import reduce
-from typing import Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import (
-    Damaged,
-    Recovered,
-    key_of,
-    pack,
-    piece_place,
-    seq_of,
-    unpack,
-    version_place,
-)
+from cloudburst_runtime.anna.durable import Damaged, key_of, pack, piece_place, seq_of, unpack, version_place
 from cloudburst_runtime.anna.stored import Cold, Stored, type_of
 from cloudburst_runtime.errors import StorageFull
 from cloudburst_runtime.lattices import AnyLattice, lub
 from cloudburst_runtime.lattices.wrap import plain
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 PIECE_BYTES = 512
 """What a piece counts for besides its bytes: to read and join it takes as long as to read so many."""

@@ -19,11 +19,10 @@ from __future__ import annotations
 import heapq
 import math
 from collections.abc import Callable, Sequence
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
-from cloudburst_runtime.anna.durable import Recovered
 from cloudburst_runtime.anna.entrusted import KINDS, Entrusted
 from cloudburst_runtime.anna.keeper import Keeper
 from cloudburst_runtime.anna.past import Origin
@@ -72,6 +71,9 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.shared import LOST
 from cloudburst_runtime.vectors import Vector
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 REQUESTS = (Put, Get, Delete, Keys, Unwatch, Resync, Forget, History, GetVersion)
 """The messages that are for a replica."""

@@ -20,11 +20,11 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import Recovered, dag_place, function_place
+from cloudburst_runtime.anna.durable import dag_place, function_place
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.errors import CloudburstError, NoResources
@@ -71,6 +71,9 @@ from cloudburst_runtime.scheduler.questions import Stored, describe, status
 from cloudburst_runtime.scheduler.registry import Planned, Registry
 from cloudburst_runtime.scheduler.replies import Replies, refusal
 from cloudburst_runtime.scheduler.standstill import StandstillWatch
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 __all__ = ["Effect", "Event", "Exited", "Kill", "SchedulerCore", "Spawn", "Stop"]
 

@@ -16,16 +16,18 @@ from __future__ import annotations
 import itertools
 from collections import OrderedDict
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
 from cloudburst_runtime import runs
-from cloudburst_runtime.anna.durable import Recovered
 from cloudburst_runtime.errors import DagExists, DagNotFound, FunctionNotFound, check_name
 from cloudburst_runtime.messages import DagNode, DagSpec, FunctionSpec, Plan, Runs
 from cloudburst_runtime.scheduler.dag import Topology, compose, validate
 from cloudburst_runtime.scheduler.names import suggest
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 VERSIONS_KEPT_MAX = {32 << 20: 1_000, 1 << 30: 8}
 """Of one function, by how many bytes these have at most: a call that waits needs its version, however often

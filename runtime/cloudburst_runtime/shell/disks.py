@@ -10,13 +10,11 @@ import functools
 import os
 import re
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from cloudburst_runtime.anna.commits import finish
-from cloudburst_runtime.anna.durable import FORMAT, Damaged, Kept, Recovered, is_whole, recover
-from cloudburst_runtime.anna.inherit import begin_anew, inherit, written
+from cloudburst_runtime.anna.durable import FORMAT, Damaged, Kept, is_whole
 from cloudburst_runtime.anna.logs import Logs, Storage, read
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Stored
@@ -26,6 +24,9 @@ from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.shell import memory
 from cloudburst_runtime.shell.pages import DATA_NAME
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
 
 SCRATCH_NAME = "scratch"
 FAR_NAME = "store"
@@ -60,6 +61,8 @@ def open_state(config: Config, name: PeerName, anew: bool = True) -> Disk | None
     """
     if not config.state_dir:
         return None
+    from cloudburst_runtime.anna.inherit import begin_anew
+    from cloudburst_runtime.anna.recovery import recover
     from cloudburst_runtime.shell.storage import LmdbStorage
 
     directory = os.path.join(config.state_dir, name)
@@ -126,6 +129,8 @@ def take_over(
     StorageError
         If it cannot be read, or written; then all is where it was.
     """
+    from cloudburst_runtime.anna.inherit import inherit, written
+
     left_behind = _left_behind(config.state_dir)
     for name in left_behind if estates is None else [name for name in estates if name in left_behind]:
         path = os.path.join(config.state_dir, name, DATA_NAME)
@@ -152,6 +157,8 @@ def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
 
     Where there is no room for that, it is left to the next start.
     """
+    from cloudburst_runtime.anna.commits import finish
+
     with contextlib.suppress(StorageFull):
         _write(disk, replica.keeper.logs, finish(replica, functools.partial(_read, disk)))
 

@@ -13,7 +13,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from cloudburst_runtime import messages
-from cloudburst_runtime.anna.durable import Recovered
 from cloudburst_runtime.anna.entrusted import Entrusted, in_order, lasting
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.marks import Marks
@@ -35,6 +34,7 @@ from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.transport import Hub
 
 if TYPE_CHECKING:
+    from cloudburst_runtime.anna.recovery import Recovered
     from cloudburst_runtime.anna.store import StoreCore
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from cloudburst_runtime.anna.durable import recover
+from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.effects import Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import NODE, STORE_ROLE, Millis, PeerName
 from cloudburst_runtime.messages import Enlisted, Hello, Papers, Retire, Ring

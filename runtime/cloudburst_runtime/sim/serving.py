@@ -11,11 +11,11 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from cloudburst_runtime.anna.durable import Recovered, recover
 from cloudburst_runtime.anna.entrusted import Entrusted, in_order, lasting
 from cloudburst_runtime.anna.inherit import begin_anew, written
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.logs import read
+from cloudburst_runtime.anna.recovery import Recovered, recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored

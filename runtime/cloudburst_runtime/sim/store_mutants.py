@@ -13,9 +13,9 @@ import msgspec
 from cloudburst_runtime.anna.arcs import Lacking
 from cloudburst_runtime.anna.commits import committed, publish
 from cloudburst_runtime.anna.deltas import Deltas
-from cloudburst_runtime.anna.durable import Recovered
 from cloudburst_runtime.anna.estates import come_back
 from cloudburst_runtime.anna.past import Origin
+from cloudburst_runtime.anna.recovery import Recovered
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore

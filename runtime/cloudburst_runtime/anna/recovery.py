@@ -1,0 +1,144 @@
+"""What a store finds on its disk when it begins.
+
+Law: sorts the records that it is given, and says which are damaged; their places and bytes are `durable`'s.
+A node without a ``state_dir`` does not import this.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cloudburst_runtime.anna.durable import (
+    HERE,
+    Damaged,
+    Factor,
+    Here,
+    Kept,
+    Known,
+    change_of,
+    check_head,
+    is_piece,
+    is_version,
+    key_of,
+    piece_of,
+    unpack,
+)
+from cloudburst_runtime.anna.stored import Stored
+from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec
+
+WARM_BYTES_MAX = 65_536
+"""A value larger than this stays on disk until it is asked for."""
+
+
+class Recovered:
+    """What was found on disk.
+
+    Attributes
+    ----------
+    here
+        Which store it is; None: a new one.
+    life
+        Which time this is that a runtime begins with it.
+    versions
+        Of each key, by the number of the change.
+    pieces
+        Of each key, by log and index, how many bytes they have.
+    functions, dags
+        By name.
+    factors
+        The replication factors of the keys that have their own.
+    known
+        By identity, what the stores on other hosts may have alone.
+    damaged
+        By key, the places whose records are damaged; keys are those of versions only.
+    said
+        A line for people on each record that is damaged.
+    """
+
+    def __init__(self) -> None:
+        self.here: Here | None = None
+        self.life = 1
+        self.versions: dict[str, dict[int, Stored]] = {}
+        self.pieces: dict[str, dict[tuple[int, int], int]] = {}
+        self.functions: dict[str, FunctionSpec] = {}
+        self.dags: dict[str, DagSpec] = {}
+        self.factors: dict[str, int] = {}
+        self.known: dict[str, Estate] = {}
+        self.damaged: dict[str, list[bytes]] = {}
+        self.said: list[str] = []
+
+    @property
+    def is_strange(self) -> bool:
+        """Whether there was something, and none of it is a store's."""
+        known = (self.here, self.versions, self.functions, self.dags, self.factors, self.known)
+        return bool(self.said) and not any(known)
+
+
+KINDS = {
+    b"k": "key",
+    b"p": "a piece of key",
+    b"f": "function",
+    b"d": "DAG",
+    b"r": "replication of",
+    b"s": "what is known of store",
+    HERE: "the store's own",
+}
+
+
+def recover(
+    found: Iterable[tuple[bytes, memoryview | bytes]], warm_bytes_max: int = WARM_BYTES_MAX
+) -> Recovered:
+    """Read everything that lies on disk; what is damaged is left out, and said.
+
+    Examples
+    --------
+    >>> from cloudburst_runtime.anna.durable import pack, version_place
+    >>> from cloudburst_runtime.lattices import Max
+    >>> place = version_place("k", 7)
+    >>> recover([(place, pack(place, Stored(Max(3), 0, 7)))]).versions["k"][7].lattice
+    Max(value=3)
+    >>> recover([(place, b"something else")]).said
+    ["key 'k', change 7: it is cut off"]
+    """
+    recovered = Recovered()
+    for place, data in found:
+        try:
+            if is_piece(place):
+                _note_piece(recovered, place, data)
+            else:
+                _take(recovered, place, unpack(place, data, warm_bytes_max))
+        except Damaged as damage:
+            _say(recovered, place, str(damage))
+    return recovered
+
+
+def _note_piece(recovered: Recovered, place: bytes, data: memoryview | bytes) -> None:
+    """As of a large version, its value is checked when it is asked for."""
+    piece = piece_of(place)
+    recovered.pieces.setdefault(key_of(place), {})[piece] = len(data)
+    check_head(place, data)
+
+
+def _take(recovered: Recovered, place: bytes, record: Kept) -> None:
+    if isinstance(record, Stored):
+        recovered.versions.setdefault(key_of(place), {})[record.seq] = record
+    elif isinstance(record, FunctionSpec):
+        recovered.functions[record.name] = record
+    elif isinstance(record, DagSpec):
+        recovered.dags[record.name] = record
+    elif isinstance(record, Factor):
+        recovered.factors[record.key] = record.copies
+    elif isinstance(record, Known):
+        recovered.known[record.identity] = record.estate
+    elif isinstance(record, Here):
+        recovered.here = record
+        recovered.life = record.life + 1
+
+
+def _say(recovered: Recovered, place: bytes, why: str) -> None:
+    key = key_of(place)
+    what = f"{KINDS.get(place[:1], 'something')} {key!r}"
+    if is_version(place):
+        what += f", change {change_of(place)}"
+        recovered.damaged.setdefault(key, []).append(place)
+    recovered.said.append(f"{what}: {why}")
