@@ -21,7 +21,7 @@ if sys.argv[-1] == "owned":
 
 LIFE = """
 import os, cloudburst_nb as cb
-with cb.up(executors=(2, 2), preload=["theirs"]):
+with cb.up(executors=(2, 2), preload=["theirs"], {options}):
     cb.put("k", 1)
     assert cb.function(lambda x: x, name="same")(cb.ref("k")).get(timeout=60) == 1
     print(open(os.environ["EVENTS"]).read())
@@ -29,16 +29,19 @@ with cb.up(executors=(2, 2), preload=["theirs"]):
 
 
 @pytest.mark.processes
-def test_only_the_users_modules_are_imported_after_the_first_fork(tmp_path: Path) -> None:
+@pytest.mark.parametrize("options", ["", "stores=2", "state_dir='state'"])
+def test_only_the_users_modules_are_imported_after_the_first_fork(options: str, tmp_path: Path) -> None:
     """Each later import would cost its process a copy of much that they share."""
     (tmp_path / "sitecustomize.py").write_text(HOOK)
     (tmp_path / "theirs.py").write_text("import colorsys")
     path = os.pathsep.join([str(tmp_path), *sys.path])
     environment = {**os.environ, "PYTHONPATH": path, "EVENTS": str(tmp_path / "events")}
-    events = subprocess.check_output([sys.executable, "-c", LIFE], env=environment, text=True).split()
+    command = [sys.executable, "-c", LIFE.format(options=options)]
+    events = subprocess.check_output(command, env=environment, cwd=tmp_path, text=True).split()
     first = events.index("os.fork")
     assert any(name.startswith("numpy.") for name in events[:first])
-    assert set(events[first:]) - {"theirs"} == {"os.fork", "colorsys"}
+    late = {name for name in events[first:] if not name.startswith("lmdb.")}  # as it opens a file
+    assert late - {"theirs"} == {"os.fork", "colorsys"}
 
 
 def test_a_start_does_without_what_only_the_end_needs() -> None:

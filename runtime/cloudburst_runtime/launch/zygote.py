@@ -53,8 +53,14 @@ from cloudburst_runtime.shell.transport import Hub, bind
 OWNER = "owner"
 PRELOADED = ("numpy",)
 """What executors have besides the runtime's own modules, whether the user asks for it or not."""
-STORES = "cloudburst_runtime.shell.store"
-"""What stores run, besides the node's own."""
+FOR_STORES = ("cloudburst_runtime.shell.store", "cloudburst_runtime.anna.steward")
+"""With all that is needed where there are several …"""
+FOR_STATE = (
+    "cloudburst_runtime.anna.commits",
+    "cloudburst_runtime.anna.inherit",
+    "cloudburst_runtime.anna.recovery",
+)
+"""… and to begin with what is in a ``state_dir``."""
 EXIT_MILLISECONDS_MAX = 20
 """How long a process that closed its sockets takes to be gone."""
 SEE_OUT_MILLISECONDS_MAX = 1_000
@@ -126,7 +132,8 @@ class Supervisor:
         if not may_refuse:
             self._report_ready()
         sys.meta_path[:0] = (figures.StandIn, workers.Finder)  # theirs may be among what is to be imported
-        _preload((*PRELOADED, STORES) if config.stores_max > 1 else PRELOADED)
+        stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
+        _preload((*PRELOADED, *stores, *state))
         self._start_node(listener)
         if config.listen:
             self._start_gateway()
