@@ -1,7 +1,8 @@
 """What a client remembers of its calls once they are over: how many, and how long the last of each took.
 
 Law: bounded, and cheap, for every call passes here with the loop's lock held. Values and printed text are not
-kept.
+kept. Steps are kept packed: as objects they take six times the memory, which the processor's caches have
+lost by the time that they are freed and others are made in it.
 """
 
 from __future__ import annotations
@@ -33,7 +34,10 @@ _extras = attrgetter("stdout", "stderr", "witness", "figures")
 
 _Call: TypeAlias = tuple[str, Sequence[str], float, float, list[Step]]
 """What a `PastCall` is made of, should anybody ask; there are many, and hardly anybody does."""
+_Kept: TypeAlias = tuple[Sequence[str], float, float, bytes]
+"""The same under its target, with packed steps."""
 _target, _steps = itemgetter(0), itemgetter(4)
+_pack = msgspec.msgpack.Encoder().encode
 
 
 class Calls(NamedTuple):
@@ -60,7 +64,7 @@ class _Record:
     def __init__(self) -> None:
         self.calls = 0
         self.errors = 0
-        self.recent: deque[_Call] = deque(maxlen=RECENT_MAX)
+        self.recent: deque[_Kept] = deque(maxlen=RECENT_MAX)
 
 
 class Journal:
@@ -113,7 +117,9 @@ class Journal:
                 record.calls += len(calls)
                 if not _are_bare(list(chain.from_iterable(map(_steps, calls)))):
                     calls = [(*call[:4], _bare(call[4])) for call in calls]
-                record.recent.extend(calls)
+                record.recent += [
+                    (nodes, began, ended, _pack(steps)) for _, nodes, began, ended, steps in calls
+                ]
         finally:
             self._entering.release()
 
@@ -131,7 +137,7 @@ class Journal:
         record = self._records.get(target)
         if record is None:
             return Calls(0, 0, None, None)
-        recent = sorted(ended - submitted for _, _, submitted, ended, _ in record.recent.copy())
+        recent = sorted(ended - submitted for _, submitted, ended, _ in record.recent.copy())
         return Calls(record.calls, record.errors, _share(recent, 0.5), _share(recent, 0.99))
 
     def recent(self, target: str) -> list[PastCall]:
@@ -139,10 +145,11 @@ class Journal:
         self.settle()
         record = self._records.get(target)
         recent = [] if record is None else record.recent.copy()
+        unpack = msgspec.msgpack.Decoder(list[Step]).decode
         return [
-            PastCall(name, nodes or (name,), submitted, ended, unfolded(steps))
-            for name, nodes, submitted, ended, steps in recent
-            if steps
+            PastCall(target, nodes or (target,), submitted, ended, unfolded(steps))
+            for nodes, submitted, ended, packed in recent
+            if (steps := unpack(packed))
         ]
 
     def counts(self) -> dict[str, int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import tracemalloc
 from typing import Any
 
 import pytest
@@ -10,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_nb.journal import NEW_MAX, RECENT_MAX, TARGETS_MAX, Calls, Journal
-from cloudburst_runtime.messages import Failure, Result, Step
+from cloudburst_runtime.messages import Arrival, Failure, Intake, Result, Step
 
 GOOD = Result(1, 0, None, [])
 LIMIT = 10.0
@@ -35,6 +36,24 @@ def test_percentiles_are_measured_values_that_so_many_do_not_exceed(spent: list[
         assert value in spent
         assert sum(each <= value for each in spent) >= share * len(spent)
         assert sum(each < value for each in spent) < share * len(spent)
+
+
+def test_the_steps_of_a_large_dag_take_little_memory_and_come_back_as_they_were() -> None:
+    def steps(at: float) -> list[Step]:
+        intakes = [Intake(at / 2, [Arrival(node, 5, at + node)]) for node in range(100)]
+        return [Step(node, "e1", at + 1, at + 2, at + 3, intake=each) for node, each in enumerate(intakes)]
+
+    journal, names = Journal(), [f"f{node}" for node in range(100)]
+    tracemalloc.start()
+    try:
+        for number in range(100):
+            journal.note("dag", names, 0.0, 1.0, Result(number, 0, None, steps(number + 0.1)))
+        journal.settle()
+        taken = tracemalloc.get_traced_memory()[0]
+    finally:
+        tracemalloc.stop()
+    assert taken / (100 * 100) < 200
+    assert journal.recent("dag")[-1].steps == steps(99.1)
 
 
 def test_it_is_bounded() -> None:
