@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from itertools import islice
 from typing import TypeVar
 
 K = TypeVar("K")
 V = TypeVar("V")
+
+EXCESS_MAX = 64
+"""So many more than it must keep are forgotten at once: hundreds would hold a call up"""
 
 
 class BoundedDict(dict[K, V]):
@@ -28,7 +32,7 @@ class BoundedDict(dict[K, V]):
     def __init__(self, entries_min: int, forgotten: Callable[[list[K]], None] | None = None) -> None:
         super().__init__()
         self.entries_min = entries_min
-        self._entries_max = 2 * entries_min
+        self._entries_max = entries_min + min(entries_min, EXCESS_MAX)
         self._forgotten = forgotten
 
     def __setitem__(self, key: K, value: V) -> None:
@@ -50,8 +54,8 @@ class BoundedDict(dict[K, V]):
         return value
 
     def _forget(self) -> None:
-        dropped = list(self)[: -self.entries_min]
+        dropped = list(islice(self, max(0, len(self) - self.entries_min)))
         for old in dropped:
-            del self[old]
+            self.pop(old)  # `del` takes a detour in a class that has a `__setitem__`
         if self._forgotten is not None:
             self._forgotten(dropped)
