@@ -12,7 +12,7 @@ from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.executor import SILENT_MS, ExecutorProcess
 
-NOBODY_COUNTS = SimpleNamespace(note=lambda runs, now: None, due=None)
+NOBODY_COUNTS = SimpleNamespace(settle=lambda now: None, due=None)
 
 
 class Reads:

@@ -17,12 +17,13 @@ import pytest
 
 from cloudburst_runtime.client.fusing import in_one
 from cloudburst_runtime.executor import figures
-from cloudburst_runtime.executor.fusion import Fused, Walk
+from cloudburst_runtime.executor.fusion import Fused, Walk, count
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.sandbox import LONG_MS, Sandbox
 from cloudburst_runtime.executor.tasks import Known, Task
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Args, Context, DagNode, FunctionSpec, Header, Plan
+from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.values import Value, decode, encode
 
 HAPPENED: list[str] = []
@@ -140,11 +141,15 @@ def gives_what_stops(given):
     return Stops()
 
 
+def gives_a_number(*given, two=0.5):
+    return len(given) + two
+
+
 def takes_nothing():
     return 1
 
 
-def whole(middle):
+def whole(middle, first=first):
     """A task of ``first >> middle >> last``, where the last has what the first gives as well."""
     functions, here = (first, middle, last), Context(cwd=os.getcwd())
     nodes = [DagNode(function.__name__) for function in functions]
@@ -186,14 +191,26 @@ def all_but_times(run, task):
 @pytest.mark.parametrize(
     "middle",
     [
-        *(gives_a_tuple, changes_its_input, gives_what_it_keeps, gives_a_lock, waits),
+        *(gives_a_number, gives_a_tuple, changes_its_input, gives_what_it_keeps, gives_a_lock, waits),
         *(prints, complains, takes_stdout, shows, moves, fails, exits, takes_nothing),
     ],
 )
-def test_functions_do_in_one_task_what_they_do_one_by_one(middle, monkeypatch, tmp_path):
+@pytest.mark.parametrize("begins", [first, gives_a_number])
+def test_functions_do_in_one_task_what_they_do_one_by_one(begins, middle, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
-    together, apart = whole(middle), whole(middle)
+    together, apart = whole(middle, begins), whole(middle, begins)
     assert all_but_times(Sandbox.run_one, together) == all_but_times(one_by_one, apart)
+
+
+@pytest.mark.parametrize(
+    ("middle", "counted"),
+    [(prints, [("first", 0), ("prints", 0), ("last", 0)]), (fails, [("first", 0), ("fails", 1)])],
+)
+def test_the_functions_that_have_run_in_one_task_are_counted(middle, counted):
+    task, counter = whole(middle), Counter()
+    count(task.function, Sandbox(SimpleNamespace(), Streams(100)).run_one(task), counter)
+    told = {runs.name: (runs.count, runs.failed) for runs in counter.take(0.0)}
+    assert told == {name: (1, failed) for name, failed in counted}
 
 
 def test_an_input_that_cannot_be_decoded_is_not_left_out_whatever_it_raises():

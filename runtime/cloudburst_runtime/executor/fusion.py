@@ -15,6 +15,7 @@ from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.laps import course_of, times_of, unfolded
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Laps, Step, Trail, Trigger
+from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.values import Numbers, Value, decode, encode_numbers
 
 _NO_TRAIL: Trail = {}
@@ -36,8 +37,8 @@ class Fused(FunctionSpec):
         The plan that it stands for.
     members
         The functions of that plan's nodes.
-    turns
-        The nodes in the order in which they run.
+    turns, names
+        The nodes in the order in which they run, and what their functions are called.
     executor
         Where this is.
     apart_ms
@@ -51,6 +52,7 @@ class Fused(FunctionSpec):
     whole: Known | None = None
     members: tuple[FunctionSpec, ...] = ()
     turns: tuple[Turn, ...] = ()
+    names: tuple[str, ...] = ()
     executor: PeerName = ""
     apart_ms: float = 0.0
     course: bytes = b""
@@ -71,6 +73,7 @@ class Fused(FunctionSpec):
             whole=whole,
             members=tuple(members),
             turns=turns,
+            names=tuple(name for _, (name, _), _ in turns),
             executor=executor,
             apart_ms=apart_ms,
             course=course_of((node, version, sources) for node, (_, version), sources in turns),
@@ -186,12 +189,11 @@ class Walk:
         return {node: value for node, value in values.items() if not values.keys() >= set(succs[node])}
 
 
-def runs(task: Task, outcome: Outcome) -> list[tuple[str, bool, Millis]]:
-    """The functions that ran for a task, as they are counted: which, whether it failed, how long it took."""
-    fused = task.function
-    assert isinstance(fused, Fused)
-    assert fused.whole is not None
+def count(fused: Fused, outcome: Outcome, counter: Counter) -> None:
+    """Note the functions that have run; if one has failed, it is the last."""
     assert outcome.steps is not None
-    failed = -1 if outcome.failure is None else outcome.steps[-1].node
-    ran = zip(fused.whole.topology.order, times_of(outcome.steps), strict=False)
-    return [(fused.members[node].name, node == failed, took_ms) for node, took_ms in ran]
+    times = times_of(outcome.steps)
+    names = fused.names[: len(times)]
+    counter.note_all(names, times)
+    if outcome.failure is not None:
+        counter.note_failure(names[-1])

@@ -33,6 +33,7 @@ from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
+from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.values import Value, decode, decode_own, encode, explain
 
 if TYPE_CHECKING:
@@ -206,6 +207,7 @@ class Sandbox:
         walk, where, streams = Walk(task), self.whereabouts, self.streams
         fixed, numbers, values = walk.fixed, walk.numbers, walk.values
         out, err = streams.stdout, streams.stderr
+        bare: dict[int, Any] = {}  # results that nobody can change need no decoding
         for node, key, sources in walk:
             failure = result = value = None
             began = started = monotonic() * 1000.0
@@ -215,7 +217,9 @@ class Sandbox:
                     loaded = self._make_ready(fused.members[node])
                     began = started = monotonic() * 1000.0
                 args, kwargs = decode_own(fixed[node]) if node in fixed else (numbers.get(node, ()), {})
-                if sources:
+                if sources and len(bare) == len(values):
+                    args = (*args, *map(bare.__getitem__, sources))
+                elif sources:
                     args = arguments.followed_by(args, map(values.__getitem__, sources))
                 if self.seeds is not None:
                     self.seeds.for_task(walk.member())
@@ -236,7 +240,9 @@ class Sandbox:
             if failure is None:
                 try:
                     value = encode(result)
-                    if value.buffers:
+                    if type(result) in NUMBERS:
+                        bare[node] = result
+                    elif value.buffers:
                         value = self._passed_on(value, walk)
                 except BaseException as error:
                     value, failure = None, _unsendable(error, result, walk.member())

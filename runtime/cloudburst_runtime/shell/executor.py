@@ -256,17 +256,17 @@ class ExecutorProcess:
 
     def _count(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
         """Count the runs of those that have an outcome; their results are on the way already."""
-        now = now_ms()
-        runs = []
+        now, counter = now_ms(), self.counter
         for index, outcome in enumerate(outcomes):
             task = tasks[index]
-            if outcome.steps is not None:
-                runs += fusion.runs(task, outcome)
-            elif task.function is not None and not task.cancelled:
-                runs.append(
-                    (task.function.name, outcome.failure is not None, outcome.ended - outcome.started)
-                )
-        if self.counter.note(runs, now):
+            function = task.function
+            if type(function) is fusion.Fused:
+                fusion.count(function, outcome, counter)
+            elif function is not None and not task.cancelled:
+                counter.note(function.name, outcome.ended - outcome.started)
+                if outcome.failure is not None:
+                    counter.note_failure(function.name)
+        if counter.settle(now):
             self._tell_if_due(now)
         if self.todo:
             began = outcomes[0].started if outcomes else now
