@@ -47,7 +47,7 @@ from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.shell import arena_file, descriptors, holding
+from cloudburst_runtime.shell import arena_file, descriptors, heap, holding
 from cloudburst_runtime.shell.arena import Arena, copied
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.company import Company
@@ -130,6 +130,7 @@ class ClientShell:
         hello = Hello(self.name, "client", os.getpid())
         self.hub, config = reach(where, hello)
         holding.install()
+        heap.expect_messages()
         if config.stores_max > 1:  # else the core imports it amid a transition, perhaps without a descriptor
             importlib.import_module("cloudburst_runtime.anna.ring")
         self.hub.tells_unreached = True

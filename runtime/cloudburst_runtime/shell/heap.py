@@ -19,6 +19,17 @@ RECYCLED_BYTES_MAX = 1 << 25
 """What is larger never comes from the heap; glibc allows no more."""
 REST_MS = 1_000.0
 """An executor without calls for so long gives back what is free."""
+MESSAGE_BYTES = 1 << 20
+"""What the copies of one message and its answer take together, if their values do not lie in an arena."""
+
+
+def expect_messages() -> None:
+    """Keep what messages need, in a process that is the user's, and whose settings are to stay.
+
+    glibc keeps twice as much as the largest block that was ever freed, and at first less than a message of
+    100 KB frees. This one is never written to, so it takes no memory.
+    """
+    bytes(MESSAGE_BYTES)
 
 
 def keep() -> None:
