@@ -13,8 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.shell import lines
-from cloudburst_runtime.shell.buffer import BUFFER_BYTES, DUE_BYTES, ROOM, WriteBuffer
+from cloudburst_runtime.shell.buffer import BUFFER_BYTES, DUE_BYTES, FRAMES_MAX, UNUSED_BYTES, WriteBuffer
 
+ROOM = BUFFER_BYTES - UNUSED_BYTES
 ROUNDS = 300
 SECONDS_MAX = 120.0
 number = struct.Struct("<Q")
@@ -41,6 +42,13 @@ def test_what_was_left_comes_out_in_order(steps: list[int | None]) -> None:
         assert writer.leave(data, 0) == fits
         waiting += data if fits else b""
     assert store.take() == waiting
+
+
+def test_only_so_many_frames_wait_however_much_room_there_is() -> None:
+    writer, store = ends()
+    assert sum(writer.leave(b"put", 0) for _ in range(2 * FRAMES_MAX)) == FRAMES_MAX
+    store.took(2 * len(b"put"))
+    assert [writer.leave(b"put", 0) for _ in range(3)] == [True, True, False]
 
 
 def test_the_store_is_woken_now_and_then() -> None:

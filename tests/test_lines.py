@@ -20,6 +20,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime.effects import PeerLost, Received
+from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Done, Hello, Put
 from cloudburst_runtime.shell import lines
@@ -38,12 +39,12 @@ Pair = tuple[Hub, Hub]
 @pytest.fixture
 def pair(tmp_path: Path) -> Iterator[Pair]:
     """Two hubs that have spoken to each other."""
-    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in ("e1", "c1"))
+    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in (NODE, "c1"))
     here.listen()
-    there.send("e1", Done(0))
+    there.send(NODE, Done(0))
     assert len(arrive(here, 2)) == 2
     here.send("c1", Done(0))
-    assert arrive(there, 1) == [Received("e1", Done(0))]
+    assert arrive(there, 1) == [Received(NODE, Done(0))]
     yield here, there
     for hub in (here, there):
         hub.close()
@@ -66,8 +67,8 @@ def arrive(hub: Hub, count: int) -> list[Any]:
 
 def leave(hub: Hub, message: Any, withdrawn: int, large: bool = False) -> bool:
     """Leave something for e1, if there is where."""
-    buffer = hub.buffer("e1")
-    return buffer is not None and hub.leave("e1", buffer, message, withdrawn, large)
+    buffer = hub.buffer(NODE)
+    return buffer is not None and hub.leave(NODE, buffer, message, withdrawn, large)
 
 
 def through_sockets(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
@@ -95,10 +96,10 @@ def test_who_looks_gets_messages_without_a_system_call(pair: Pair, monkeypatch: 
     here, there = pair
     sent = through_sockets(there, monkeypatch)
     look(here)
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     assert sent == []
     assert arrive(here, 1) == [Received("c1", Done(1))]
-    there.send("e1", Done(2))  # nobody looks any more
+    there.send(NODE, Done(2))  # nobody looks any more
     assert len(sent) == 1
     assert arrive(here, 1) == [Received("c1", Done(2))]
 
@@ -107,12 +108,12 @@ def test_several_go_in_their_order_by_whatever_way(pair: Pair) -> None:
     here, there = pair
     look(here)
     for number in range(5):  # the first by way of memory, and none of the others may before it is taken
-        there.send("e1", Done(number))
+        there.send(NODE, Done(number))
     look(here)
-    there.send("e1", Done(5))
+    there.send(NODE, Done(5))
     assert arrive(here, 6) == [Received("c1", Done(number)) for number in range(6)]
     look(here)
-    there.send("e1", Done(6))
+    there.send(NODE, Done(6))
     assert arrive(here, 1) == [Received("c1", Done(6))]
 
 
@@ -127,7 +128,7 @@ def test_a_long_message_keeps_its_place_and_memory_is_used_again_after_it(
     if batch:
         there.begin_batch()
     for message in messages:
-        there.send("e1", message)
+        there.send(NODE, message)
     there.end_batch()
     while len(events) < len(messages):
         there.collect(there.wait(0.0))
@@ -137,18 +138,18 @@ def test_a_long_message_keeps_its_place_and_memory_is_used_again_after_it(
     assert events == [Received("c1", message) for message in messages]
     sent = through_sockets(there, monkeypatch)
     look(here)
-    there.send("e1", Done(4))
+    there.send(NODE, Done(4))
     assert (sent, arrive(here, 1)) == ([], [Received("c1", Done(4))])
 
 
 def test_who_stops_looking_finds_what_came_last(pair: Pair) -> None:
     here, there = pair
     look(here)
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     here.break_off()  # an interrupt: whoever waits next takes it
     assert here.wait(0.0) != []
     look(here)
-    there.send("e1", Done(2))
+    there.send(NODE, Done(2))
     assert arrive(here, 2) == [Received("c1", Done(1)), Received("c1", Done(2))]
 
 
@@ -158,7 +159,7 @@ def test_who_puts_something_there_rings_if_nobody_looks_any_more(
     here, there = pair
     sent = through_sockets(there, monkeypatch)
     look(here)
-    line = there.peers["e1"].line
+    line = there.peers[NODE].line
     assert line is not None
 
     @contextlib.contextmanager
@@ -167,21 +168,21 @@ def test_who_puts_something_there_rings_if_nobody_looks_any_more(
         yield
 
     monkeypatch.setattr(line, "_fence", stop_looking())
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     assert sent == [lines.RING]
     assert arrive(here, 1) == [Received("c1", Done(1))]
-    there.send("e1", Done(2))
+    there.send(NODE, Done(2))
     assert arrive(here, 1) == [Received("c1", Done(2))]
 
 
 def test_who_is_roused_is_told_nothing_and_looks(pair: Pair) -> None:
     here, there = pair
-    there.rouse("e1")
+    there.rouse(NODE)
     there.rouse("nobody")
     assert here.collect(here.wait(PATIENCE_MS)) == []
     look(here)
-    there.send("e1", Done(1))
-    there.rouse("e1")
+    there.send(NODE, Done(1))
+    there.rouse(NODE)
     assert arrive(here, 1) == [Received("c1", Done(1))]
 
 
@@ -189,14 +190,14 @@ def test_a_ring_before_a_message_does_not_keep_the_next_one_out_of_memory(
     pair: Pair, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     here, there = pair
-    assert not there.is_looked_at_by("e1")
-    there.rouse("e1")
-    there.send("e1", Done(1))
+    assert not there.is_looked_at_by(NODE)
+    there.rouse(NODE)
+    there.send(NODE, Done(1))
     assert arrive(here, 1) == [Received("c1", Done(1))]
     sent = through_sockets(there, monkeypatch)
     look(here)
-    assert there.is_looked_at_by("e1")
-    there.send("e1", Done(2))
+    assert there.is_looked_at_by(NODE)
+    there.send(NODE, Done(2))
     assert (arrive(here, 1), sent) == ([Received("c1", Done(2))], [])
 
 
@@ -205,9 +206,9 @@ def test_what_is_handed_over_is_kept_until_it_was_read(pair: Pair) -> None:
     look(here)  # all the same it goes through the socket, where one can see what was read
     kept = Done(1)
     there.begin_batch()
-    there.send("e1", Done(0))
+    there.send(NODE, Done(0))
     there.end_batch()
-    there.hand("e1", kept)
+    there.hand(NODE, kept)
     [connection] = there.connections.values()
     there.collect(there.wait(0.0))
     assert [message for _, message in connection.handed] == [kept]
@@ -220,11 +221,11 @@ def test_what_is_handed_to_a_peer_that_has_no_room_for_memory_is_kept_until_it_w
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """That peer cannot say there how much it has read, and would have all of it kept for ever."""
-    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in ("e1", "e2"))
+    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in (NODE, "e2"))
     here.listen()
-    there.send("e1", Done(0))
+    there.send(NODE, Done(0))
     monkeypatch.setattr(lines, "LINES_MAX", 0)
-    there.hand("e1", Done(1))
+    there.hand(NODE, Done(1))
     [connection] = there.connections.values()
     there.collect(there.wait(0.0))
     assert [message for _, message in connection.handed] == [Done(1)]
@@ -238,7 +239,7 @@ def test_what_is_handed_to_a_peer_that_has_no_room_for_memory_is_kept_until_it_w
 def test_the_last_message_of_a_process_comes_before_its_end(pair: Pair) -> None:
     here, there = pair
     look(here)
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     there.connections[next(iter(there.connections))].sock.close()
     here.break_off()
     message, lost = arrive(here, 2)
@@ -251,7 +252,7 @@ def test_an_interrupted_look_loses_nothing(pair: Pair, monkeypatch: pytest.Monke
     here.spin_for(100.0)
 
     def interrupted(self: lines.Lines) -> bool:
-        there.send("e1", Done(1))
+        there.send(NODE, Done(1))
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patched:
@@ -271,7 +272,7 @@ def test_a_look_may_be_interrupted_anywhere(pair: Pair) -> None:
 
     for number in itertools.count():
         look(here)
-        there.send("e1", Done(number))
+        there.send(NODE, Done(number))
         ready = []
         try:
             with Amid(number, interrupt) as amid:
@@ -286,7 +287,7 @@ def test_a_look_may_be_interrupted_anywhere(pair: Pair) -> None:
 def test_what_was_left_comes_before_all_that_was_sent(pair: Pair) -> None:
     here, there = pair
     here.entrusted = ["c1"]
-    there.send("e1", Done(2))
+    there.send(NODE, Done(2))
     assert leave(there, Done(1), withdrawn=0)
     assert arrive(here, 2) == [Received("c1", Done(1)), Received("c1", Done(2))]
     assert leave(there, Done(3), withdrawn=0)
@@ -305,7 +306,7 @@ def test_something_large_is_left_once_the_one_before_was_taken(pair: Pair) -> No
 
 def test_who_leaves_what_is_no_message_is_dropped(pair: Pair) -> None:
     here, there = pair
-    buffer = there.buffer("e1")
+    buffer = there.buffer(NODE)
     assert buffer is not None
     assert buffer.leave(b"\1\0\0\0\xc1", 0)
     assert here.take_left("c1") == []
@@ -314,7 +315,7 @@ def test_who_leaves_what_is_no_message_is_dropped(pair: Pair) -> None:
 
 def test_nothing_of_the_memory_is_left_when_a_hub_is_closed(pair: Pair, tmp_path: Path) -> None:
     third = Hub(str(tmp_path), Hello("c2", "test"))
-    third.send("e1", Done(0))
+    third.send(NODE, Done(0))
     look(third)
     third.break_off()
     look(third)
@@ -329,7 +330,7 @@ def test_what_has_come_is_news_until_it_is_taken(pair: Pair) -> None:
     assert not here.has_news("c1")
     look(here)
     assert not here.has_news("c1")
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     assert here.has_news("c1")
     ready = here.wait(0.0)  # another thread may be here, and wait for the lock
     assert here.has_news("c1")
@@ -342,9 +343,9 @@ def test_memory_is_shared_also_by_a_python_that_was_built_for_older_systems(
 ) -> None:
     monkeypatch.delattr(os, "memfd_create", raising=False)
     here, there = request.getfixturevalue("pair")
-    line = there.peers["e1"].line
+    line = there.peers[NODE].line
     look(here)
-    there.send("e1", Done(2))
+    there.send(NODE, Done(2))
     assert line.words[line.out]
     assert arrive(here, 1) == [Received("c1", Done(2))]
 
@@ -363,12 +364,12 @@ def test_where_memory_cannot_be_shared_all_goes_through_the_socket(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(lines, "POSSIBLE", False)
-    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in ("e1", "c1"))
+    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in (NODE, "c1"))
     here.listen()
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     assert arrive(here, 2)[1] == Received("c1", Done(1))
     look(here)
-    there.send("e1", Done(2))
+    there.send(NODE, Done(2))
     assert arrive(here, 1) == [Received("c1", Done(2))]
     for hub in (here, there):
         hub.close()
@@ -477,12 +478,12 @@ def test_who_has_caught_something_is_still_found_looking(pair: Pair) -> None:
     here, there = pair
     here.spin_for(1e6)
     for number in range(20):
-        there.send("e1", Done(number))
+        there.send(NODE, Done(number))
         ready = here.catch() or here.wait(PATIENCE_MS, eager=True)
         assert here.collect(ready) == [Received("c1", Done(number))]
-    there.send("e1", Done(20))
+    there.send(NODE, Done(20))
     assert here.collect(here.catch()) == [Received("c1", Done(20))]
-    there.send("e1", Done(21))
+    there.send(NODE, Done(21))
     assert here.connections[next(iter(here.connections))].take() == [Done(21)]
 
 
@@ -491,9 +492,9 @@ def test_nothing_is_left_where_nobody_looks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lines_max: int
 ) -> None:
     """Who is connected to very many has no memory with the latest of them, which do not know that."""
-    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in ("e1", "c1"))
+    here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in (NODE, "c1"))
     here.listen()
-    there.send("e1", Done(1))
+    there.send(NODE, Done(1))
     monkeypatch.setattr(lines, "LINES_MAX", lines_max)
     assert arrive(here, 2)[1] == Received("c1", Done(1))
     assert leave(there, Done(2), 0) == bool(lines_max)

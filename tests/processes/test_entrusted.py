@@ -19,6 +19,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import ExecutorLost, LatticeMismatch
+from cloudburst_runtime.ids import NODE
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("client")
@@ -382,3 +383,20 @@ def test_what_several_have_left_under_a_new_key_is_in_its_history(client: Client
         versions = cb.history(key)
         assert [cb.get(key, version=each.version) for each in versions] == [4, 3, 2, 1]
         assert not any(each.met for each in versions)
+
+
+@pytest.mark.parametrize("size", [20_000, 64_000])
+def test_values_too_small_for_an_arena_are_left_too_and_come_whole(curious: Client, size: int) -> None:
+    """So many that the buffer is gone round several times."""
+    key, array = f"entrusted/middling/{size}", np.zeros(size // 8)
+    for _ in range(3):
+        cb.put(key, array)
+    buffer = curious._shell.hub.buffer(NODE)
+    assert buffer is not None
+    before = buffer.left
+    for number in range(50):
+        array[:] = number
+        cb.put(key, array)
+        array[:] = -1
+        assert (cb.get(key) == number).all()
+    assert buffer.left - before > 10 * size

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import mmap
 import threading
+from collections import deque
 from typing import Any
 
 WORD = 8
@@ -19,8 +20,13 @@ LEFT, TAKEN, WITHDRAWN, OPEN, DATA = 0, 8, 9, 10, 16
 """In words of eight bytes: how many bytes were left, how many were taken, how often the store has
 withdrawn, whether it looks here at all, and the bytes, round and round. What the two ends write lies in
 different lines of their processors' caches."""
-ROOM = 16_384 - DATA * WORD
-BUFFER_BYTES = DATA * WORD + ROOM
+BUFFER_BYTES = 262_144
+"""Enough for a few of the largest values that do not lie in an arena."""
+UNUSED_BYTES = DATA * WORD
+"""A buffer in which nothing is to be left."""
+
+FRAMES_MAX = 256
+"""So many wait at most, however short: whoever asks the store anything waits until it has taken them."""
 
 LOOKS_MAX = 10
 """After so many looks at all buffers it matters no more whether something was left amid the last one."""
@@ -37,7 +43,7 @@ class WriteBuffer:
     memory, words
         What both ends share, as it is and in words.
     first
-        The buffer's first word.
+        The buffer's first word; all memory from there on is the buffer's.
 
     Attributes
     ----------
@@ -55,13 +61,15 @@ class WriteBuffer:
     (False, 1)
     """
 
-    __slots__ = ("_fence", "_first", "_memory", "_start", "_words", "kept")
+    __slots__ = ("_ends", "_fence", "_first", "_memory", "_room", "_start", "_words", "kept")
 
     def __init__(self, memory: mmap.mmap, words: memoryview[int], first: int) -> None:
         self._memory = memory
         self._words = words
         self._first = first
         self._start = (first + DATA) * WORD
+        self._room = len(memory) - self._start
+        self._ends = deque([0], FRAMES_MAX)  # of the frames that were left last
         self._fence = threading.Lock()
         self.kept: tuple[int, Any] | None = None
 
@@ -80,18 +88,19 @@ class WriteBuffer:
     def leave(self, data: bytes, withdrawn: int) -> bool:
         """Leave a frame; False if the store may not look for it, as it has withdrawn again, or there is no
         room."""
-        words, first, start = self._words, self._first, self._start
-        left, size = words[first], len(data)
-        if left + size - words[first + TAKEN] > ROOM or words[first + WITHDRAWN] != withdrawn:
+        words, first, start, room = self._words, self._first, self._start, self._room
+        left, taken, size = words[first], words[first + TAKEN], len(data)
+        if left + size - taken > room or self._ends[0] > taken or words[first + WITHDRAWN] != withdrawn:
             return False
-        at = left % ROOM
+        at = left % room
         end = at + size
-        if end <= ROOM:
+        if end <= room:
             self._memory[start + at : start + end] = data
         else:
-            self._memory[start + at : start + ROOM] = data[: ROOM - at]
-            self._memory[start : start + end - ROOM] = data[ROOM - at :]
+            self._memory[start + at : start + room] = data[: room - at]
+            self._memory[start : start + end - room] = data[room - at :]
         words[first] = left + size
+        self._ends.append(left + size)
         with self._fence:  # not by `acquire`: an interrupt after that would leave it locked for good
             pass
         return words[first + WITHDRAWN] == withdrawn
@@ -129,16 +138,16 @@ class WriteBuffer:
 
     def take(self, left: int | None = None) -> bytes:
         """The frames that there are, or were when so many bytes had been left; they stay until `took`."""
-        words, first = self._words, self._first
+        words, first, room = self._words, self._first, self._room
         taken = words[first + TAKEN]
         if left is None:
             left = words[first]
         if left == taken:
             return b""
-        start, at, end = self._start, taken % ROOM, left % ROOM
+        start, at, end = self._start, taken % room, left % room
         if at < end:
             return self._memory[start + at : start + end]
-        return self._memory[start + at : start + ROOM] + self._memory[start : start + end]
+        return self._memory[start + at : start + room] + self._memory[start : start + end]
 
     def took(self, size: int) -> None:
         """So many bytes were read, and whatever they name is held."""

@@ -28,7 +28,7 @@ import sys
 import threading
 import weakref
 
-from cloudburst_runtime.shell.buffer import BUFFER_BYTES, WriteBuffer
+from cloudburst_runtime.shell.buffer import BUFFER_BYTES, UNUSED_BYTES, WriteBuffer
 from cloudburst_runtime.unnamed import unnamed_file
 
 POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
@@ -43,7 +43,9 @@ ON_PROCESSOR = 2
 WORD = 8
 WAY_WORDS = 2048
 PIECE_BYTES_MAX = (WAY_WORDS - PIECE) * WORD
-BYTES = 2 * WAY_WORDS * WORD + BUFFER_BYTES
+BYTES = 2 * WAY_WORDS * WORD + UNUSED_BYTES
+BUFFERED_BYTES = 2 * WAY_WORDS * WORD + BUFFER_BYTES
+"""Of a line to a store that takes what is left for it."""
 
 IN_MEMORY = 0
 """In place of the flags of a descriptor that is ready: there is a piece in memory."""
@@ -187,7 +189,7 @@ class Line:
         self.words[self.into + TAKEN] = count
 
 
-def offer(sock: socket.socket, greeting: bytes) -> Line | None:
+def offer(sock: socket.socket, greeting: bytes, size: int = BYTES) -> Line | None:
     """Send the first message of a connection, and with it memory to share, if there is any to be had.
 
     Raises
@@ -200,8 +202,8 @@ def offer(sock: socket.socket, greeting: bytes) -> Line | None:
         if POSSIBLE and len(_alive) < LINES_MAX:
             fd = unnamed_file("cloudburst-line")
             try:
-                os.posix_fallocate(fd, 0, BYTES)  # a page that could not be had would be fatal later
-                line = Line(mmap.mmap(fd, BYTES), sock.fileno(), begins=True)
+                os.posix_fallocate(fd, 0, size)  # a page that could not be had would be fatal later
+                line = Line(mmap.mmap(fd, size), sock.fileno(), begins=True)
                 socket.send_fds(sock, [greeting], [fd])
                 line.sent = len(greeting)
                 return line
@@ -224,7 +226,8 @@ def accept(sock: socket.socket, bytes_max: int) -> tuple[bytes, Line | None]:
     for fd in fds:
         with contextlib.suppress(OSError, ValueError):  # no memory, or less than there should be
             if POSSIBLE and len(_alive) < LINES_MAX:
-                line = Line(mmap.mmap(fd, BYTES), sock.fileno(), begins=False)
+                size = BYTES if os.fstat(fd).st_size <= BYTES else BUFFERED_BYTES
+                line = Line(mmap.mmap(fd, size), sock.fileno(), begins=False)
         os.close(fd)
     return data, line
 

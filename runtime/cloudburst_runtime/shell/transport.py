@@ -24,7 +24,7 @@ from typing import Any
 import msgspec
 
 from cloudburst_runtime.effects import PeerLost, Received, Unreached
-from cloudburst_runtime.ids import PeerName, is_client
+from cloudburst_runtime.ids import NODE, PeerName, is_client
 from cloudburst_runtime.messages import Hello, Update
 from cloudburst_runtime.shell import descriptors, lines, processors
 from cloudburst_runtime.shell.batch import Batch
@@ -129,7 +129,8 @@ class Hub:
         is_short = self.tells_unreached and descriptors.shortage(descriptors.TO_SPARE)
         try:
             if self.shares and not is_short:  # without a line, large results come in the message
-                connection.line = lines.offer(sock, frame(self.hello))
+                size = lines.BUFFERED_BYTES if peer == NODE else lines.BYTES
+                connection.line = lines.offer(sock, frame(self.hello), size)
             else:
                 sock.sendall(frame(self.hello))
         except OSError:
