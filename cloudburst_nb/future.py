@@ -259,7 +259,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             self._value = None
 
     def done(self) -> bool:
-        """Whether there is an outcome. A future that nobody waits for learns of it within milliseconds.
+        """Whether there is an outcome: it looks at what has arrived, and does not wait.
 
         Examples
         --------
@@ -269,6 +269,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         >>> future.done()
         True
         """
+        if self._result is None:
+            self._client._shell.poll()
         return self._result is not None
 
     def cancel(self) -> bool:
@@ -586,7 +588,7 @@ def give_up(futures: Iterable[CloudburstFuture]) -> None:
     """Whoever wanted them was interrupted: cancel those that are not detached."""
     numbers: dict[Any, list[int]] = {}
     for future in futures:
-        if not (future._detached or future.done()):
+        if not (future._detached or future._is_done()):
             numbers.setdefault(future._client._shell, []).append(future._number)
     for shell, given_up in numbers.items():
         shell.cancel_all(given_up)

@@ -76,7 +76,7 @@ class Futures(Caller):
         except CallTimeout as error:
             if any(future._exception is error for future in wanted):
                 raise  # a call's own time-out, and not that of this wait
-            late = sum(not future.done() for future in wanted)
+            late = sum(not future._is_done() for future in wanted)
             raise CallTimeout(
                 f"{late} of {len(wanted)} calls are not done in {timeout:g} s; they go on"
             ) from None
@@ -212,7 +212,7 @@ class Futures(Caller):
             except KeyboardInterrupt:
                 give_up(wanted)
                 raise
-        done = {future for future in wanted if future.done()}
+        done = {future for future in wanted if future._is_done()}
         return DoneAndNotDone(done, set(wanted) - done)
 
 

@@ -37,6 +37,9 @@ class Shell:
             self.script.pop(0)()
         return done()
 
+    def poll(self) -> None:
+        """Nothing arrives by itself."""
+
     def cancel(self, number: int) -> None:
         self.cancelled.append(number)
 

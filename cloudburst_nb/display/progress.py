@@ -185,7 +185,7 @@ class _Watched:
     def wait(self, start: float, timeout: float | None) -> bool:
         """Wait for a moment; True once all have ended."""
         left = PERIOD_S if timeout is None else min(PERIOD_S, start + timeout - time.monotonic())
-        first = next((future for future in self.futures if not future.done()), None)
+        first = next((future for future in self.futures if not future._is_done()), None)
         if first is not None:
             first._client._shell.wait(self._all_ended, max(0.0, left))
         self.count()

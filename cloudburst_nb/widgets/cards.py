@@ -103,13 +103,13 @@ class FutureCard(Simple):
 
     def actions(self) -> list[Action]:
         title = "Give this call up: drop it if it waits, interrupt it if it runs"
-        return [] if self.future.done() else [action("cancel", "Cancel", title)]
+        return [] if self.future._is_done() else [action("cancel", "Cancel", title)]
 
     def act(self, op: str, given: dict[str, Any]) -> str:
         return "cancelled" if self.future.cancel() else "it had an outcome before"
 
     def over(self) -> bool:
-        return self.future.done()
+        return self.future._is_done()
 
     def subscribe(self, changed: Callable[[], None]) -> None:
         self.future._subscribe(lambda _: changed())

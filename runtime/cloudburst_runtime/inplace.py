@@ -36,6 +36,8 @@ guards: dict[tuple[str, str], Any] = {}
 home = ""
 """The directory of the runtime that this process is an executor of; empty in other processes."""
 
+executor = ""
+"""Its name there."""
 
 clients: weakref.WeakSet[Any] = weakref.WeakSet()
 """The connections to that runtime which functions have made in this process, to call others."""

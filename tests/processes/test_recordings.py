@@ -538,6 +538,7 @@ def test_each_way_out_of_a_client_is_watched() -> None:
         "in_one_piece",
         "cancel",
         "cancel_all",
+        "poll",
         "turn_is_due",
         "unfinished",
         "wait",

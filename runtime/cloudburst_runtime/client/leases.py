@@ -48,6 +48,8 @@ class Leases:
         The requests under way, and what each is for.
     drains
         Revocations to acknowledge once no unfinished call needs the executors that are leaving.
+    within
+        The executor whose functions make this client's calls, if they do: see `apart_from`.
 
     Examples
     --------
@@ -64,6 +66,7 @@ class Leases:
         self.placing: dict[LeaseKey, list[OwnedCall]] = {}
         self.place_reqs: dict[int, LeaseKey] = {}
         self.drains: dict[int, list[PeerName]] = {}
+        self.within: PeerName = ""
         self.revoked_until: dict[int, int] = {}
         self._warmth: dict[int, Warmth] = {}
         """By plan, of those whose function takes long to load."""
@@ -130,6 +133,9 @@ class Leases:
         """Hold a lease, also for calls that have begun with its plan; None if a revocation overtook it."""
         if self._void(lease):
             return None
+        if self.within:
+            placement = [apart_from(self.within, places, bool(key[3])) for places in lease.placement]
+            lease = replace(lease, placement=placement)
         held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(lease)
         held.warmth = self._warmth.get(lease.plan.number)
         if key[3]:
@@ -208,6 +214,26 @@ class Leases:
 def among(lease: Lease, executors: Container[PeerName]) -> list[list[PeerName]]:
     """Of each node, those of these executors that it may run on."""
     return [[name for name in places if name in executors] for places in lease.placement]
+
+
+def apart_from(own: PeerName, places: list[PeerName], ranked: bool) -> list[PeerName]:
+    """Where to send what a function calls that runs on ``own``.
+
+    There the call would wait behind the very function that waits for it, until it is handed over. Those that
+    come before may have called that function, so they go last, unless all are ``ranked`` by what they cache.
+
+    Examples
+    --------
+    >>> apart_from("e2", ["e1", "e2", "e3"], False), apart_from("e2", ["e1", "e2", "e3"], True)
+    (['e3', 'e1'], ['e1', 'e3'])
+    >>> apart_from("e2", ["e2"], False), apart_from("e2", ["e1"], False)
+    (['e2'], ['e1'])
+    """
+    if own not in places or len(places) == 1:
+        return places
+    at = places.index(own)
+    before, after = places[:at], places[at + 1 :]
+    return before + after if ranked else after + before
 
 
 def note_unasked(plain: Held) -> None:

@@ -66,6 +66,8 @@ if TYPE_CHECKING:
 
 LOOK_MS = 5.0
 """How often a thread that submits call after call looks for results."""
+POLL_MS = 0.05
+"""How often one does that asks again and again whether calls are done."""
 TURN_MS = 1.0
 """How often an event loop turns at least, while what is awaited there comes at once."""
 
@@ -165,6 +167,7 @@ class ClientShell:
         self.trace = _traced(self) if config.trace and near else None
         if near and near == inplace.home:
             inplace.clients.add(self)
+            self.core.leases.within = inplace.executor
         self.loop.start()
         self.loop.start_background("cloudburst-client")
         _forget_after_fork(weakref.WeakMethod(self._disown))
@@ -266,6 +269,12 @@ class ClientShell:
         """Read what has come, now and then: a thread that submits call after call would leave that to the
         background thread, and the two would take turns with the interpreter."""
         if now > self.loop.read_at + LOOK_MS:
+            self.loop.glance()
+
+    def poll(self) -> None:
+        """Read what has come, for somebody who asks and does not wait. The background thread would do so
+        only after a while, and when that one lets go of the interpreter."""
+        if not self.closed_because and now_ms() > self.loop.read_at + POLL_MS:
             self.loop.glance()
 
     def _before_waiting(self) -> None:

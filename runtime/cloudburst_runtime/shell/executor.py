@@ -108,7 +108,7 @@ class ExecutorProcess:
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
         self.core = ExecutorCore(config, name, hybrid_clock(), self.hub.is_amid)
-        inplace.home = directory
+        inplace.home, inplace.executor = directory, name
         self.streams = Streams(config.printed_bytes_max)
         seeds = None if config.seed is None else Seeds(config.seed)
         served = (self.core, self._perform, self._pump)
