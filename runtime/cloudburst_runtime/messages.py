@@ -1349,6 +1349,13 @@ class Moved(Wire, tag=64):
     hops: int = 1
 
 
+class Crowded(Wire, tag=154):
+    """Executor → client: calls of this plan wait here for those of other clients; prefer another one."""
+
+    executor: PeerName
+    plan: int
+
+
 class Gone(Wire, tag=65):
     """Executor → client: this task was finished here, and its outcome is no longer kept."""
 
@@ -1774,6 +1781,7 @@ Message: TypeAlias = (
     | Results
     | Cancel
     | Moved
+    | Crowded
     | Probe
     | Unknown
     | Gone

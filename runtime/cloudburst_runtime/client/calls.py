@@ -98,6 +98,14 @@ class Held(msgspec.Struct):
         hops_much = is_apart and is_chain and len(nodes) > HOPS_MIN
         return cls(lease, topology, simple, multiexec, names, executors, hops_much, nearest=nearest)
 
+    def put_last(self, executor: PeerName) -> None:
+        """Wherever this one is the first choice, let it be the last."""
+        fused = [] if self.fusing is None else self.fusing.fused.lease.placement
+        for places in (*self.lease.placement, *fused):
+            if places[0] == executor:
+                places[:] = [*places[1:], executor]
+        self.differences = []
+
 
 class OwnedCall(msgspec.Struct, eq=False, gc=False):
     """A call from submission to outcome. It is in no reference cycle; there may be many, so the garbage

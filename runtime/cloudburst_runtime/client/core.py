@@ -54,6 +54,7 @@ from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, 
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     Astray,
+    Crowded,
     DefineDag,
     DeleteDag,
     ExecutorLost,
@@ -146,6 +147,7 @@ class ClientCore:
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
             Moved: self.recovery.on_moved,
+            Crowded: self.leases.on_crowded,
             Gone: self.recovery.on_gone,
             Unknown: self.recovery.on_unknown,
             Running: self.recovery.on_running,

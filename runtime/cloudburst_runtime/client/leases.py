@@ -19,8 +19,18 @@ from msgspec.structs import replace
 from cloudburst_runtime.client.calls import Held, LeaseKey, OwnedCall, plan_key
 from cloudburst_runtime.client.warmth import Warmth, is_slow_to_load
 from cloudburst_runtime.effects import Send
-from cloudburst_runtime.ids import NODE, PeerName
-from cloudburst_runtime.messages import DefineDag, DeleteDag, Lease, Place, Register, Revoke, Revoked, Step
+from cloudburst_runtime.ids import NODE, Millis, PeerName
+from cloudburst_runtime.messages import (
+    Crowded,
+    DefineDag,
+    DeleteDag,
+    Lease,
+    Place,
+    Register,
+    Revoke,
+    Revoked,
+    Step,
+)
 
 Effects = list[Any]
 
@@ -152,6 +162,13 @@ class Leases:
             held.warmth = self._warmth.setdefault(held.lease.plan.number, Warmth())
         if held.warmth is not None:
             held.warmth.note(step)
+
+    def on_crowded(self, message: Crowded, now: Millis) -> Effects:
+        """Other clients use an executor: the next one goes first for this plan."""
+        for held in self.held.values():
+            if held.lease.plan.number == message.plan and held.lease.policy == "locality":
+                held.put_last(message.executor)
+        return []
 
     # ------------------------------------------------------------ taking back
 

@@ -41,6 +41,7 @@ from cloudburst_runtime.executor import (
     waiting,
 )
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
+from cloudburst_runtime.executor.crowding import HOLDS_UP_MS, Crowding
 from cloudburst_runtime.executor.departures import Departures, after_row
 from cloudburst_runtime.executor.endings import Endings
 from cloudburst_runtime.executor.limits import Limits
@@ -138,6 +139,7 @@ class ExecutorCore:
         """Whether it is taking them."""
         self.load = LoadWatch(config, self.tasks)
         self.runner = Runner(config, self.load)
+        self.crowding = Crowding(name)
         self.departures = Departures()
         self.operations = Operations(config, name, clock, self.runner, is_amid)
         self.releases = Releases(name, lambda attempt: self.operations.snapshots.release(attempt))
@@ -205,6 +207,7 @@ class ExecutorCore:
         }
         self._timers: dict[str, Callable[[Millis], Effects]] = {
             load.PRESSURE_TIMER: lambda now: self.load.on_pressure(self.runner, now),
+            load.HELD_UP_TIMER: lambda now: self.load.on_held_up(self.runner, now),
             load.MEASURE_TIMER: self.load.on_measure,
             load.IDLE_TIMER: self.load.on_idle,
             catalog.TIMER: self.waiting.on_fetch_timer,
@@ -393,7 +396,11 @@ class ExecutorCore:
             effects = after_row(effects)
         if not self.runner.running:  # an outcome may have fed a task of this very executor, and started it
             effects += self.runner.run_next(now)
-        return self.departures.after_run(effects)
+        effects = self.departures.after_run(effects)
+        run_ms = outcomes[0].ended - outcomes[0].started
+        if run_ms >= HOLDS_UP_MS or self.crowding.holder:
+            effects += self.crowding.ran(tasks[0], run_ms, self.load.is_quick_to_load(tasks[0]), now)
+        return effects
 
     def _on_outcome(self, task: Task, outcome: Outcome, batch: list[Task], now: Millis) -> Effects:
         if task.cancelled:

@@ -35,6 +35,10 @@ ASKING_MS = 500.0
 AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
 
+GATHERING_MS = 1.0
+"""Tasks that are held up by a long run are reported with those that come within this time."""
+
+HELD_UP_TIMER = "held up"
 PRESSURE_TIMER = "pressure"
 MEASURE_TIMER = "measure"
 IDLE_TIMER = "idle"
@@ -79,13 +83,26 @@ class LoadWatch:
 
     # ------------------------------------------------------------ pressure
 
-    def waits(self, now: Millis) -> Effects:
-        """A ready task has to wait for the one that runs."""
+    def waits(self, since: Millis, now: Millis) -> Effects:
+        """A ready task has to wait for the one that has run ``since`` then."""
         if self._pressure_armed:
             return []
         self._pressure_armed = True
         period = self._config.pressure_after_ms
-        return [SetTimer(MEASURE_TIMER, now + period / 2), SetTimer(PRESSURE_TIMER, now + period)]
+        timers = [SetTimer(MEASURE_TIMER, now + period / 2), SetTimer(PRESSURE_TIMER, now + period)]
+        return [SetTimer(HELD_UP_TIMER, now + GATHERING_MS), *timers] if now - since >= period else timers
+
+    def on_held_up(self, runner: Runner, now: Millis) -> Effects:
+        """What has run for long will hardly end soon: executors that are free may have what waits at once.
+
+        Whether new ones are worth it is told when that has been measured.
+        """
+        functions = _waiting(runner)
+        is_over = now - runner.since < self._config.pressure_after_ms
+        if is_over or not functions or self._is_done_sooner(functions, runner, now):
+            return []
+        self._pressed = True
+        return [Send(NODE, Load(len(runner.queue), _running_name(runner), _names(functions)))]
 
     def on_measure(self, now: Millis) -> Effects:
         """Tasks may soon have waited for long: what counts is what is used meanwhile, not what was before.
@@ -126,16 +143,14 @@ class LoadWatch:
         ]
 
     def _report(self, event: Measured, asking: bool, runner: Runner, now: Millis) -> Effects:
-        queue = runner.queue
-        next_ones = islice(queue, AHEAD_MAX)
-        functions = dict.fromkeys(each for task in next_ones for each in _functions(task))
+        queue, functions = runner.queue, _waiting(runner)
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
         self._pressed = True
         running = _running_name(runner)
         computes = event.share > COMPUTING_SHARE or _is_loading_alone(event)
         worth = self._worth(runner, now)
-        names = list(dict.fromkeys(name for name, _ in functions))
+        names = _names(functions)
         load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
         alike = names == [running] and not (event.calling or event.looking)
         places = event.places if alike else None
@@ -145,6 +160,10 @@ class LoadWatch:
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
         self._load_ms.update(dict.fromkeys(_functions(task), load_ms))
+
+    def is_quick_to_load(self, task: Task) -> bool:
+        """Whether none of its functions has taken long to load."""
+        return not self._load_ms or self._load_ms.keys().isdisjoint(_functions(task))
 
     def _is_done_sooner(self, functions: Iterable[tuple[str, int]], runner: Runner, now: Millis) -> bool:
         """Whether all that waits is done here before another executor has loaded these functions."""
@@ -244,6 +263,15 @@ def _functions(task: Task) -> list[tuple[str, int]]:
     assert function is not None, task
     members = function.members if isinstance(function, Fused) else [function]
     return [(each.name, each.version) for each in members]
+
+
+def _waiting(runner: Runner) -> dict[tuple[str, int], None]:
+    """Those of the next tasks in the queue."""
+    return dict.fromkeys(each for task in islice(runner.queue, AHEAD_MAX) for each in _functions(task))
+
+
+def _names(functions: Iterable[tuple[str, int]]) -> list[str]:
+    return list(dict.fromkeys(name for name, _ in functions))
 
 
 def _running_name(runner: Runner) -> str:

@@ -73,7 +73,7 @@ class Runner:
         task.state = "queued"
         task.ready_at = now
         self.queue.append(task)
-        return self._load.waits(now) if self.running else self.run_next(now)
+        return self._load.waits(self.since, now) if self.running else self.run_next(now)
 
     def start(self, task: Task, now: Millis) -> Effects:
         """The same of one that is no MULTIEXEC task: mostly it runs at once."""
@@ -90,7 +90,7 @@ class Runner:
             return []
         self.queue.extend(tasks)
         effects = [] if self.running else self.run_next(now)
-        return effects + self._load.waits(now) if self.queue.count else effects
+        return effects + self._load.waits(self.since, now) if self.queue.count else effects
 
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""
@@ -172,7 +172,7 @@ class Runner:
         for task in wanted:
             task.state = "queued"
         self.queue.restore(wanted)
-        return self._load.waits(now)
+        return self._load.waits(self.since, now)
 
     def give_away(self, places_max: int) -> list[Task]:
         """Take up to so many tasks out of the queue, to go elsewhere.
