@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import signal
 import time
 
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime.shell import background
-from tests.processes.watching import eventually, runtime
+from tests.processes.watching import Script, eventually, runtime
 
 pytestmark = pytest.mark.usefixtures("alone")
 
@@ -21,6 +22,7 @@ HOURS_MS = 1e7
 def unattended(monkeypatch):
     """No background thread steps in by itself."""
     monkeypatch.setattr(background, "AWAY_MS", HOURS_MS)
+    monkeypatch.setattr(background, "HURRIED_TURNS", 10**9)  # however slow this machine is
 
 
 def are_ready(client, count):
@@ -43,8 +45,74 @@ def test_what_a_function_calls_does_not_wait_behind_it(policy):
         assert own not in others
 
 
-def test_who_asks_whether_a_call_is_done_reads_its_result(unattended):
+def test_who_asks_whether_a_call_is_done_reads_its_result(unattended, monkeypatch):
+    monkeypatch.setattr(background, "HURRIED_MS", HOURS_MS)
     with cb.up(executors=1):
         slow = cb.function(lambda seconds: time.sleep(seconds), name="slow")
         slow(0).get(LIMIT)
         eventually(slow(0.01).done)
+
+
+def calm_down(client):
+    """What has hurried the background thread so far does so no more."""
+    client._shell.loop._background._hurried = 0
+    client._shell.wait(lambda: False, 0.02)
+
+
+@pytest.mark.parametrize("waits_for", ["a placement", "a placement of many", "another call", "the socket"])
+def test_a_call_begins_while_the_notebook_does_something_else(unattended, tmp_path, waits_for):
+    done = tmp_path / "done"
+    with cb.up(executors=1) as client:
+        touch = cb.function(lambda path, *_: path and path.touch(), name="touch")
+        later = cb.function(lambda x: time.sleep(0.01) or x, name="later")
+        if "placement" not in waits_for:
+            touch(later(None)).get(LIMIT)
+        calm_down(client)
+        if waits_for == "a placement":
+            touch(done)
+        elif waits_for == "a placement of many":
+            touch.map([None, done])
+        elif waits_for == "another call":
+            touch(later(done))
+        else:
+            pid = client.status().executors[0].pid
+            os.kill(pid, signal.SIGSTOP)
+            for path in [None] * 6 + [done]:
+                touch(path, bytes(100_000))
+            os.kill(pid, signal.SIGCONT)
+        eventually(done.exists)
+
+
+def test_a_function_that_reads_a_key_again_and_again_hears_of_its_change(tmp_path, monkeypatch):
+    (tmp_path / "unattended.py").write_text(f"import {background.__name__} as it; it.AWAY_MS = {HOURS_MS}")
+    monkeypatch.syspath_prepend(tmp_path)
+    with cb.up(executors=1, preload=["unattended"]):
+
+        @cb.function
+        def watch(cloudburst):
+            while (found := cloudburst.get("watched")) == "old":
+                print(found)
+                time.sleep(0.001)
+            return found
+
+        cb.put("watched", "old")
+        future = watch()
+        eventually(lambda: future.stdout.count("old") > 1)
+        cb.put("watched", "new")
+        assert future.get(LIMIT) == "new"
+
+
+def test_clients_that_make_one_call_at_a_time_come_to_use_several_executors():
+    with runtime(executors_min=2, executors_max=2, pressure_after_ms=HOURS_MS) as client:
+        eventually(lambda: are_ready(client, 2))
+        where = client.function(lambda: time.sleep(0.005) or os.getpid(), name="where")
+        first = where().get(LIMIT)
+        other = f"""
+            import cloudburst_nb as cb
+            where = cb.connect({client.address!r}).get_function("where")
+            while where().get() == {first}:
+                pass
+            cb.put("moved", True)
+        """
+        with Script(other):
+            eventually(lambda: where().get(LIMIT) != first or client.get("moved", False))

@@ -42,6 +42,8 @@ class UserLibrary:
         Carries out an operation of ``(kind, arguments)`` and returns its result: blocks user code.
     pump
         Serves the executor's sockets until a condition holds, or for some seconds.
+    freshen
+        Lets the cache take what the stores have told it, if that is due.
 
     Examples
     --------
@@ -58,10 +60,12 @@ class UserLibrary:
         core: ExecutorCore,
         perform: Callable[[str, tuple[Any, ...]], Any],
         pump: Callable[[Callable[[], bool], float | None], bool],
+        freshen: Callable[[], None] = lambda: None,
     ) -> None:
         self._core = core
         self._perform = perform
         self._pump = pump
+        self._freshen = freshen
         self._task: Task | None = None
 
     def _for(self, task: Task) -> UserLibrary:
@@ -104,6 +108,7 @@ class UserLibrary:
         ConsistencyError
             If the version that the call must read is no longer kept anywhere.
         """
+        self._freshen()
         show = self._reveal_all if siblings else self._reveal
         if type(key) is str or isinstance(key, Text) or not isinstance(key, Iterable):
             return show(self._lookup_one(key), deserialize, key)

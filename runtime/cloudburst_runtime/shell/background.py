@@ -7,12 +7,35 @@ process has no wake-ups but its timers'. The foreground only counts its visits, 
 
 from __future__ import annotations
 
+import contextlib
 import threading
 from collections import deque
 from collections.abc import Callable
 
 AWAY_MS = 25.0
 """How long the foreground is away before the background thread reads in its place."""
+
+HURRIED_MS, HURRIED_TURNS = 2.0, 25
+"""The same, for so many turns, when work is left that goes on only if somebody reads. To look so often at all
+times would slow a foreground down that makes call after call."""
+
+
+class Bell:
+    """Wakes one thread. Unlike an event's, its methods may be cut by a finalizer that calls them."""
+
+    def __init__(self) -> None:
+        self._silent = threading.Lock()
+        self._silent.acquire()
+
+    def ring(self) -> None:
+        """End the wait that goes on, or else the next."""
+        if self._silent.locked():
+            with contextlib.suppress(RuntimeError):  # another thread was faster
+                self._silent.release()
+
+    def wait(self, timeout: float = -1) -> bool:
+        """Whether it has rung within so many seconds."""
+        return self._silent.acquire(timeout=timeout)
 
 
 class Background:
@@ -38,9 +61,10 @@ class Background:
     def __init__(self, callbacks: deque[Callable[[], None]]) -> None:
         self.visits = 0
         self.attended = self.dormant = False
-        self.bell = threading.Event()
+        self.bell = Bell()
         self._callbacks = callbacks
         self._eager = self._stopped = False
+        self._hurried = 0
         self._thread: threading.Thread | None = None
 
     def start(self, name: str, read: Callable[[], None]) -> None:
@@ -49,14 +73,21 @@ class Background:
         self._thread.start()
 
     def nudge(self) -> None:
-        """Have it read at once."""
-        self._eager = True
-        self.bell.set()
+        """Have it read at once, and soon again should the foreground come between."""
+        self._eager, self._hurried = True, HURRIED_TURNS
+        self.bell.ring()
+
+    def hurry(self) -> None:
+        """Have it read soon, unless the foreground does."""
+        was, self._hurried = self._hurried, HURRIED_TURNS
+        if not was:
+            self.visits += 1  # the foreground is here just now
+            self.bell.ring()
 
     def stop(self) -> None:
         """End the thread, and wait for that."""
         self._stopped = True
-        self.bell.set()
+        self.bell.ring()
         if self._thread is not None and self._thread is not threading.current_thread():
             self._thread.join(timeout=5)
 
@@ -69,22 +100,25 @@ class Background:
             elif self._is_away():
                 read()
 
+    def _turn_seconds(self) -> float:
+        if not self._hurried:
+            return AWAY_MS / 1000
+        self._hurried -= 1
+        return HURRIED_MS / 1000
+
     def _doze(self) -> None:
         """The foreground reads. Look again in a while; if nothing happened at all, sleep until it leaves."""
         visits = self.visits
-        if not self.bell.wait(AWAY_MS / 1000) and self.attended and self.visits == visits:
+        if not self.bell.wait(self._turn_seconds()) and self.attended and self.visits == visits:
             self.dormant = True
             if self.attended and self.visits == visits and not self._callbacks:
                 self.bell.wait()
             self.dormant = False
-        self.bell.clear()
 
     def _is_away(self) -> bool:
         """True once the foreground has been outside for a while, or somebody is eager."""
         visits = self.visits
-        if not self._eager:
-            self.bell.wait(AWAY_MS / 1000)
-        self.bell.clear()
+        self.bell.wait(0 if self._eager else self._turn_seconds())
         away = not self.attended and not self._stopped and (self._eager or self.visits == visits)
         self._eager = False
         return away

@@ -221,6 +221,8 @@ class ClientShell:
                 if self._company.calls:
                     self._submit_company()  # they were first
                 self.loop.post(Submit(call))
+                if call.header is None:  # it waits for its placement, or for another call
+                    self.loop.hurry()
         except BaseException:
             self._give_up([call])
             raise
@@ -238,6 +240,8 @@ class ClientShell:
         except BaseException:
             self._give_up(calls)
             raise
+        if self.core.leases.placing:
+            self.loop.hurry()
         self._look(now_ms())
 
     def _submit_company(self) -> None:

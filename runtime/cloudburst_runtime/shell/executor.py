@@ -15,6 +15,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from time import monotonic
 from typing import Any, NoReturn, TypeVar
 
 from cloudburst_runtime import inplace, messages
@@ -55,6 +56,7 @@ from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
+from cloudburst_runtime.shell.background import AWAY_MS
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.shell.holding import HOLDING
@@ -80,6 +82,9 @@ take: Python's own default is five times that."""
 LOOK_MS = 1.0
 """How often an executor that runs one queued task after the other looks for messages. It would leave that to
 the background thread, and the two would take turns with the interpreter."""
+
+FRESH_MS = 0.25
+"""How often it does so for a function that reads keys again and again, and may wait for one to change."""
 
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
@@ -111,7 +116,7 @@ class ExecutorProcess:
         inplace.home, inplace.executor = directory, name
         self.streams = Streams(config.printed_bytes_max)
         seeds = None if config.seed is None else Seeds(config.seed)
-        served = (self.core, self._perform, self._pump)
+        served = (self.core, self._perform, self._pump, self._freshen)
         library, witnessing = UserLibrary(*served), WitnessLibrary(*served)
         self.sandbox = Sandbox(
             library, self.streams, seeds, witnessing, self._dropped, self._share, self._soon
@@ -130,7 +135,7 @@ class ExecutorProcess:
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
         self._shown_for: TaskId | None = None
-        self._reported_at = 0.0
+        self._reported_at = self._fresh_until = 0.0
         self._main = threading.get_ident()
         carry: dict[type, Callable[[Any], None]] = {
             Execute: lambda effect: self.todo.append(effect.tasks),
@@ -374,6 +379,21 @@ class ExecutorProcess:
         if not self.sandbox.tasks:
             raise RuntimeError(AFTERWARDS)
         return self.sandbox.tasks[0]
+
+    def _freshen(self) -> None:
+        """User code is about to read the cache: the background thread would bring it news only late."""
+        now = monotonic() * 1000.0
+        if now > self._fresh_until and now > self.loop.read_at + FRESH_MS:
+            self._fresh_until = now + FRESH_MS  # another thread may be the one that reads
+            tasks = self.sandbox.tasks
+            if tasks and not (self.sandbox.forked or self.loop.amid()):
+                self._outside(lambda task: self._stand_in(now), tasks[0])
+
+    def _stand_in(self, now: Millis) -> None:
+        """Do once what the background thread does, which stays away from a thread that looks."""
+        self.loop.glance()
+        if now > self.core.runner.since + AWAY_MS:
+            self._report_if_due()
 
     def _pump(self, done: Callable[[], bool], timeout: float | None) -> bool:
         task = self._asking()

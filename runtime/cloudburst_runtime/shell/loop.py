@@ -118,6 +118,7 @@ class Loop:
         self._reads = False
         self._unwanted = False
         self._background = Background(self.afterwards)
+        hub.on_backlog = self._background.hurry
         self.interrupts = interrupts
         self.watched = 0
         """How many event loops sleep until the hub's descriptor is readable: then no message may come another
@@ -209,7 +210,7 @@ class Loop:
     def settle(self) -> None:
         """After a transition: have callbacks called, and an interrupt raised that came meanwhile."""
         if self.afterwards:
-            self._background.bell.set()
+            self._background.bell.ring()
         if self.interrupts is not None and self.interrupts.pending:
             self.interrupts.settle()
 
@@ -311,7 +312,7 @@ class Loop:
             self.read_at = now_ms()
             self._handle(ready, self.read_at)
         if self.afterwards:
-            self._background.bell.set()
+            self._background.bell.ring()
 
     def _handle(self, ready: list[tuple[int, int]], now: float) -> None:
         """Read what is ready, and handle that and the timers that are due; the lock is held."""
@@ -393,7 +394,7 @@ class Loop:
                 background.visits += 1
                 background.attended = False
                 if background.dormant:
-                    background.bell.set()
+                    background.bell.ring()
                 self._reader = 0
                 self._role.release()
                 if self._waiters:
@@ -512,6 +513,10 @@ class Loop:
     def nudge(self) -> None:
         """Have the background thread read at once: somebody waits for a callback, not in `wait`."""
         self._background.nudge()
+
+    def hurry(self) -> None:
+        """Have it read soon, should nobody wait: something is to be sent once an answer has come."""
+        self._background.hurry()
 
     def _stand_in(self) -> None:
         """Take the role for as long as the foreground is away."""

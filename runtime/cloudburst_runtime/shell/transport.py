@@ -88,6 +88,8 @@ class Hub:
         """Which of the writes that a peer has left need be taken."""
         self.in_order: Callable[[list[Any]], list[Any]] = list
         """In which order to take what several peers have left."""
+        self.on_backlog: Callable[[], None] = lambda: None
+        """Called when a socket has not taken all: the rest leaves only while somebody calls `collect`."""
         self._leaving: dict[PeerName, Connection] = {}
         self._fence = threading.Lock()
 
@@ -330,6 +332,7 @@ class Hub:
             connection.writing = True
             self._poller.want_write(connection.sock.fileno(), True)
             self.wake()
+            self.on_backlog()
 
     # ------------------------------------------------------------ what is left for a store
 
