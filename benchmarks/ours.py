@@ -143,6 +143,39 @@ cb.down()
 
         return timed(lambda: self.same(self.cb.ref(key)).get(), expect=1, before=put)
 
+    def nested(self) -> Probe:
+        def outer(x: int) -> Any:
+            import cloudburst_nb
+
+            return cloudburst_nb.get_function("same")(x).get()
+
+        call = self._function("outer", outer)
+        return timed(lambda: call(1).get(), expect=1)
+
+    def polled(self) -> Probe:
+        def once() -> Any:
+            future = self.same(1)
+            while not future.done():
+                pass
+            return future.get()
+
+        return timed(once, expect=1)
+
+    def turns(self, count: int = 20) -> Probe:
+        """Each of two functions reads a key until the other has written it."""
+
+        def play(cloudburst: Any, key: str, first: int) -> None:
+            for turn in range(first, count, 2):
+                while (cloudburst.get(key) or 0) != turn:
+                    time.sleep(1e-4)
+                cloudburst.put(key, turn + 1)
+
+        def once() -> None:
+            key, player = f"turn{next(self._names)}", self._function("play", play)
+            self.cb.gather([player(key, 0), player(key, 1)])
+
+        return timed(once, each=count)
+
     def stage(self, name: str, making: str, *args: Any) -> Probe:
         """What one stage takes of the calls that a method makes; the runtime must be traced."""
         return self._stage(name, (making, args), lambda: partial(_stages_of, getattr(self, making)(*args)))

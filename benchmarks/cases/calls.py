@@ -21,5 +21,8 @@ def calls(effort: Effort) -> list[Case]:
         Case(GROUP, BESIDE_ZMQ, "noop", limit=("zmq_ping_pong", ()), peers=False),
         Case(GROUP, "a notebook's dataclass there and back", "noop_with_dataclass", **limit),
         Case(GROUP, "a call with a reference to a new key", "noop_with_new_key", peers=False, **limit),
+        Case(GROUP, "a function that calls another and waits", "nested", peers=False, **limit),
+        Case(GROUP, "a no-op whose caller asks `done()` until it is", "polled", peers=False, **limit),
+        Case(GROUP, "two functions that take turns by a key, each turn", "turns", peers=False, **limit),
         Case(GROUP, "shared counter, one increment", "counter", **limit),
     ]
