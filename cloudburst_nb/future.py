@@ -259,7 +259,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             self._value = None
 
     def done(self) -> bool:
-        """Whether there is an outcome: it looks at what has arrived, and does not wait.
+        """Whether there is an outcome: it sends what is to be sent, reads what has come, and does not wait.
 
         Examples
         --------

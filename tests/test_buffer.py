@@ -13,9 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.shell import lines
-from cloudburst_runtime.shell.buffer import BUFFER_BYTES, DUE_BYTES, FRAMES_MAX, UNUSED_BYTES, WriteBuffer
+from cloudburst_runtime.shell.buffer import BUFFER_BYTES, DUE_BYTES, FRAMES_MAX, HEAD_BYTES, WriteBuffer
 
-ROOM = BUFFER_BYTES - UNUSED_BYTES
+ROOM = BUFFER_BYTES - HEAD_BYTES
 ROUNDS = 300
 SECONDS_MAX = 120.0
 number = struct.Struct("<Q")

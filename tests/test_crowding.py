@@ -6,7 +6,7 @@ from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer, Timer
-from cloudburst_runtime.executor.crowding import MEETINGS_MAX
+from cloudburst_runtime.executor.crowding import MEETINGS_MAX, REMEMBERED_MS
 from cloudburst_runtime.executor.load import GATHERING_MS, HELD_UP_TIMER
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.messages import Args, Call, Crowded, DagNode, Header, Lease, Load, Plan
@@ -40,6 +40,11 @@ def test_who_waits_is_told_however_short_its_own_calls_are():
     assert told([("c1", 0.01), ("c2", 5.0), ("c1", 0.01)] * MEETINGS_MAX) == ["c1"]
 
 
+def test_clients_that_meet_only_now_and_then_are_not_told():
+    meeting = [("c1", 5.0), ("c2", 0.01)]
+    assert not told([*meeting, ("c1", 0.01), *[("c1", REMEMBERED_MS / 4)] * 5] * 10)
+
+
 def test_nobody_is_told_who_would_gain_nothing():
     in_turn = [("c1", 5.0), ("c2", 5.0)] * 10
     assert not told([("c1", 5.0)] * 20)
@@ -56,6 +61,31 @@ def test_a_client_goes_on_to_the_next_executor_once_and_for_that_plan_alone(numb
     for _ in range(2):
         leases.on_crowded(Crowded("e1", number), 0.0)
     assert [*held.lease.placement, held.fusing.fused.nearest] == [order] * 3
+
+
+def order_of(leases, refs, places, policy="locality"):
+    plan = Plan(7, "f", [DagNode("f")], [1], [])
+    return leases.accept(("function", "f", None, refs), Lease(plan, [places], policy)).lease.placement[0]
+
+
+@pytest.mark.parametrize("within", ["", "e2"])
+def test_calls_with_new_keys_go_where_the_others_go_and_soon_do_not_ask(within):
+    leases = Leases()
+    leases.within = within
+    usual = order_of(leases, (), ["e1", "e2", "e3"])
+    leases.on_crowded(Crowded("e1", 7), 0.0)
+    assert usual[0] != "e1"
+    for key in "abcdefgh":
+        assert order_of(leases, (key,), ["e1", "e2", "e3"]) == usual
+    assert leases.usual("function", "f").unasked
+    assert order_of(leases, ("cached",), ["e1", "e3", "e2"])[:2] == ["e1", "e3"]
+
+
+def test_other_policies_keep_their_order():
+    leases = Leases()
+    order = order_of(leases, (), ["e1", "e2"], "round-robin")
+    leases.on_crowded(Crowded("e1", 7), 0.0)
+    assert order == ["e1", "e2"]
 
 
 # ---------------------------------------------------------------- behind a long call

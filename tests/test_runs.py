@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from cloudburst_runtime.messages import Runs
 from cloudburst_runtime.runs import (
     NOTED_MAX,
+    NOTED_TOGETHER_MAX,
     PAUSE_MS,
     PERIOD_MS,
-    TOGETHER_MAX,
     UNITS,
     Counter,
     add,
@@ -63,16 +63,16 @@ def test_each_run_is_counted_in_its_class(run_ms: list[float]) -> None:
 
 def test_runs_count_the_same_however_they_are_noted_and_not_all_are_kept() -> None:
     together, apart, names = Counter(), Counter(), ("f", "g", "f")
-    for turn in range(TOGETHER_MAX + 7):
+    for turn in range(NOTED_TOGETHER_MAX + 7):
         times = [turn / 100, 5.0, 0.001]
         together.note_all(names, times)
         for name, run_ms in zip(names, times, strict=True):
             apart.note(name, run_ms)
-    assert len(together._rounds[names]) < TOGETHER_MAX
+    assert len(together._rounds[names]) < NOTED_TOGETHER_MAX
     assert len(apart._times["f"]) < NOTED_MAX
     told = together.take(0.0)
     assert told == apart.take(0.0)
-    assert told[1] == Runs("g", TOGETHER_MAX + 7, 0, {klass(5.0): TOGETHER_MAX + 7})
+    assert told[1] == Runs("g", NOTED_TOGETHER_MAX + 7, 0, {klass(5.0): NOTED_TOGETHER_MAX + 7})
 
 
 def test_it_is_told_after_a_pause_or_while_calls_go_on_once_a_period() -> None:

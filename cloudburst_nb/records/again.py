@@ -95,7 +95,7 @@ def _nothing(future: CloudburstFuture, node: str | None, functions: list[str], p
         return f"{node!r} has no result in this call of {future._target!r}; there is {', '.join(functions)}"
     if functions:
         return f"{future._target!r} has no function {node!r}; it has {', '.join(functions)}"
-    state = "has not ended yet" if not future.done() else "ended before it ran"
+    state = "has not ended yet" if not future._is_done() else "ended before it ran"
     return f"the call of {future._target!r} {state}: there is nothing to run again"
 
 

@@ -18,7 +18,7 @@ PAUSE_MS: Millis = 50.0
 """And when there was no call for as long as this."""
 NOTED_MAX = 512
 """So many runs of a function are noted before they are added up …"""
-TOGETHER_MAX = 8_192
+NOTED_TOGETHER_MAX = 8_192
 """… and so many of those that run together, however many these are."""
 UNITS = 10_000
 """Of a millisecond: what is shorter than one has a class of its own."""
@@ -120,7 +120,7 @@ class Counter:
         """Each of these has, which often run together."""
         times = self._rounds[names]
         times += run_ms
-        if len(times) >= TOGETHER_MAX:
+        if len(times) >= NOTED_TOGETHER_MAX:
             self._add_up(names, self._rounds.pop(names))
 
     def note_failure(self, name: str) -> None:

@@ -176,7 +176,7 @@ def test_a_result_outlives_the_executor_that_gave_it(client):
         return os.getpid(), np.arange(MILLION)
 
     futures = [give() for _ in range(4)]
-    eventually(lambda: all(future.done() for future in futures))
+    eventually(lambda: all(future._is_done() for future in futures))
     pid, _ = futures[0].get(LIMIT)
     os.kill(pid, signal.SIGKILL)
     for future in futures:

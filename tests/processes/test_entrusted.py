@@ -59,7 +59,7 @@ def test_whoever_hears_of_a_write_finds_it(curious: Client, tmp_path: Path) -> N
 
     future = tell(500)
     with told.open("rb", 0) as theirs, seen.open("r+b", 0) as mine:
-        while not future.done():
+        while not future._is_done():  # `done` would read what `get` is to notice
             number = int.from_bytes(os.pread(theirs.fileno(), 8, 0))
             assert not number or cb.get("entrusted/told") >= number
             os.pwrite(mine.fileno(), number.to_bytes(8), 0)

@@ -189,7 +189,7 @@ def test_a_late_step_of_such_a_chain_is_cancelled(alone):
         for _ in range(3):
             assert [chain(0).get(timeout=60) for _ in range(50)] == [0] * 50
             future = chain(600)
-            eventually(lambda future=future: not future.done() and future.stdout)
+            eventually(lambda future=future: not future._is_done() and future.stdout)
             future.cancel()
             with pytest.raises(cb.errors.CallCancelled):
                 future.get(timeout=60)

@@ -294,7 +294,7 @@ def test_a_client_finds_what_others_have_written_before_it_reads(client, tmp_pat
     cb.put("told", 0)
     future, reads, held = tell(300), 0, 0
     with told.open("rb", 0) as theirs, seen.open("r+b", 0) as mine:
-        while not future.done():
+        while not future._is_done():  # `done` would read what `get` is to notice
             number = int.from_bytes(os.pread(theirs.fileno(), 8, 0))
             held += client._shell.core.held(["told"]) is not None
             assert cb.get("told") >= number

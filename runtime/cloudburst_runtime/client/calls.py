@@ -78,6 +78,8 @@ class Held(msgspec.Struct):
     """How many were so short that an executor may run more than one before it tells of them; as far."""
     warmth: Warmth | None = None
     """Of a function that takes long to load: who has it."""
+    granted: list[list[PeerName]] = []
+    """The placement as the scheduler gave it: a client may have an order of its own."""
     alike: int = 0
     """How many leases in a row for calls with references were as this one, which calls without go by."""
     unasked: int = 0

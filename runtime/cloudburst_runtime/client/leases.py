@@ -143,10 +143,9 @@ class Leases:
         """Hold a lease, also for calls that have begun with its plan; None if a revocation overtook it."""
         if self._void(lease):
             return None
-        if self.within:
-            placement = [apart_from(self.within, places, bool(key[3])) for places in lease.placement]
-            lease = replace(lease, placement=placement)
-        held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(lease)
+        own = replace(lease, placement=self._arranged(key, lease.placement))
+        held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(own)
+        held.granted = lease.placement
         held.warmth = self._warmth.get(lease.plan.number)
         if key[3]:
             _compare(lease, self.held.setdefault(_without_references(key), held))
@@ -155,6 +154,13 @@ class Leases:
             if len(self._referring) > REFERRING_MAX:
                 self.held.pop(self._referring.popitem(last=False)[0], None)
         return held
+
+    def _arranged(self, key: LeaseKey, granted: list[list[PeerName]]) -> list[list[PeerName]]:
+        """A copy of a placement, in this client's order; where references change nothing, in the usual."""
+        plain = self.held.get(_without_references(key))
+        if plain is not None and granted == plain.granted:
+            granted = plain.lease.placement
+        return [apart_from(self.within, places, bool(key[3])) for places in granted]
 
     def note_run(self, held: Held, step: Step) -> None:
         """A function has run: if it takes long to load, remember where, also for later leases."""
@@ -247,7 +253,7 @@ def apart_from(own: PeerName, places: list[PeerName], ranked: bool) -> list[Peer
     (['e2'], ['e1'])
     """
     if own not in places or len(places) == 1:
-        return places
+        return places.copy()
     at = places.index(own)
     before, after = places[:at], places[at + 1 :]
     return before + after if ranked else after + before
@@ -261,7 +267,7 @@ def note_unasked(plain: Held) -> None:
 
 def _compare(lease: Lease, plain: Held) -> None:
     """Learn whether it pays to ask where references are, which takes as long as a short call."""
-    plain.alike = plain.alike + 1 if lease.placement == plain.lease.placement else 0
+    plain.alike = plain.alike + 1 if lease.placement == plain.granted else 0
     plain.unasked = ALIKE_MAX - 1 if plain.alike >= ALIKE_MAX else 0
 
 

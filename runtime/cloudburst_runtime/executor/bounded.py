@@ -10,11 +10,11 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 EXCESS_MAX = 64
-"""So many more than it must keep are forgotten at once: hundreds would hold a call up"""
+"""So many more than it must keep are forgotten at once: hundreds would hold a call up."""
 
 
 class BoundedDict(dict[K, V]):
-    """A dict that keeps at least the newest ``entries_min`` entries, and never more than twice as many.
+    """A dict that keeps at least the newest ``entries_min`` entries, and as many more, up to `EXCESS_MAX`.
 
     It forgets in bulk, so that an entry costs no more than in a plain dict; ``forgotten`` is told which.
 

@@ -17,8 +17,8 @@ from cloudburst_runtime.messages import Crowded
 HOLDS_UP_MS = 0.5
 """A run of this length holds others up; and what is ready so soon after it has come meanwhile."""
 
-MEETINGS_MAX = 3
-"""So often clients may meet by chance: elsewhere they lack what is cached here."""
+MEETINGS_MAX, REMEMBERED_MS = 3, 1_000.0
+"""So many meetings, each so soon after the last, are no chance: elsewhere a client lacks what is cached."""
 
 
 class Crowding:
@@ -35,6 +35,7 @@ class Crowding:
         self.holder: PeerName = ""
         self._ended: Millis = 0.0
         self._meetings = 0
+        self._met: Millis = 0.0
 
     def ran(self, task: Task, run_ms: Millis, may_move: bool, now: Millis) -> list[Send]:
         """A task has run; ``may_move``: its like could begin as soon on another executor."""
@@ -43,5 +44,6 @@ class Crowding:
         self.holder, self._ended = client if run_ms >= HOLDS_UP_MS else "", now
         if not has_met or not may_move or task.cancelled:
             return []
-        self._meetings = (self._meetings + 1) % MEETINGS_MAX
+        earlier = self._meetings if now < self._met + REMEMBERED_MS else 0
+        self._meetings, self._met = (earlier + 1) % MEETINGS_MAX, now
         return [] if self._meetings else [Send(client, Crowded(self._name, abs(task.header.plan)))]

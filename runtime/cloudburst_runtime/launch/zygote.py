@@ -2,8 +2,8 @@
 
 A fork of a process that has NumPy takes 6 ms, a new interpreter 223 ms; so this process imports everything
 once and stays single-threaded, which is what makes forking it safe. An import writes to pages all over the
-heap, which are shared no more then; so all of them come before the first fork, but for the user's own, which
-may take long and which the node does without. It is also the parent of all others:
+heap, which are shared no more then; so what node and executors begin with comes before the first fork. The
+user's own modules follow: they may take long, and the node does without. It is the parent of all others:
 it reports each exit, and when its owner is gone (the pipe on its standard input closes, even if the owner
 was killed) it ends them all, with whatever they have started, and removes the runtime's directory.
 """

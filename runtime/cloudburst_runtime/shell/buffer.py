@@ -22,8 +22,8 @@ withdrawn, whether it looks here at all, and the bytes, round and round. What th
 different lines of their processors' caches."""
 BUFFER_BYTES = 262_144
 """Enough for a few of the largest values that do not lie in an arena."""
-UNUSED_BYTES = DATA * WORD
-"""A buffer in which nothing is to be left."""
+HEAD_BYTES = DATA * WORD
+"""Of a buffer that has its words, and no room."""
 
 FRAMES_MAX = 256
 """So many wait at most, however short: whoever asks the store anything waits until it has taken them."""

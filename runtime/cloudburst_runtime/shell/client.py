@@ -469,7 +469,7 @@ class ClientShell:
 
     def _set_alarm(self, due: Millis) -> None:
         if self._alarm is None:
-            from cloudburst_runtime.shell.alarm import Alarm  # ctypes: not everybody sends that much
+            from cloudburst_runtime.shell.alarm import Alarm  # not everybody sends that much
 
             self._alarm = Alarm(self._ring)
         self._alarm.set(due)

@@ -56,7 +56,6 @@ from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
-from cloudburst_runtime.shell.background import AWAY_MS
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.shell.holding import HOLDING
@@ -85,6 +84,9 @@ the background thread, and the two would take turns with the interpreter."""
 
 FRESH_MS = 0.25
 """How often it does so for a function that reads keys again and again, and may wait for one to change."""
+
+UNREPORTED_MS = 25.0
+"""Nobody need be told that a call still runs which has not run for so long."""
 
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
@@ -382,17 +384,17 @@ class ExecutorProcess:
 
     def _freshen(self) -> None:
         """User code is about to read the cache: the background thread would bring it news only late."""
-        now = monotonic() * 1000.0
+        now = monotonic() * 1000.0  # as `now_ms`: a call more would show in each read
         if now > self._fresh_until and now > self.loop.read_at + FRESH_MS:
             self._fresh_until = now + FRESH_MS  # another thread may be the one that reads
             tasks = self.sandbox.tasks
             if tasks and not (self.sandbox.forked or self.loop.amid()):
-                self._outside(lambda task: self._stand_in(now), tasks[0])
+                self._outside(lambda task: self._look_and_report(now), tasks[0])
 
-    def _stand_in(self, now: Millis) -> None:
+    def _look_and_report(self, now: Millis) -> None:
         """Do once what the background thread does, which stays away from a thread that looks."""
         self.loop.glance()
-        if now > self.core.runner.since + AWAY_MS:
+        if now > self.core.runner.since + UNREPORTED_MS:
             self._report_if_due()
 
     def _pump(self, done: Callable[[], bool], timeout: float | None) -> bool:

@@ -1,7 +1,7 @@
 """The C library, for what Python has no function of its own.
 
-Law: one handle for a process and all that it forks. Each further one would be a new class, for which a forked
-process copies a quarter of a megabyte. Not every system has every function: who calls one sees to that.
+Law: calls by this handle let go of the interpreter. It is made before any fork: each handle is a new class,
+for which a forked process copies a quarter of a megabyte. Not every system has every function.
 """
 
 import ctypes

@@ -28,7 +28,7 @@ import sys
 import threading
 import weakref
 
-from cloudburst_runtime.shell.buffer import BUFFER_BYTES, UNUSED_BYTES, WriteBuffer
+from cloudburst_runtime.shell.buffer import BUFFER_BYTES, HEAD_BYTES, WriteBuffer
 from cloudburst_runtime.unnamed import unnamed_file
 
 POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
@@ -43,7 +43,7 @@ ON_PROCESSOR = 2
 WORD = 8
 WAY_WORDS = 2048
 PIECE_BYTES_MAX = (WAY_WORDS - PIECE) * WORD
-BYTES = 2 * WAY_WORDS * WORD + UNUSED_BYTES
+BYTES = 2 * WAY_WORDS * WORD + HEAD_BYTES
 BUFFERED_BYTES = 2 * WAY_WORDS * WORD + BUFFER_BYTES
 """Of a line to a store that takes what is left for it."""
 
