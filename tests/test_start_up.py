@@ -67,3 +67,10 @@ def test_a_notebook_does_not_wait_for_modules_that_it_may_never_need() -> None:
         "cloudburst_runtime.wire",
     }
     assert late.isdisjoint(done.stdout.split())
+
+
+@pytest.mark.processes
+def test_what_an_import_prints_is_not_taken_for_a_refusal(tmp_path: Path) -> None:
+    (tmp_path / "numpy.py").write_text("print('a word of advice', flush=True); raise ImportError")
+    text = "import cloudburst_nb as cb; cb.up(executors=1, state_dir='state'); cb.put('k', 1)"
+    subprocess.run([sys.executable, "-c", text], check=True, cwd=tmp_path)

@@ -81,6 +81,8 @@ class Supervisor:
     def __init__(self, directory: str, owned: bool) -> None:
         self.directory = directory
         self.owned = owned
+        self.starter = os.dup(1)  # whoever started us is to read nothing that an import may print
+        os.dup2(2, 1)
         with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
             config = from_json(file.read())
         if config is None:
@@ -164,7 +166,7 @@ class Supervisor:
 
     def _refuse(self, why: str) -> NoReturn:
         """Tell whoever started us why there will be no runtime."""
-        os.write(1, " ".join(why.split()).encode())
+        os.write(self.starter, " ".join(why.split()).encode())
         sys.exit(why)
 
     def _start_gateway(self) -> None:
@@ -190,8 +192,8 @@ class Supervisor:
     def _report_ready(self) -> None:
         """Tell whoever started us, then let go of the pipe."""
         with contextlib.suppress(OSError):
-            os.write(1, b"ready\n")
-        os.dup2(2, 1)
+            os.write(self.starter, b"ready\n")
+        os.close(self.starter)
 
     def _serve(self) -> None:
         signal.set_wakeup_fd(self.wakeup_w, warn_on_full_buffer=False)
