@@ -83,10 +83,45 @@ def test_a_call_begins_while_the_notebook_does_something_else(unattended, tmp_pa
         eventually(done.exists)
 
 
-def test_a_function_that_reads_a_key_again_and_again_hears_of_its_change(tmp_path, monkeypatch):
-    (tmp_path / "unattended.py").write_text(f"import {background.__name__} as it; it.AWAY_MS = {HOURS_MS}")
+@pytest.fixture
+def unattended_executors(tmp_path, monkeypatch):
+    """What to preload so that executors' background threads do not step in by themselves either."""
+    (tmp_path / "unattended.py").write_text(
+        f"import {background.__name__} as it; it.AWAY_MS = it.HURRIED_TURNS = {HOURS_MS}"
+    )
     monkeypatch.syspath_prepend(tmp_path)
-    with cb.up(executors=1, preload=["unattended"]):
+    return ["unattended"]
+
+
+def test_a_slow_step_does_not_keep_one_beside_it_from_reading(unattended_executors, tmp_path):
+    began, read = tmp_path / "began", tmp_path / "read"
+
+    def slow():
+        began.touch()
+        while not read.exists():
+            time.sleep(0.001)
+
+    def reads(cloudburst):
+        while not began.exists():
+            time.sleep(0.001)
+        found = cloudburst.get("agreed")
+        read.touch()
+        return found
+
+    with cb.up(executors=(2, 2), preload=unattended_executors) as client:
+        eventually(lambda: are_ready(client, 2))
+        cb.put("agreed", 1)
+        cb.gather(
+            cb.function(lambda seconds: time.sleep(seconds), name="earlier").map([0.05, 0.05]), timeout=LIMIT
+        )
+        both = cb.dag(
+            "both", [cb.function(slow), cb.function(reads)] >> cb.function(lambda _, x: x, name="last")
+        )
+        assert both(consistency="atomic").get(LIMIT) == 1
+
+
+def test_a_function_that_reads_a_key_again_and_again_hears_of_its_change(unattended_executors):
+    with cb.up(executors=1, preload=unattended_executors):
 
         @cb.function
         def watch(cloudburst):

@@ -12,6 +12,7 @@ import itertools
 import os
 import random
 import threading
+import time
 import uuid
 import warnings
 import weakref
@@ -55,6 +56,7 @@ from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.names import SCHEME
+from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import reach
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.values import Value
@@ -149,6 +151,7 @@ class ClientShell:
         }
         self._interrupts = Interrupts(mark)
         self.loop = Loop(self.core, self.hub, carry, interrupts=self._interrupts)
+        self._polling = Polling(self.loop, POLL_MS, lambda: time.sleep(0))
         self._leaving = Leaving(self.loop, self.core.requests.store.own)
         self._interrupts.amid = self.loop.amid
         self.loop.before_waiting = self._before_waiting
@@ -278,8 +281,8 @@ class ClientShell:
     def poll(self) -> None:
         """Read what has come, for somebody who asks and does not wait. The background thread would do so
         only after a while, and when that one lets go of the interpreter."""
-        if not self.closed_because and now_ms() > self.loop.read_at + POLL_MS:
-            self.loop.glance()
+        if not self.closed_because and self._polling.is_due(now := now_ms()):
+            self._polling.look(now)
 
     def _before_waiting(self) -> None:
         """Whoever waits, or looks for results, does not let calls wait for company."""

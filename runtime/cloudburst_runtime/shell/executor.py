@@ -56,12 +56,14 @@ from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
+from cloudburst_runtime.shell.background import HURRIED_MS
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
+from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
@@ -137,7 +139,7 @@ class ExecutorProcess:
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
         self._shown_for: TaskId | None = None
-        self._reported_at = self._fresh_until = 0.0
+        self._reported_at = 0.0
         self._main = threading.get_ident()
         carry: dict[type, Callable[[Any], None]] = {
             Execute: lambda effect: self.todo.append(effect.tasks),
@@ -153,6 +155,7 @@ class ExecutorProcess:
         self.interrupts = interrupts.Interrupts()
         self.loop = Loop(self.core, self.hub, carry, self._report, self.interrupts)
         self.interrupts.amid = self.loop.amid
+        self._polling = Polling(self.loop, FRESH_MS)
         self._leaving = Leaving(self.loop, self.core.cache.own)
         self._alarm = Alarm(self.loop.fire_due)
         self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
@@ -197,8 +200,11 @@ class ExecutorProcess:
         if len(tasks) > 1 and not tasks[0].batching:
             self._run_row(tasks)
             return
-        outcomes = self.sandbox.run(tasks)
         task = tasks[0]
+        session = task.header.session
+        if session is not None and session.home and self.core.runner.mean_run_ms > HURRIED_MS:
+            self.loop.hurry()  # steps beside this one may ask here which version they are to read
+        outcomes = self.sandbox.run(tasks)
         if len(tasks) > 1 or not task.prompt_for:
             self.loop.post(Ran(tasks, outcomes))
         elif task.plain or not self.core.hands_on(task, outcomes[0]):
@@ -385,15 +391,14 @@ class ExecutorProcess:
     def _freshen(self) -> None:
         """User code is about to read the cache: the background thread would bring it news only late."""
         now = monotonic() * 1000.0  # as `now_ms`: a call more would show in each read
-        if now > self._fresh_until and now > self.loop.read_at + FRESH_MS:
-            self._fresh_until = now + FRESH_MS  # another thread may be the one that reads
+        if now > self._polling.due and self._polling.is_due(now):
             tasks = self.sandbox.tasks
             if tasks and not (self.sandbox.forked or self.loop.amid()):
                 self._outside(lambda task: self._look_and_report(now), tasks[0])
 
     def _look_and_report(self, now: Millis) -> None:
-        """Do once what the background thread does, which stays away from a thread that looks."""
-        self.loop.glance()
+        """Do once what the background thread does, which seldom gets its turn between many looks."""
+        self._polling.look(now)
         if now > self.core.runner.since + UNREPORTED_MS:
             self._report_if_due()
 

@@ -426,25 +426,31 @@ class Loop:
                 self.hub.wake()  # the other wait goes on, and does not know what has been read here
 
     def glance(self, eager: bool = False) -> None:
-        """Handle what is there, unless another thread is about to.
+        """Handle what is there, as one who will soon do so again: the background thread need not.
 
         It does not sleep; ``eager``, it may spin (`shell.spinning`).
         """
+        if self.look(eager):
+            self._refused = 0
+            self._background.visits += 1
+        else:
+            self._refuse()
+
+    def look(self, eager: bool = False) -> bool:
+        """Handle what is there, unless this thread is amid that; False if another one is about to."""
         thread = threading.get_ident()
         if self.amid() or self._reader == thread:
-            return
+            return True
         guard = self._guard()
         try:
             if not self._role.acquire(False):
-                self._refuse()
-                return
+                return False
             try:
-                self._refused = 0
-                self._background.visits += 1
                 self._reader = thread
                 self._step(0.0, eager=eager)
                 if self._waiters:
                     self._release_finished()
+                return True
             finally:
                 self._reader = 0
                 self._role.release()
@@ -515,7 +521,7 @@ class Loop:
         self._background.nudge()
 
     def hurry(self) -> None:
-        """Have it read soon, should nobody wait: something is to be sent once an answer has come."""
+        """Have it read soon, should nobody wait: there is work that goes on only then."""
         self._background.hurry()
 
     def _stand_in(self) -> None:
