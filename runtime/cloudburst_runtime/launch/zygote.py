@@ -51,8 +51,8 @@ from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
 
 OWNER = "owner"
-PRELOADED = ("numpy",)
-"""What executors have besides the runtime's own modules, whether the user asks for it or not."""
+PRELOADED = ("numpy", "array")
+"""What executors have besides our own modules; sockets need the second to pass descriptors on."""
 FOR_STORES = ("cloudburst_runtime.shell.store", "cloudburst_runtime.anna.steward")
 """With all that is needed where there are several …"""
 FOR_STATE = (
