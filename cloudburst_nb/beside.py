@@ -197,10 +197,9 @@ def _roots() -> list[str]:
 
 @functools.cache
 def _libraries() -> list[str]:
-    import sysconfig  # with the first function, not with the notebook's import
-
-    paths = [sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")]
-    return [os.path.join(path, "") for path in dict.fromkeys([*paths, *site.getsitepackages()]) if path]
+    """The standard library, and where packages are installed: `sysconfig` takes 250 KB to say the same."""
+    paths = [os.path.dirname(functools.__file__), *site.getsitepackages()]
+    return [os.path.join(path, "") for path in paths]
 
 
 def _installed() -> list[str]:

@@ -16,7 +16,7 @@ from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.messages import Enlisted, Estate, Get, GetReply, Put
 from cloudburst_runtime.shell.disks import open_state, take_over
 from cloudburst_runtime.shell.far_disk import FarDisk
-from cloudburst_runtime.shell.pages import DATA_NAME
+from cloudburst_runtime.shell.names import DATA_NAME
 from cloudburst_runtime.shell.storage import claim
 
 KEYS = [f"key/{number}" for number in range(50)]

@@ -17,7 +17,7 @@ from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW, Max, SetLattice
 from cloudburst_runtime.messages import Met
 from cloudburst_runtime.shell.disks import open_state, take_over
-from cloudburst_runtime.shell.pages import DATA_NAME
+from cloudburst_runtime.shell.names import DATA_NAME
 from cloudburst_runtime.values import encode
 from tests.full_disks import no_room_for_bytes
 

@@ -76,7 +76,8 @@ class Whereabouts:
                 os.environ[name] = OWN_ENVIRONMENT[name]
             else:
                 os.environ.pop(name, None)
-        os.environ.update(environ)
+        for name, value in environ.items():  # `update` asks all classes of mappings: their pages are copied
+            os.environ[name] = value
         self._lent = environ.keys()
 
     def hear_of_moves(self) -> None:

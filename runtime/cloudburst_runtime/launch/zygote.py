@@ -133,6 +133,7 @@ class Supervisor:
         may_refuse = config.state_dir or config.listen
         if not may_refuse:
             self._report_ready()
+        gc.collect()  # what follows is to have the memory of what imports have thrown away
         sys.meta_path[:0] = (figures.StandIn, workers.Finder)  # theirs may be among what is to be imported
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))

@@ -23,7 +23,7 @@ from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.shell import memory
-from cloudburst_runtime.shell.pages import DATA_NAME
+from cloudburst_runtime.shell.names import DATA_NAME
 
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered

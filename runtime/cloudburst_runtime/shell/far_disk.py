@@ -21,7 +21,7 @@ from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.messages import Enlisted, Papers
 from cloudburst_runtime.shell.disks import FAR_NAME, Disk, open_state, remove_state, within_memory
-from cloudburst_runtime.shell.pages import DATA_NAME
+from cloudburst_runtime.shell.names import DATA_NAME
 from cloudburst_runtime.shell.storage import ASIDE_PREFIX, claim
 
 REMOVALS_MAX = 10_000

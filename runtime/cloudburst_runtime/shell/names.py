@@ -5,5 +5,8 @@ LOCK_NAME = "lock"
 CONFIG_NAME = "config.json"
 MARKS_NAME = "marks"
 
+DATA_NAME = "data.mdb"
+"""What LMDB calls its file, in the directory of a store."""
+
 SCHEME = "unix:"
 """Before the directory: the address of a runtime on this host."""

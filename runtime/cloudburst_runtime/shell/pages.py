@@ -23,8 +23,6 @@ from typing import Any, NamedTuple, TypeAlias
 
 Buffer: TypeAlias = memoryview
 
-DATA_NAME = "data.mdb"
-"""What the file is called in the directory of a store."""
 MAGIC, DATA_VERSION = 0xBEEFC0DE, 1
 BRANCH, LEAF, OVERFLOW, META = 1, 2, 4, 8
 BIG = 1  # flag of a node whose value lies in overflow pages

@@ -25,7 +25,7 @@ import lmdb
 
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.shell import pages
-from cloudburst_runtime.shell.pages import DATA_NAME
+from cloudburst_runtime.shell.names import DATA_NAME
 
 NEW_NAME, LOCK_NAME, ASIDE_PREFIX = "new.mdb", "cloudburst-nb.lock", "damaged-"
 MAP_BYTES_MIN = 1 << 30
