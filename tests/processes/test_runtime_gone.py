@@ -166,3 +166,13 @@ def test_a_preload_that_fails_is_told_and_does_not_keep_the_runtime_from_startin
     assert warned[0].filename == __file__
     with client:
         assert cb.function(lambda: 2, name="two")().get(LIMIT) == 2
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+def test_a_runtime_that_is_killed_as_soon_as_it_is_up_leaves_nothing(alone, number, tmp_path, monkeypatch):
+    """However long its imports take: it is the node that clears up."""
+    (tmp_path / "numpy.py").write_text("import time; time.sleep(0.5); raise ImportError")
+    monkeypatch.syspath_prepend(tmp_path)
+    client = cb.up(executors=1)
+    client._owned._process.send_signal(number)
+    eventually(lambda: not os.path.exists(client._owned.directory))

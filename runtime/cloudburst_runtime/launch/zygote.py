@@ -126,27 +126,23 @@ class Supervisor:
                 self._refuse(str(error))
 
     def _start(self) -> None:
-        """The node's socket is bound here, so that the client may connect, and go on, before the node runs:
-        unless it may yet have to be told that its state cannot be read, or that its port is taken."""
+        """Ready only once there is a node: that is who clears up, should this process be killed."""
         config = self.config
-        listener = bind(os.path.join(self.directory, NODE))
-        may_refuse = config.state_dir or config.listen
-        if not may_refuse:
-            self._report_ready()
         gc.collect()  # what follows is to have the memory of what imports have thrown away
         sys.meta_path[:0] = (figures.StandIn, workers.Finder)  # theirs may be among what is to be imported
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
-        self._start_node(listener)
+        self._start_node()
         if config.listen:
             self._start_gateway()
-        if may_refuse:
-            self._report_ready()
+        self._report_ready()
         if config.preload:
             _preload(config.preload)
         gc.enable()
 
-    def _start_node(self, listener: socket.socket) -> None:
+    def _start_node(self) -> None:
+        """The node's socket is bound here, so that the client may connect before the node runs."""
+        listener = bind(os.path.join(self.directory, NODE))
         mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
         told, tell = os.pipe()
         pid = self._fork(NODE)
