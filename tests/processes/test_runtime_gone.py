@@ -176,3 +176,15 @@ def test_a_runtime_that_is_killed_as_soon_as_it_is_up_leaves_nothing(alone, numb
     client = cb.up(executors=1)
     client._owned._process.send_signal(number)
     eventually(lambda: not os.path.exists(client._owned.directory))
+
+
+def test_a_supervisor_that_is_told_to_end_amid_a_fork_ends(alone, tmp_path, monkeypatch):
+    """Python ignores what is raised in the hooks of a fork, such as those of `logging`."""
+    hook = "import os, signal; os.register_at_fork(before=lambda: signal.raise_signal(signal.SIGTERM))"
+    (tmp_path / "amid_fork.py").write_text(hook)
+    monkeypatch.syspath_prepend(tmp_path)
+    started = start(Config(preload=("amid_fork",)))
+    try:
+        eventually(lambda: nothing_left(started.directory))
+    finally:
+        started.stop()

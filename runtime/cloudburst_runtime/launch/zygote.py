@@ -195,12 +195,15 @@ class Supervisor:
     def _serve(self) -> None:
         signal.set_wakeup_fd(self.wakeup_w, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, lambda number, frame: None)
-        signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(0))
+        to_end: list[int] = []  # not by an exception, which the hooks of a fork would swallow
+        signal.signal(signal.SIGTERM, lambda number, frame: to_end.append(number))
         if self.owned:
             self.hub.watch(0, OWNER)
         self.hub.watch_readable(self.wakeup_r)
         while True:
             self._reap()
+            if to_end:
+                return
             for event in self.hub.collect(self.hub.wait(None)):
                 if not self._handle(event):
                     return
