@@ -188,14 +188,22 @@ def test_killing_the_node_leaves_nothing_and_no_wait():
 def test_killing_every_executor_again_and_again_hangs_nobody():
     client = cb.up(executors=2)
     slow = cb.function(lambda: time.sleep(0.02), name="slow", retries=0)
-    futures = []
+    futures, killed = [], set()
+
+    def all_new() -> set[int]:
+        """At first none is ready, and those that were killed are listed until the node has heard of it."""
+        pids = {executor.pid for executor in client.status().executors}
+        return pids if len(pids) >= 2 and pids.isdisjoint(killed) else set()
+
     for _ in range(3):
         futures += [slow() for _ in range(20)]
-        for executor in client.status().executors:
-            os.kill(executor.pid, signal.SIGKILL)
+        for pid in eventually(all_new):
+            os.kill(pid, signal.SIGKILL)
+            killed.add(pid)
     for future in futures:
         error = future.exception(LIMIT)
         assert error is None or isinstance(error, ExecutorLost)
+    eventually(all_new)
     assert slow().get(LIMIT) is None
 
 
