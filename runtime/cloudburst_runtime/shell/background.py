@@ -49,7 +49,7 @@ class Background:
     Attributes
     ----------
     visits
-        Grows whenever the foreground begins or ends a wait, or looks.
+        Grows whenever the foreground begins or ends a wait, or glances.
     attended
         Whether the foreground waits, and reads meanwhile.
     dormant

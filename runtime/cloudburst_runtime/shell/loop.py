@@ -26,7 +26,7 @@ from typing import Any
 
 from cloudburst_runtime.effects import Core, Send, SetTimer, Timer
 from cloudburst_runtime.ids import PeerName
-from cloudburst_runtime.shell.background import Background
+from cloudburst_runtime.shell.background import Background, Bell
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.coalescing import coalesced
 from cloudburst_runtime.shell.holding import HOLDING
@@ -49,16 +49,11 @@ REFUSED_MAX = 8
 class _Waiter:
     """A foreground thread that waits for the role, or for its condition."""
 
-    __slots__ = ("done", "gate")
+    __slots__ = ("bell", "done")
 
     def __init__(self, done: Callable[[], bool]) -> None:
         self.done = done
-        self.gate = threading.Lock()
-        self.gate.acquire()
-
-    def release(self) -> None:
-        if self.gate.locked():
-            self.gate.release()
+        self.bell = Bell()
 
 
 class Loop:
@@ -485,7 +480,7 @@ class Loop:
             try:
                 if guard is not None:
                     guard.open()
-                in_time = waiter.gate.acquire(timeout=timeout)
+                in_time = waiter.bell.wait(timeout)
             finally:
                 if guard is not None:
                     guard.opened = False
@@ -498,12 +493,12 @@ class Loop:
     def _release_finished(self) -> None:
         for waiter in list(self._waiters):
             if waiter.done():
-                waiter.release()
+                waiter.bell.ring()
 
     def _promote(self) -> None:
         """Give somebody the role: the last one, as others may be held up below it in the same thread."""
         for waiter in self._waiters[-1:]:
-            waiter.release()
+            waiter.bell.ring()
 
     def _tell_watchers(self) -> None:
         """An event loop may have begun to watch while this thread looked in passing: it ends the look."""
@@ -557,7 +552,7 @@ class Loop:
         self.closed = True
         self.hub.wake()
         for waiter in list(self._waiters):
-            waiter.release()
+            waiter.bell.ring()
         self._background.stop()
         with self._role, self.lock:
             self.hub.close()
