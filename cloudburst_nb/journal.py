@@ -20,6 +20,7 @@ from cloudburst_nb.past import PastCall
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Result, Step
 from cloudburst_runtime.taking import taken
+from cloudburst_runtime.trails import pack, unpack
 
 TARGETS_MAX = 1_000
 RECENT_MAX = 512
@@ -37,7 +38,6 @@ _Call: TypeAlias = tuple[str, Sequence[str], float, float, list[Step]]
 _Kept: TypeAlias = tuple[Sequence[str], float, float, bytes]
 """The same under its target, with packed steps."""
 _target, _steps = itemgetter(0), itemgetter(4)
-_pack = msgspec.msgpack.Encoder().encode
 
 
 class Calls(NamedTuple):
@@ -118,7 +118,7 @@ class Journal:
                 if not _are_bare(list(chain.from_iterable(map(_steps, calls)))):
                     calls = [(*call[:4], _bare(call[4])) for call in calls]
                 record.recent += [
-                    (nodes, began, ended, _pack(steps)) for _, nodes, began, ended, steps in calls
+                    (nodes, began, ended, pack(steps)) for _, nodes, began, ended, steps in calls
                 ]
         finally:
             self._entering.release()
@@ -145,7 +145,6 @@ class Journal:
         self.settle()
         record = self._records.get(target)
         recent = [] if record is None else record.recent.copy()
-        unpack = msgspec.msgpack.Decoder(list[Step]).decode
         return [
             PastCall(target, nodes or (target,), submitted, ended, unfolded(steps))
             for nodes, submitted, ended, packed in recent

@@ -92,7 +92,7 @@ def test_nobody_on_the_way_opens_what_a_long_chain_did(monkeypatch: pytest.Monke
         pytest.fail("an executor has unpacked what others did")
 
     with monkeypatch.context() as patched:
-        patched.setattr(trails, "_unpack", opened)
+        patched.setattr(trails, "unpack", opened)
         told = run(chain(length), in_turn(length))
     assert [step.node for step in heard(told)] == list(range(length))
 

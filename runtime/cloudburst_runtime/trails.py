@@ -25,8 +25,10 @@ class _Head(Wire):
     node: int
 
 
-_pack = msgspec.msgpack.Encoder(enc_hook=encodable).encode
-_unpack = msgspec.msgpack.Decoder(list[Step]).decode
+pack = msgspec.msgpack.Encoder(enc_hook=encodable).encode
+"""The bytes of a step, or of a list of them."""
+unpack = msgspec.msgpack.Decoder(list[Step]).decode
+"""Such a list again."""
 _unpack_heads = msgspec.msgpack.Decoder(list[_Head]).decode
 
 STRETCH_BYTES = 16
@@ -47,10 +49,10 @@ def grown(trail: Trail, step: Step, behind: int | None = None) -> Trail:
     ([1], [0, 1])
     """
     if not trail:  # as of each call's first
-        return {step.node: (1, _pack(step))}
+        return {step.node: (1, pack(step))}
     others = trail.copy()
     length, packed = (0, b"") if behind is None else others.pop(behind, (0, b""))
-    others[step.node] = length + 1, packed + _pack(step)
+    others[step.node] = length + 1, packed + pack(step)
     return others
 
 
@@ -64,7 +66,7 @@ def merged(trails: Iterable[Trail]) -> Trail:
 
 def trail_of(steps: Iterable[Step]) -> Trail:
     """These steps, none of which goes on from another."""
-    return {step.node: (1, _pack(step)) for step in steps}
+    return {step.node: (1, pack(step)) for step in steps}
 
 
 def after_leg(node: int) -> Trail:
@@ -100,7 +102,7 @@ def with_legs(trail: Trail, legs: Mapping[int, Trail]) -> Trail:
 
 def steps_of(trail: Trail, last: Iterable[Step] = ()) -> list[Step]:
     """Its steps, and those that came ``last``: each node's once, as it was in the end."""
-    steps = {step.node: step for step in _unpack(_as_list(trail))}
+    steps = {step.node: step for step in unpack(_as_list(trail))}
     for step in last:
         steps.pop(step.node, None)
         steps[step.node] = step
