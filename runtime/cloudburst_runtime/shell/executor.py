@@ -201,9 +201,8 @@ class ExecutorProcess:
             self._run_row(tasks)
             return
         task = tasks[0]
-        session = task.header.session
-        if session is not None and session.home and self.core.runner.mean_run_ms > HURRIED_MS:
-            self.loop.hurry()  # steps beside this one may ask here which version they are to read
+        if not task.plain and self.core.may_hold_up_others(task, HURRIED_MS):
+            self.loop.hurry()
         outcomes = self.sandbox.run(tasks)
         if len(tasks) > 1 or not task.prompt_for:
             self.loop.post(Ran(tasks, outcomes))
