@@ -248,11 +248,6 @@ class ExecutorCore:
             return False
         return outcome.failure is None and not (task.cancelled or self.runner.queue.count)
 
-    def may_hold_up_others(self, task: Task, for_ms: Millis) -> bool:
-        """Whether steps beside this one may ask here which version to read, while it runs for so long."""
-        session = task.header.session
-        return session is not None and bool(session.home) and self.runner.mean_run_ms > for_ms
-
     def dropped(self) -> list[FunctionKey]:
         """The functions that no call needs any more, each once: they may be unloaded."""
         return self.catalog.take_dropped(task.header.plan for task in self.tasks.values())

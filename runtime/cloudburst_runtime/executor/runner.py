@@ -17,6 +17,7 @@ from typing import Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
+from cloudburst_runtime.executor.pace import QUICK_MS, Pace
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, Task
 from cloudburst_runtime.ids import Millis
@@ -51,6 +52,8 @@ class Runner:
         When what runs was begun, or what ran last has ended.
     mean_run_ms
         How long a task takes, as a moving average.
+    pace
+        Which functions are quick.
     """
 
     def __init__(self, config: Config, load: LoadWatch) -> None:
@@ -64,6 +67,7 @@ class Runner:
         self.running: list[Task] = []
         self.since: Millis = 0.0
         self.mean_run_ms = 0.0
+        self.pace = Pace()
         self._function: FunctionSpec | None = None
         self._short_runs = 0
         self._spent_ms: Millis = 0.0
@@ -146,6 +150,8 @@ class Runner:
         self.running = self.running[count:]
         self.since = now
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
+        if function is not None and (took_ms >= QUICK_MS or function.name not in self.pace.quick):
+            self.pace.note(function.name, took_ms / count, count)
         short = took_ms < self._short_ms * count
         if not short or function is not self._function:
             self._function, self._short_runs, self._spent_ms = function, 0, 0.0

@@ -1,7 +1,8 @@
 """An executor process: its core, its sandbox, and a loop between them.
 
 The main thread runs user code and, between two calls, reads the sockets. While user code runs for long,
-the loop's background thread reads: calls are queued, cancelled, handed over, and asked about all the same.
+the `sentry` reads, and later the loop's background thread: calls are queued, cancelled, handed over, and
+asked about all the same.
 """
 
 from __future__ import annotations
@@ -56,7 +57,6 @@ from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
-from cloudburst_runtime.shell.background import HURRIED_MS
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.shell.holding import HOLDING
@@ -65,6 +65,7 @@ from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
+from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
 from cloudburst_runtime.values import Value
@@ -156,6 +157,8 @@ class ExecutorProcess:
         self.loop = Loop(self.core, self.hub, carry, self._report, self.interrupts)
         self.interrupts.amid = self.loop.amid
         self._polling = Polling(self.loop, FRESH_MS)
+        self._sentry = Sentry(self.loop)
+        self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
         self._alarm = Alarm(self.loop.fire_due)
         self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
@@ -178,6 +181,7 @@ class ExecutorProcess:
         self.hub.listen()
         self.loop.start()
         self.loop.start_background("cloudburst-executor")
+        self._sentry.start()
         with self.loop.lock:  # from now on the node takes it for ready
             if self.hub.connect(NODE) is None:
                 os._exit(1)
@@ -201,9 +205,12 @@ class ExecutorProcess:
             self._run_row(tasks)
             return
         task = tasks[0]
-        if not task.plain and self.core.may_hold_up_others(task, HURRIED_MS):
-            self.loop.hurry()
-        outcomes = self.sandbox.run(tasks)
+        if task.function is not None and task.function.name in self._quick:
+            outcomes = self.sandbox.run(tasks)
+        else:
+            self._sentry.begin()
+            outcomes = self.sandbox.run(tasks)
+            self._sentry.end()
         if len(tasks) > 1 or not task.prompt_for:
             self.loop.post(Ran(tasks, outcomes))
         elif task.plain or not self.core.hands_on(task, outcomes[0]):
@@ -234,6 +241,7 @@ class ExecutorProcess:
         ran = row.ran()
         if ran is not None:
             self.loop.post(ran)
+        self._sentry.end()
         self._count(tasks, outcomes)
 
     def _share(self, value: Value, task: Task) -> Value | None:
@@ -257,6 +265,8 @@ class ExecutorProcess:
             return self.core.dropped()
 
     def _take_back(self) -> None:
+        if self.sandbox.in_user_code:
+            self._sentry.begin()
         self.loop.perform(self.core.handle(self._row.take_back(), now_ms()))
 
     def _set_timer(self, effect: SetTimer) -> None:
@@ -363,8 +373,10 @@ class ExecutorProcess:
             task.hits += len(found)
             return found
         number, began = next(self._numbers), now_ms()
+        self._sentry.pause()
         self.loop.post(Op(task, number, kind, arguments))
         self.loop.wait(lambda: number in self._replies or task.cancelled)
+        self._sentry.resume()
         self._usage.asked_store(began)
         self._report_if_due()
         return self._replies.pop(number, CANCELLED)
@@ -411,7 +423,9 @@ class ExecutorProcess:
         while True:
             due = self._report_if_due()
             until = deadline if due is None or (deadline is not None and deadline < due) else due
+            self._sentry.pause()
             finished = self.loop.wait(lambda: done() or task.cancelled, until)
+            self._sentry.resume()
             if finished or (deadline is not None and now_ms() >= deadline):
                 return finished
 
