@@ -86,7 +86,7 @@ class Bench:
     """An executor ``e1`` that knows everything, and what it did."""
 
     def __init__(self, **config):
-        self.core = ExecutorCore(Config(**config), "e1", HybridClock(0))
+        self.core = ExecutorCore(Config(**config), "e1", HybridClock(0), peers=lambda: ["node", "c1"])
         self.now = 0.0
         self.core.start(0.0)
         self.tell("node", Pin(FUNCTIONS, PLANS))

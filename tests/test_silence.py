@@ -373,6 +373,20 @@ def test_a_task_that_was_handed_over_to_a_silent_executor_goes_on(client: Client
     assert waits.at("e2") == [6]
 
 
+@pytest.mark.parametrize("victim_says_so", [True, False])
+def test_what_is_behind_a_stolen_call_goes_on_and_that_stays(client: Client, victim_says_so: bool) -> None:
+    waits = Waits(client)
+    waits.end(1, 3)
+    if victim_says_so:
+        client.tell(Received("e2", Moved(6, 0, 0, "e1", 1)))
+    client.tell(Received("e1", Moved(6, 0, 0, "e1", 1, runs=True)))  # 5 was still on its way
+    client.silent.add("e1")
+    waits.look()
+    waits.end(2, 4)
+    assert places(waits.look()) == ["e2"]
+    assert waits.at("e1") == [6]
+
+
 def test_whose_calls_go_elsewhere_may_go_on_with_its_own(client: Client) -> None:
     waits = Waits(client)
     waits.end(1, 3)

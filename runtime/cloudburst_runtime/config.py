@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 9
+PROTOCOL = 10
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 THREAD_VARIABLES = (
@@ -95,6 +95,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     executor_memory_bytes: int = 0
     """Limit on the private memory of one executor; 0: none."""
 
+    steal_after_ms: float = 3.0
+    """So long after a slow call has begun, executors with nothing to do may take what waits behind it."""
     pressure_after_ms: float = 100.0
     """A call that waited this long in a busy executor's queue asks for more executors."""
     cores: int = 2

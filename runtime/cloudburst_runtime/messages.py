@@ -1340,13 +1340,18 @@ class Cancel(Wire, tag=63):
 
 
 class Moved(Wire, tag=64):
-    """Executor → client: a waiting task went to another executor, by its handover number ``hops``."""
+    """Executor → client: a waiting task went to another executor, by its handover number ``hops``.
+
+    Both executors say so: C code may take the interpreter from the first between its two messages. The second
+    knows whether the task ``runs`` at once.
+    """
 
     number: int
     attempt: int
     node: int
     executor: PeerName
     hops: int = 1
+    runs: bool = False
 
 
 class Crowded(Wire, tag=154):
@@ -1654,6 +1659,35 @@ class Shed(Wire, tag=85):
     to: list[PeerName]
 
 
+class Backlog(Wire, tag=155):
+    """Executor → scheduler: so many tasks wait behind slow ones, and others may have those of these
+    functions. It will say when it is `Free`."""
+
+    queued: int
+    functions: list[str]
+
+
+class WhenFree(Wire, tag=156):
+    """Scheduler → executor: there is a backlog elsewhere; say `Free` once, now or later."""
+
+
+class Free(Wire, tag=157):
+    """Executor → scheduler: nothing runs here, and nothing is ready. These ``clients`` are connected."""
+
+    clients: list[PeerName]
+
+
+class Steal(Wire, tag=158):
+    """Scheduler → executor: hand over some tasks of these functions and clients, and tell the `Backlog`.
+
+    Other clients could not hear from the thief where their calls are (`Moved`).
+    """
+
+    thief: PeerName
+    functions: list[str]
+    clients: list[PeerName]
+
+
 class Retire(Wire, tag=86):
     """Scheduler → executor: leave, once nothing is left to do."""
 
@@ -1807,6 +1841,10 @@ Message: TypeAlias = (
     | Doing
     | Ran
     | Shed
+    | Backlog
+    | WhenFree
+    | Free
+    | Steal
     | Retire
     | ExecutorLost
     | Inherit

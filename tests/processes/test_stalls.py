@@ -111,9 +111,6 @@ def test_a_slow_step_does_not_keep_one_beside_it_from_reading(unattended_executo
     with cb.up(executors=(2, 2), preload=unattended_executors) as client:
         eventually(lambda: are_ready(client, 2))
         cb.put("agreed", 1)
-        cb.gather(
-            cb.function(lambda seconds: time.sleep(seconds), name="earlier").map([0.05, 0.05]), timeout=LIMIT
-        )
         both = cb.dag(
             "both", [cb.function(slow), cb.function(reads)] >> cb.function(lambda _, x: x, name="last")
         )
@@ -151,3 +148,43 @@ def test_clients_that_make_one_call_at_a_time_come_to_use_several_executors():
         """
         with Script(other):
             eventually(lambda: where().get(LIMIT) != first or client.get("moved", False))
+
+
+@pytest.mark.parametrize("does_first", ["nothing", "read", "receive"])
+def test_a_cancel_is_read_while_its_call_runs(unattended_executors, tmp_path, does_first):
+    def sleeps(cloudburst):
+        if does_first == "read":
+            cloudburst.get("not cached")
+        elif does_first == "receive":
+            cloudburst.recv(0.01)
+        try:
+            (tmp_path / "began").touch()
+            time.sleep(HOURS_MS / 1000)
+        finally:
+            (tmp_path / "ended").touch()
+
+    with cb.up(executors=1, preload=unattended_executors):
+        future = cb.function(sleeps)()
+        eventually((tmp_path / "began").exists)
+        future.cancel()
+        eventually((tmp_path / "ended").exists)
+
+
+@pytest.mark.parametrize("made_as", ["a map", "branches"])
+def test_who_has_nothing_to_do_takes_what_waits_behind_a_slow_call(tmp_path, made_as):
+    """The first one ends only when all others have run, each once."""
+
+    def work(n):
+        (tmp_path / str(n)).touch(exist_ok=False)
+        while n == 0 and len(os.listdir(tmp_path)) < 8:
+            time.sleep(0.001)
+        return n
+
+    with runtime(executors_min=2, executors_max=2, pressure_after_ms=HOURS_MS) as client:
+        eventually(lambda: are_ready(client, 2))
+        if made_as == "a map":
+            assert cb.gather(client.function(work).map(range(8)), timeout=LIMIT) == [*range(8)]
+        else:
+            branches = [client.function(work, name=f"w{n}") for n in range(8)]
+            dag = client.dag("all", branches >> client.function(lambda *each: sum(each), name="total"))
+            assert dag(**{f"w{n}": [n] for n in range(8)}).get(LIMIT) == 28

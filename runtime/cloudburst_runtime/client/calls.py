@@ -168,6 +168,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Grows from one task that was handed over to the next.
     ahead
         Of a single task that was handed over: the client's first call that was there, by number; 0: none.
+    runs
+        Whether the executor that it was handed over to has said that it has begun there.
     relays
         MULTIEXEC nodes of the present attempt, and the executors that their tasks have left, in this order:
         late inputs still go to the first, and are sent after the task.
@@ -209,6 +211,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     turn: int = 0
     came: int = 0
     ahead: int = 0
+    runs: bool = False
     relays: tuple[tuple[int, PeerName], ...] = ()
     arrived: tuple[Result, ...] = ()
     numbers: Mapping[str, Numbers] = _NOTHING

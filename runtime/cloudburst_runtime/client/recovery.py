@@ -225,7 +225,7 @@ class Recovery:
         """Run the call as another attempt; ``begun``: as in `Dispatcher.give_up`."""
         effects = self._dispatcher.give_up(call, now, begun)
         call.attempt += 1
-        call.moved, call.relays, call.ahead, call.legs = {}, (), 0, None
+        call.moved, call.relays, call.ahead, call.runs, call.legs = {}, (), 0, False, None
         if call.plan is None:
             assert call.held is not None
             call.plan = call.held.lease.plan
@@ -270,6 +270,7 @@ class Recovery:
         if found is None:
             return self._unwanted(message)
         call, header = found
+        call.runs = call.runs or message.runs
         if message.hops <= call.moved.get(message.node, 0):
             return []
         assert call.held is not None

@@ -99,7 +99,9 @@ class Relief:
     def _relieve(self, peer: PeerName, now: Millis) -> Effects:
         """Have half of what waits there made elsewhere: that may take long, too."""
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
-        in_turn = [call for call in had if not self._is_behind(call, peer)]
+        in_turn = [call for call in had if call.runs or not self._is_behind(call, peer)]
+        if any(call.runs and _is_one_run(call) for call in had):
+            in_turn = [call for call in in_turn if call.runs or not _is_one_run(call)]
         begun = may_have_begun(in_turn, max(map(self._row, in_turn), default=1))
         waiting = [call for call in had if call.number not in begun and may_be_spared(call)]
         moving = [call for call in waiting if self._has_room(call)]
@@ -131,6 +133,11 @@ class Relief:
         new = [key for key in keys if key not in self._leases.placing]
         nobody = [OwnedCall(0, kind, target, {}) for kind, target, _, _ in new]
         return [effect for call in nobody for effect in self._place(call, now)]
+
+
+def _is_one_run(call: OwnedCall) -> bool:
+    """Whether a call is told of as soon as it has run, and before anything else begins there."""
+    return call.plain and call.held is not None and call.held.simple
 
 
 def _key(call: OwnedCall) -> LeaseKey:

@@ -13,13 +13,13 @@ any more; `outgoing` words the messages about it, and `load` tells the node how 
 
 Tasks are told apart by `TaskId`, so that a message that arrives twice acts once: a repetition about a
 finished task has its outcome sent again. A task in the queue can be handed over to another executor
-(`Shed`); the place that it went to is remembered, and whoever asks here is told.
+(`Shed`, `Steal`); the place that it went to is remembered, and whoever asks here is told.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import takewhile
 from operator import attrgetter
 from typing import Any
@@ -38,6 +38,7 @@ from cloudburst_runtime.executor import (
     reception,
     releases,
     runner,
+    stealing,
     waiting,
 )
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
@@ -59,6 +60,7 @@ from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.reception import Reception
 from cloudburst_runtime.executor.releases import Releases
 from cloudburst_runtime.executor.runner import Runner
+from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import (
     Away,
     Gave,
@@ -95,10 +97,12 @@ from cloudburst_runtime.messages import (
     Release,
     Retire,
     Shed,
+    Steal,
     Trigger,
     Triggers,
     UnderWay,
     Unpin,
+    WhenFree,
 )
 from cloudburst_runtime.unanswered import at_rest
 
@@ -119,6 +123,8 @@ class ExecutorCore:
         Stamps this executor's writes.
     is_amid
         Whether something is just under way to or from a peer.
+    peers
+        Those that there are connections with.
     """
 
     def __init__(
@@ -127,6 +133,7 @@ class ExecutorCore:
         name: PeerName,
         clock: HybridClock,
         is_amid: Callable[[PeerName], bool] = at_rest,
+        peers: Callable[[], Iterable[PeerName]] = list,
     ) -> None:
         self.config = config
         self.name = name
@@ -138,7 +145,8 @@ class ExecutorCore:
         self._delivers = False
         """Whether it is taking them."""
         self.load = LoadWatch(config, self.tasks)
-        self.runner = Runner(config, self.load)
+        self.stealing = Stealing(config, self.tasks, self.load, peers)
+        self.runner = Runner(config, self.load, self.stealing)
         self.crowding = Crowding(name)
         self.departures = Departures()
         self.operations = Operations(config, name, clock, self.runner, is_amid)
@@ -203,6 +211,8 @@ class ExecutorCore:
             Inherit: self.operations.leftovers.on_inherit,
             KeysReply: self._on_keys,
             Shed: self._on_shed,
+            Steal: self._on_steal,
+            WhenFree: lambda message, now: self.stealing.on_ask(self.runner),
             Retire: self.load.on_retire,
         }
         self._timers: dict[str, Callable[[Millis], Effects]] = {
@@ -217,6 +227,7 @@ class ExecutorCore:
             kept.TIMER: self._on_wanted_timer,
             agreement.TIMER: snapshots.claims.on_timer,
             runner.TIMER: self.runner.on_timer,
+            stealing.TIMER: lambda now: self.stealing.on_timer(self.runner, now),
             reception.TIMER: self.reception.on_timer,
             limits.TIMER: self.limits.on_timer,
             releases.TIMER: self.releases.on_timer,
@@ -276,7 +287,7 @@ class ExecutorCore:
         if kind is Measured:
             return self.load.on_measured(event, self.runner, now)
         if kind is StillRunning:
-            return self._on_still_running(event)
+            return self._on_still_running(event, now)
         if kind is PeerLost:
             return self._on_peer_lost(event.peer, now)
         raise TypeError(f"the executor core knows no event {event!r}")
@@ -296,21 +307,30 @@ class ExecutorCore:
 
     # ------------------------------------------------------------ tasks run
 
-    def _on_still_running(self, event: StillRunning) -> Effects:
+    def _on_still_running(self, event: StillRunning, now: Millis) -> Effects:
         for task in self.running:
             task.printed = (event.stdout, event.stderr)
-        return [*(news(task, self.name) for task in self.running), *self.load.doing(self.runner)]
+        effects = [*(news(task, self.name) for task in self.running), *self.load.doing(self.runner)]
+        return effects + self.stealing.waits(self.runner, now) if self.runner.queue.count else effects
 
     # ------------------------------------------------------------ tasks go
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name, message.to))
-        effects: Effects = []
-        for place, task in zip(places, self.runner.give_away(len(places)), strict=False):
+        return self._hand_over(self.runner.give_away(len(places)), places)
+
+    def _on_steal(self, message: Steal, now: Millis) -> Effects:
+        tasks, told = self.stealing.on_steal(message, self.runner, now)
+        return self._hand_over(tasks, [message.thief] * len(tasks)) + told
+
+    def _hand_over(self, tasks: list[Task], places: list[PeerName]) -> Effects:
+        """Each task goes to its place. Messages to one peer follow each other, and so leave in one piece."""
+        handed, told = [], []
+        for task, place in zip(tasks, places, strict=False):
             del self.tasks[task.id]
-            moved = self.past.move(task.id, Away(place, task.hops + 1))
-            effects += [sending(place, handover(task)), Send(task.id.client, moved)]
-        return effects
+            handed.append(sending(place, handover(task)))
+            told.append(Send(task.id.client, self.past.move(task.id, Away(place, task.hops + 1))))
+        return handed + told
 
     def _on_cancel(self, message: Cancel, now: Millis) -> Effects:
         self.past.cancel(message)

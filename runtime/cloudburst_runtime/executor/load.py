@@ -274,5 +274,10 @@ def _names(functions: Iterable[tuple[str, int]]) -> list[str]:
     return list(dict.fromkeys(name for name, _ in functions))
 
 
+def function_names(tasks: Iterable[Task]) -> list[str]:
+    """The functions that some tasks run, each once."""
+    return _names(each for task in tasks for each in _functions(task))
+
+
 def _running_name(runner: Runner) -> str:
     return _function_name(runner.running[0]) if runner.running else ""

@@ -28,6 +28,7 @@ from cloudburst_runtime.messages import (
     Gone,
     Handover,
     Header,
+    Moved,
     Probe,
     Trigger,
     Triggers,
@@ -270,7 +271,9 @@ class Reception:
             if trigger.source not in task.triggers:  # else it was sent again to where the client had heard of
                 self._take_input(task, trigger, now, trigger.source not in message.used)
         self._load.helps()
-        return self._waiting.advance(task, now)
+        effects = self._waiting.advance(task, now)
+        moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running")
+        return [Send(task_id.client, moved), *effects]
 
     def _new_task(self, task_id: TaskId, header: Header) -> Task:
         task = Task(task_id, header, clock=header.clock, floor=header.floor, told=header.floor)

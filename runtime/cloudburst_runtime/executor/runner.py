@@ -19,6 +19,7 @@ from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.pace import QUICK_MS, Pace
 from cloudburst_runtime.executor.queue import Queue
+from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, Task
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.messages import FunctionSpec
@@ -41,8 +42,8 @@ class Runner:
     ----------
     config
         For ``batch_max``, ``row_max``, ``short_run_ms``, ``row_ms`` and ``together_after``.
-    load
-        Is told when a task has to wait, and when there is nothing to do.
+    load, stealing
+        Are told when a task has to wait, and when there is nothing to do.
 
     Attributes
     ----------
@@ -56,13 +57,14 @@ class Runner:
         Which functions are quick.
     """
 
-    def __init__(self, config: Config, load: LoadWatch) -> None:
+    def __init__(self, config: Config, load: LoadWatch, stealing: Stealing) -> None:
         self._batch_max = config.batch_max
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
         self._row_after = config.together_after
         self._row_ms = config.row_ms
         self._short_ms = config.short_run_ms
         self._load = load
+        self._stealing = stealing
         self.queue = Queue()
         self.running: list[Task] = []
         self.since: Millis = 0.0
@@ -77,7 +79,7 @@ class Runner:
         task.state = "queued"
         task.ready_at = now
         self.queue.append(task)
-        return self._load.waits(self.since, now) if self.running else self.run_next(now)
+        return self._waits(now) if self.running else self.run_next(now)
 
     def start(self, task: Task, now: Millis) -> Effects:
         """The same of one that is no MULTIEXEC task: mostly it runs at once."""
@@ -94,12 +96,20 @@ class Runner:
             return []
         self.queue.extend(tasks)
         effects = [] if self.running else self.run_next(now)
-        return effects + self._load.waits(self.since, now) if self.queue.count else effects
+        return effects + self._waits(now) if self.queue.count else effects
+
+    def _waits(self, now: Millis) -> Effects:
+        return self._load.waits(self.since, now) + self._stealing.waits(self, now)
+
+    def is_quick(self, task: Task) -> bool:
+        """Whether it is to be expected that a task is over in a moment."""
+        return task.function is not None and task.function.name in self.pace.quick
 
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""
         if not self.queue.count:
-            return self._load.at_rest(now)
+            effects = self._load.at_rest(now)
+            return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.popleft()
         self.since = now
         if self.queue.count and task.function is self._function and self._short_runs >= self._row_after:
@@ -115,6 +125,8 @@ class Runner:
             if member.node is not None and member.node.invalid is not None:
                 member.inputs = [member.unused.pop(0)]
         self.running = batch
+        if self.queue.count and not self.is_quick(task):
+            return [Execute(batch), *self._stealing.waits(self, now)]
         return [Execute(batch)]
 
     def _row(self, first: Task) -> list[Task]:
@@ -178,7 +190,7 @@ class Runner:
         for task in wanted:
             task.state = "queued"
         self.queue.restore(wanted)
-        return self._load.waits(self.since, now)
+        return self._waits(now)
 
     def give_away(self, places_max: int) -> list[Task]:
         """Take up to so many tasks out of the queue, to go elsewhere.

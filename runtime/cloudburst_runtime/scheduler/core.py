@@ -30,6 +30,7 @@ from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer,
 from cloudburst_runtime.errors import CloudburstError, NoResources
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
+    Backlog,
     DagSpec,
     DefineDag,
     DeleteDag,
@@ -39,6 +40,7 @@ from cloudburst_runtime.messages import (
     ExecutorLost,
     Failed,
     Fetch,
+    Free,
     FunctionSpec,
     Hello,
     Idle,
@@ -71,6 +73,7 @@ from cloudburst_runtime.scheduler.questions import Stored, describe, status
 from cloudburst_runtime.scheduler.registry import Planned, Registry
 from cloudburst_runtime.scheduler.replies import Replies, refusal
 from cloudburst_runtime.scheduler.standstill import StandstillWatch
+from cloudburst_runtime.scheduler.stealing import Broker
 
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered
@@ -133,6 +136,7 @@ class SchedulerCore:
         self.leases = Leases(config)
         self.placing = Placing(config, self.registry, self.pool, holders, uniform)
         self.grants = Grants(config, self.registry, self.pool, self.leases, self.placing)
+        self.broker = Broker(self.placing.of_function, config.resend_ms)
         self.clients: dict[PeerName, None] = {}
         self._replies = Replies()
         self._store_stats = store_stats
@@ -339,8 +343,17 @@ class SchedulerCore:
         return pins + effects + self.grants.refresh(now)
 
     def _load(self, peer: PeerName, message: Load, now: Millis) -> list[Effect]:
-        effects = self.pool.loaded(message, peer, now) + self._relieve(now) + self.grants.refresh(now)
+        was_calm = self.pool.is_calm()
+        effects = self.pool.loaded(message, peer, now)
+        if not (was_calm and self.pool.is_calm()):  # else a thief is done: no reason to go through all leases
+            effects += self._relieve(now) + self.grants.refresh(now)
         return effects + self.standstill.look(self.clients, now)
+
+    def _backlog(self, peer: PeerName, message: Backlog, now: Millis) -> list[Effect]:
+        return self.broker.on_backlog(peer, message, now)
+
+    def _free(self, peer: PeerName, message: Free, now: Millis) -> list[Effect]:
+        return self.broker.on_free(peer, message)
 
     def _doing(self, peer: PeerName, message: Doing, now: Millis) -> list[Effect]:
         self.pool.executors[peer].doing = message.running
@@ -386,6 +399,7 @@ class SchedulerCore:
             reason = RETIRED
         self.leases.undrain(name)
         self.grants.forget(name)
+        self.broker.forget(name)
         effects = self.leases.forget(name) + self.pool.remove(name, reason, now)
         if executor.seen:
             self._retell[name] = _Gone(reason)
@@ -488,6 +502,8 @@ _FROM_CLIENTS: dict[type, Method] = {
 _FROM_EXECUTORS: dict[type, Method] = {
     Fetch: SchedulerCore._fetch,
     Load: SchedulerCore._load,
+    Backlog: SchedulerCore._backlog,
+    Free: SchedulerCore._free,
     Idle: SchedulerCore._idle,
     Doing: SchedulerCore._doing,
     Inherited: SchedulerCore._inherited,

@@ -74,6 +74,10 @@ class Placing:
             )
         return names
 
+    def of_function(self, name: str) -> list[PeerName]:
+        """The executors of a function as it is registered now, if it is."""
+        return self._places(_node_of(self._registry.latest(name))) if name in self._registry.functions else []
+
     def of_plan(self, planned: Planned) -> Placement:
         """The executors of each node of a plan."""
         placement = [self.of_node(node) for node in planned.plan.nodes]

@@ -240,6 +240,10 @@ class Pool:
         ready = self.ready()
         return len(ready) >= self.maximum and all(e.calling and e.queued for e in ready)
 
+    def is_calm(self) -> bool:
+        """Whether nobody is avoided for its load."""
+        return all(executor.avoided_until is None for executor in self.executors.values())
+
     def loaded(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """Note a report: whoever has tasks that wait, or is in a long call, is avoided for a while."""
         executor = self.executors[name]
@@ -270,9 +274,7 @@ class Pool:
         for executor in self.executors.values():
             if executor.avoided_until is not None and executor.avoided_until <= now:
                 self._relax(executor)
-        if any(e.avoided_until is not None for e in self.executors.values()):
-            return [SetTimer("avoid", self._earliest_avoided())]
-        return []
+        return [] if self.is_calm() else [SetTimer("avoid", self._earliest_avoided())]
 
     def relieve(self, now: Millis, needs_gpu: Iterable[str] = ()) -> list[Effect]:
         """Send waiting tasks to free executors, or start new ones for them.

@@ -23,7 +23,7 @@ from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Send, SetTimer
 from cloudburst_runtime.errors import RuntimeUnavailable
-from cloudburst_runtime.executor import fusion, runner
+from cloudburst_runtime.executor import fusion, runner, stealing
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
@@ -117,7 +117,7 @@ class ExecutorProcess:
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
-        self.core = ExecutorCore(config, name, hybrid_clock(), self.hub.is_amid)
+        self.core = ExecutorCore(config, name, hybrid_clock(), self.hub.is_amid, self.hub.peers.keys)
         inplace.home, inplace.executor = directory, name
         self.streams = Streams(config.printed_bytes_max)
         seeds = None if config.seed is None else Seeds(config.seed)
@@ -160,7 +160,8 @@ class ExecutorProcess:
         self._sentry = Sentry(self.loop)
         self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
-        self._alarm = Alarm(self.loop.fire_due)
+        self._alarms = {key: Alarm(self.loop.fire_due) for key in (runner.TIMER, stealing.TIMER)}
+        """For the timers that user code is not to hold up."""
         self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
         holding.install()
         holding.RETURNING.loops.add(self.loop)
@@ -271,8 +272,8 @@ class ExecutorProcess:
 
     def _set_timer(self, effect: SetTimer) -> None:
         self.loop.set_timer(effect)
-        if effect.key == runner.TIMER:  # it is for what user code is not to hold up
-            self._alarm.set(effect.due)
+        if effect.key in self._alarms:
+            self._alarms[effect.key].set(effect.due)
 
     # ------------------------------------------------------------ what is counted
 

@@ -58,6 +58,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.sim.faults import SkewedClock
 from cloudburst_runtime.sim.usercode import STEP_MS, UserCode, revealed
+from cloudburst_runtime.unanswered import at_rest
 
 if TYPE_CHECKING:
     from cloudburst_runtime.sim.world import World
@@ -290,7 +291,9 @@ class ExecutorProcess(Process):
 
     def __init__(self, world: World, name: PeerName) -> None:
         super().__init__(world, name)
-        self.core = world.mutant.executor(world.config, name, self.clock)
+        self.core = world.mutant.executor(
+            world.config, name, self.clock, at_rest, lambda: world.peers_of(name)
+        )
         self.code: UserCode | None = None
         self._row = Row(())
         self._rest: Iterator[Task] = iter(())

@@ -253,6 +253,10 @@ class World:
 
     # ------------------------------------------------------------ wires
 
+    def peers_of(self, name: PeerName) -> list[PeerName]:
+        """Those that a process has connections with."""
+        return list(self._links[name])
+
     def connect(self, one: PeerName, other: PeerName) -> None:
         """Connect two living processes, if they are not; what was held back for either is sent."""
         if other in self._links[one]:

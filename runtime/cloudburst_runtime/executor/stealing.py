@@ -1,0 +1,152 @@
+"""Work stealing, an executor's side: it says what waits behind slow runs, and when it has nothing to do.
+
+Law: only speed depends on it, so nothing is repeated: a message that is lost leaves a task where it is. Of
+quick calls nobody is told anything, for to hand one over takes longer than to run it.
+
+Calls are dealt out before it is known how long each takes. Who is done first takes half of what another has
+left (D. Hendler and N. Shavit, "Non-blocking steal-half work queues", PODC 2002); `scheduler.stealing` brings
+the two together. That is a matter of milliseconds and changes no placement, unlike the reports of `load`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor.load import LoadWatch, function_names
+from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId, is_client
+from cloudburst_runtime.messages import Backlog, Free, Steal
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.executor.runner import Runner
+
+Effects = list[Any]
+
+TIMER = "backlog"
+
+OFFER_MS = 100.0
+"""A backlog that was told longer ago is told again before anything goes. C code may have kept this executor
+from reading since: then the thief is free no more, and cancels lie unread of calls that were made elsewhere
+(`client.relief`)."""
+
+AMONG_MAX = 64
+"""So many of the tasks that wait are looked at, and so many go at a time at most."""
+
+COPIED_BYTES_MAX = 1 << 20
+"""A task stays that has more than this outside shared memory: to send it may take longer than to wait."""
+
+
+class Stealing:
+    """That of one executor.
+
+    Parameters
+    ----------
+    config
+        For ``steal_after_ms``. Policies that do not look at the load have no stealing.
+    tasks
+        All tasks that the executor has, the latest last.
+    load
+        Knows which functions take long to load.
+    peers
+        Those that there are connections with.
+
+    Attributes
+    ----------
+    is_asked
+        Whether the scheduler wants to know when there is nothing to do.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        tasks: dict[TaskId, Task],
+        load: LoadWatch,
+        peers: Callable[[], Iterable[PeerName]],
+    ) -> None:
+        self._is_on = config.policy == "locality" and config.executors_max > 1
+        self._after_ms = config.steal_after_ms
+        self._tasks = tasks
+        self._load = load
+        self._peers = peers
+        self._armed = False
+        self._told: list[str] = []
+        """The functions of the backlog that the scheduler knows of."""
+        self._told_at: Millis = 0.0
+        self.is_asked = False
+
+    # ------------------------------------------------------------ with too much to do
+
+    def waits(self, runner: Runner, now: Millis) -> Effects:
+        """Tasks wait behind what runs."""
+        if self._told or self._armed or not (self._is_on and self._is_slow(runner, now)):
+            return []
+        self._armed = True
+        return [SetTimer(TIMER, max(now, runner.since + self._after_ms))]
+
+    def on_timer(self, runner: Runner, now: Millis) -> Effects:
+        """Tell the scheduler, if they still do."""
+        self._armed = False
+        functions = function_names(self._movable(runner, now))
+        return self._tell(runner, functions, now) if functions else []
+
+    def on_steal(self, message: Steal, runner: Runner, now: Millis) -> tuple[list[Task], Effects]:
+        """Take a thief's share out of the queue: half, and all quick ones. And tell what is left."""
+        if now > self._told_at + OFFER_MS:
+            return [], self._tell(runner, function_names(self._movable(runner, now)), now)
+        allowed = set(message.functions)
+        tasks = [
+            task
+            for task in self._movable(runner, now)
+            if task.id.client in message.clients and allowed.issuperset(function_names([task]))
+        ]
+        kept = [task for task in tasks if not runner.is_quick(task)][1::2]
+        share = set(map(id, tasks)).difference(map(id, kept))
+        stolen = runner.queue.take(len(share), lambda task: id(task) in share)
+        left = function_names(self._movable(runner, now))
+        is_in_vain = not stolen and left == self._told  # the same offer would bring the same thief back
+        return stolen, self._tell(runner, [] if is_in_vain else left, now)
+
+    def _tell(self, runner: Runner, functions: list[str], now: Millis) -> Effects:
+        self._told, self._told_at, self.is_asked = functions, now, True
+        return [Send(NODE, Backlog(runner.queue.count, functions))]
+
+    def _is_slow(self, runner: Runner, now: Millis) -> bool:
+        running = runner.running
+        if not running:
+            return False
+        return not runner.is_quick(running[0]) or (len(running) == 1 and now >= runner.since + self._after_ms)
+
+    def _movable(self, runner: Runner, now: Millis) -> list[Task]:
+        """Those of the next tasks that would be done sooner elsewhere. A batch is made of those that wait."""
+        if not self._is_slow(runner, now):
+            return []
+        return [
+            task
+            for task in islice(runner.queue, AMONG_MAX)
+            if not task.batching and self._load.is_quick_to_load(task) and _copied(task) <= COPIED_BYTES_MAX
+        ]
+
+    # ------------------------------------------------------------ with too little
+
+    def on_ask(self, runner: Runner) -> Effects:
+        """Somebody has a backlog. What was just stolen may not run yet, while its references are fetched."""
+        self.is_asked = True
+        has_stolen = any(task.hops for task in islice(reversed(self._tasks.values()), 1))
+        return [] if runner.running or has_stolen else self.at_rest()
+
+    def at_rest(self) -> Effects:
+        """Nothing runs, and nothing is ready."""
+        self._told, self.is_asked = [], False
+        return [Send(NODE, Free(list(filter(is_client, self._peers()))))]
+
+
+def _copied(task: Task) -> int:
+    """How many bytes of values would go through a socket with a task."""
+    values = [trigger.value for trigger in task.triggers.values()]
+    if task.args is not None:
+        values += [task.args.value, *(inline.value for inline in task.args.inline)]
+    return sum(value.nbytes for value in values if value is not None and value.shared is None)

@@ -1,0 +1,63 @@
+"""Work stealing, the scheduler's side: an executor that is free is sent to the one with the longest backlog.
+
+Law: tasks go only where their functions are placed anyway, so no lease changes and nobody is started. Calls
+do not pass here: who was free a moment ago may be busy now, so that is never remembered, but asked.
+
+::
+
+    victim ──Backlog──► scheduler ──WhenFree──► others
+    thief ──Free──► scheduler ──Steal──► victim ──Handover──► thief, and Backlog again
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cloudburst_runtime.effects import Send
+from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.messages import Backlog, Free, Steal, WhenFree
+from cloudburst_runtime.scheduler.events import Effect
+
+
+class Broker:
+    """Brings thieves and victims together.
+
+    Parameters
+    ----------
+    places
+        The executors that are ready and on which a function is placed.
+    resend_ms
+        After so long a question may have been lost.
+    """
+
+    def __init__(self, places: Callable[[str], list[PeerName]], resend_ms: Millis) -> None:
+        self._places = places
+        self._resend_ms = resend_ms
+        self._backlogs: dict[PeerName, Backlog] = {}
+        """Each is good for one theft: its executor then says what is left, once it reads."""
+        self._asked_until: dict[PeerName, Millis] = {}
+
+    def on_backlog(self, victim: PeerName, message: Backlog, now: Millis) -> list[Effect]:
+        """Ask all who could help with a backlog, unless they are going to say when they are free."""
+        self._backlogs[victim] = message
+        self._asked_until[victim] = now + self._resend_ms
+        functions = dict.fromkeys(name for each in self._backlogs.values() for name in each.functions)
+        able = dict.fromkeys(executor for name in functions for executor in self._places(name))
+        unasked = [executor for executor in able if self._asked_until.get(executor, now) <= now]
+        self._asked_until.update(dict.fromkeys(unasked, now + self._resend_ms))
+        return [Send(executor, WhenFree()) for executor in unasked]
+
+    def on_free(self, thief: PeerName, message: Free) -> list[Effect]:
+        """An executor has nothing to do."""
+        self.forget(thief)
+        for victim, backlog in sorted(self._backlogs.items(), key=lambda item: -item[1].queued):
+            functions = [name for name in backlog.functions if thief in self._places(name)]
+            if functions:
+                del self._backlogs[victim]
+                return [Send(victim, Steal(thief, functions, message.clients))]
+        return []
+
+    def forget(self, executor: PeerName) -> None:
+        """It has no backlog and owes no answer: it is free, or gone."""
+        self._backlogs.pop(executor, None)
+        self._asked_until.pop(executor, None)

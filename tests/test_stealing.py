@@ -1,0 +1,188 @@
+"""Work stealing by events and effects: who tells of a backlog, what goes, and whom the scheduler sends."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Send, SetTimer, Timer
+from cloudburst_runtime.executor.pace import RUNS_AT_FIRST
+from cloudburst_runtime.executor.stealing import AMONG_MAX, COPIED_BYTES_MAX, OFFER_MS, TIMER
+from cloudburst_runtime.executor.tasks import StillRunning
+from cloudburst_runtime.messages import Args, Backlog, Free, Handover, Header, Moved, Ref, Steal, WhenFree
+from cloudburst_runtime.scheduler.stealing import Broker
+from cloudburst_runtime.values import Value, encode
+from tests.test_crowding import end
+from tests.test_executor_core import BATCH, JOIN, SINGLE, Bench, messages, one
+
+AFTER_MS = Config().steal_after_ms
+FREE = Free(["c1"])
+
+
+def calls(bench, count, **how):
+    return [effect for number in range(1, count + 1) for effect in bench.call(number, **how)]
+
+
+def timers(effects):
+    return [each.due for each in effects if type(each) is SetTimer and each.key == TIMER]
+
+
+def told(bench):
+    """What is said when the timer is due."""
+    bench.now += AFTER_MS
+    return [message for _, message in messages(bench.take(Timer(TIMER)))]
+
+
+def steal(bench, functions=("f",), client="c1"):
+    """The numbers of the calls that go, and what is told of the rest."""
+    effects = bench.tell("node", Steal("e2", list(functions), [client]))
+    gone = [message.header.number for peer, message in messages(effects, Handover) if peer == "e2"]
+    assert gone == [message.number for _, message in messages(effects, Moved)]
+    return gone, one(effects, Backlog)[1]
+
+
+def with_quick_f():
+    bench = Bench()
+    for number in range(RUNS_AT_FIRST):
+        bench.call(1000 + number)
+        end(bench, 0.0)
+    return bench
+
+
+def test_what_waits_behind_a_slow_call_is_told_once():
+    bench = Bench()
+    assert timers(calls(bench, 4)) == [AFTER_MS]
+    assert told(bench) == [Backlog(3, ["f"])]
+    assert not timers(bench.call(5) + end(bench, 5.0))
+
+
+def test_nothing_is_told_of_what_has_begun_by_then():
+    bench = Bench()
+    calls(bench, 2)
+    end(bench, 1.0)
+    assert not told(bench)
+    assert not messages(end(bench, 1.0), Free)
+
+
+def test_quick_calls_cost_no_timer_until_one_is_late():
+    bench = with_quick_f()
+    assert not timers(calls(bench, 4) + end(bench, 0.0))
+    bench.now += 30.0
+    assert timers(bench.take(StillRunning("", ""))) == [30.0]
+
+
+@pytest.mark.parametrize("config", [{"policy": "random"}, {"policy": "round-robin"}, {"executors_max": 1}])
+def test_there_is_none_where_the_load_does_not_count_or_nobody_else_is(config):
+    assert not timers(calls(Bench(**config), 4))
+
+
+@given(st.integers(1, 200))
+def test_half_goes_with_the_next_one_and_no_task_is_lost_or_doubled(waiting):
+    bench = Bench()
+    calls(bench, waiting + 1)
+    told(bench)
+    gone, rest = steal(bench)
+    left = [task.id.number for task in bench.core.runner.queue]
+    assert (gone[0], len(gone)) == (2, (min(waiting, AMONG_MAX) + 1) // 2)
+    assert left == [number for number in range(2, waiting + 2) if number not in gone]
+    assert rest == Backlog(len(left), ["f"] if left else [])
+
+
+def test_quick_calls_behind_a_slow_one_all_go():
+    bench = with_quick_f()
+    bench.call(99, JOIN, node=1)
+    calls(bench, 3)
+    told(bench)
+    assert steal(bench) == ([1, 2, 3], Backlog(0, []))
+
+
+@pytest.mark.parametrize("how", [{"plan": BATCH}, {"args": Args(Value(bytes(COPIED_BYTES_MAX + 1)))}])
+def test_what_makes_a_batch_or_is_heavy_stays(how):
+    bench = Bench()
+    calls(bench, 4, **how)
+    assert not told(bench)
+
+
+def test_what_takes_long_to_load_stays():
+    bench = Bench()
+    calls(bench, 4)
+    end(bench, 3000.0, load_ms=3000.0)
+    assert not told(bench)
+
+
+@pytest.mark.parametrize("takes", [{"functions": ["g"]}, {"client": "c2"}])
+def test_a_thief_that_may_run_nothing_of_it_is_not_called_again(takes):
+    bench = Bench()
+    calls(bench, 3)
+    told(bench)
+    assert steal(bench, **takes) == ([], Backlog(2, []))
+
+
+def test_an_old_offer_is_made_anew_before_anything_goes():
+    """After C code had kept the interpreter, calls went to a thief that their client had made elsewhere."""
+    bench = Bench()
+    calls(bench, 2)
+    told(bench)
+    bench.now += OFFER_MS + 1
+    assert steal(bench) == ([], Backlog(1, ["f"]))
+    assert steal(bench)[0] == [2]
+
+
+def test_who_is_asked_says_once_that_it_is_free_when_it_is():
+    bench = Bench()
+    assert bench.tell("node", WhenFree()) == [Send("node", FREE)]
+    calls(bench, 2)
+    assert not messages(bench.tell("node", WhenFree()) + end(bench, 1.0), Free)
+    assert messages(end(bench, 1.0), Free)
+    assert not messages(bench.call(3) + end(bench, 1.0), Free)
+
+
+def test_a_thief_tells_the_client_what_it_has_and_which_of_it_runs():
+    bench, args = Bench(), Args(encode(((), {})))
+    for number in (1, 2):
+        effects = bench.tell("e2", Handover(Header("c1", number, 0, SINGLE, ["e2"]), 0, args, [], {}))
+        assert effects[0] == Send("c1", Moved(number, 0, 0, "e1", 1, runs=number == 1))
+
+
+def test_a_thief_is_not_free_while_it_fetches_what_its_task_refers_to():
+    bench, args = Bench(), Args(encode(((None,), {})), [Ref(0, "k")])
+    bench.tell("e2", Handover(Header("c1", 1, 0, SINGLE, ["e2"]), 0, args, [], {}))
+    assert not bench.core.running
+    assert not bench.tell("node", WhenFree())
+
+
+# ---------------------------------------------------------------- the scheduler
+
+
+@pytest.fixture
+def broker():
+    return Broker({"f": ["e1", "e2", "e3"], "on a gpu": ["e1"]}.__getitem__, resend_ms=1000.0)
+
+
+def asked(broker, victim, queued, now=0.0, functions=("f",)):
+    return [send.peer for send in broker.on_backlog(victim, Backlog(queued, list(functions)), now)]
+
+
+def test_all_who_could_help_are_asked_once_and_again_if_that_may_be_lost(broker):
+    assert asked(broker, "e1", 3) == ["e2", "e3"]
+    assert asked(broker, "e2", 3, now=500.0) == []
+    assert asked(broker, "e1", 3, now=1000.0) == ["e3"]
+
+
+def test_a_thief_is_sent_to_the_longest_backlog_and_then_to_the_next(broker):
+    asked(broker, "e1", 3), asked(broker, "e2", 5)
+    assert broker.on_free("e3", FREE) == [Send("e2", Steal("e3", ["f"], ["c1"]))]
+    assert asked(broker, "e2", 0, functions=()) == ["e3"]
+    assert broker.on_free("e3", FREE) == [Send("e1", Steal("e3", ["f"], ["c1"]))]
+
+
+def test_a_thief_gets_only_what_is_placed_on_it(broker):
+    assert asked(broker, "e1", 3, functions=["on a gpu"]) == []
+    assert broker.on_free("e2", FREE) == []
+    asked(broker, "e1", 3, functions=["on a gpu", "f"])
+    assert broker.on_free("e2", FREE) == [Send("e1", Steal("e2", ["f"], ["c1"]))]
+
+
+def test_who_is_free_has_no_backlog(broker):
+    asked(broker, "e1", 3)
+    assert broker.on_free("e1", FREE) + broker.on_free("e2", FREE) == []
