@@ -277,6 +277,18 @@ def test_brief_calls_go_to_one_executor_until_there_are_many(bench):
     assert busy(bench) == {"e1": BEHIND_MAX, "e2": 1}
 
 
+def test_brief_calls_do_not_go_behind_one_that_may_be_slow(bench):
+    run_one_after_the_other(bench, *[0.001] * BRIEF_MIN)
+    bench.submit(50, output_key="k")
+    for call in plain_calls(100, 101, 102):
+        bench.take(Submit(call))
+    bench.take(SubmitAll(plain_calls(103, 104)))
+    assert busy(bench) == {"e1": 1, "e2": 5}
+    bench.tell("e1", Result(50, 0, encode("v"), [Step(0, "e1", 0.0, 1.0, 1.001)]))
+    bench.take(SubmitAll(plain_calls(105, 106)))
+    assert busy(bench) == {"e1": 2, "e2": 5}
+
+
 def test_so_do_those_that_are_made_together_if_they_are_few(bench):
     run_one_after_the_other(bench, *[0.001] * BRIEF_MIN)
     bench.take(SubmitAll(plain_calls(*range(30, 34))))

@@ -87,6 +87,8 @@ class Dispatcher:
         self._uniform = uniform
         self._turn = 0
         self.load: dict[PeerName, int] = {}
+        self._occupied: dict[PeerName, None] = {}
+        """Those that were sent other calls than brief ones since they last had none."""
         self.silence = Silence(self.load, has_read)
 
     def send(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
@@ -124,6 +126,7 @@ class Dispatcher:
         call.probe_at = now + self._resend_ms
         for peer in schedule:
             load[peer] = load.get(peer, 0) + 1
+            self._occupied[peer] = None
         if not held.simple:
             sends = [*together(sends), Dispatched(call.number, schedule)]
         return [*self.waiting.take(), *sends] if self.waiting.count else sends
@@ -175,8 +178,10 @@ class Dispatcher:
             peer = least(near, held.warmth.loads_for_one(near, load))
         else:
             peer = near[0]
-            if load.get(peer) and not self._is_first_for(held, 1):
-                peer = least(near, load)
+            if load.get(peer):
+                peer = self._one_for(held, 1) or least(near, load)
+        if held.brief < BRIEF_MIN:
+            self._occupied[peer] = None
         load[peer] = load.get(peer, 0) + 1
         plan, last = lease.plan.number, self._clock.last
         call.held = held
@@ -187,15 +192,19 @@ class Dispatcher:
         )
         return header
 
-    def _is_first_for(self, held: Held, count: int) -> bool:
-        """Whether so many more calls are best sent to the nearest executor, though others have less to do."""
+    def _one_for(self, held: Held, count: int) -> PeerName | None:
+        """Who is best sent so many more calls, though others may have fewer: of brief ones, the nearest
+        executor that has no others."""
         if held.brief < BRIEF_MIN:
-            return False
+            return None
         if not is_brief(held.last):
             held.brief = 0
-            return False
+            return None
         assert held.nearest is not None
-        return self.load.get(held.nearest[0], 0) + count <= BEHIND_MAX
+        for peer in held.nearest:
+            if peer not in self._occupied:
+                return peer if self.load.get(peer, 0) + count <= BEHIND_MAX else None
+        return None
 
     def _schedule(self, held: Held) -> list[PeerName]:
         """The executor of each node. Under locality that depends on how the loads differ, and only that."""
@@ -231,8 +240,8 @@ class Dispatcher:
                 header = self._begin(call, held, floor, probe_at)
                 gathered.add(header.schedule[0], header, 0, call.args[None])
         else:
-            if self._is_first_for(held, len(calls)):
-                near = near[:1]
+            if one := self._one_for(held, len(calls)):
+                near = [one]
             shares = spread(near, self.load, len(calls))
             for peer, some in zip(near, deal(calls, shares), strict=True):
                 if some:
@@ -255,6 +264,8 @@ class Dispatcher:
             call.header = Header(name, call.number, 0, plan, schedule, b"", last, floor, None, record)
         self._turn = turn
         self.load[peer] = self.load.get(peer, 0) + len(calls)
+        if held.brief < BRIEF_MIN:
+            self._occupied[peer] = None
 
     def move(self, call: OwnedCall, node: int, executor: PeerName) -> list[PeerName]:
         """A task of the call went to another executor; returns the new schedule."""
@@ -273,6 +284,8 @@ class Dispatcher:
             count = load.get(peer)
             if count:  # an executor that is lost has none
                 load[peer] = count - 1
+            if self._occupied and not load.get(peer):
+                self._occupied.pop(peer, None)
 
     def give_up(self, call: OwnedCall, now: Millis, begun: bool = True) -> Effects:
         """End the attempt that is under way, if there is one: nobody wants what it gives.
