@@ -12,7 +12,7 @@ import pytest
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.entrusted import KEYS_MAX, Entrusted, lasting
 from cloudburst_runtime.anna.marks import PLACES, Marks
-from cloudburst_runtime.anna.own import Left
+from cloudburst_runtime.anna.own import LONG_MAX, READ_BYTES_MAX, Left
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, PeerLost, Persist, Received, Send, TakeLeft, Unwritten, Withdraw
@@ -134,6 +134,15 @@ def test_who_has_written_a_key_twice_writes_on_without_the_store(bench: Bench) -
     assert bench.get("c1") == 4
     assert bench.put("e1", 5), "to be read disturbs nobody"
     assert bench.get("c1") == 5
+
+
+def test_of_long_values_a_writer_keeps_the_latest_few(bench: Bench) -> None:
+    long, keys = "x" * READ_BYTES_MAX, [f"k{n}" for n in range(LONG_MAX + 1)]
+    for key in [*keys[:-1], keys[0], keys[-1]]:
+        for _ in range(3):
+            bench.put("e1", long + key, key=key)
+    assert [key for key in keys if bench.read_alone("e1", key) != long + key] == ["k1"]
+    assert bench.get("e1", "k1") == long + "k1"
 
 
 def test_counters_and_sets_add_up(bench: Bench) -> None:

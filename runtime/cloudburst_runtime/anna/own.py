@@ -22,7 +22,8 @@ from cloudburst_runtime.messages import Put, PutReply
 from cloudburst_runtime.vectors import Vector
 
 READ_BYTES_MAX = 4096
-"""A value that is longer is read from the store."""
+"""A value that is longer is read from the store, but for the latest `LONG_MAX` plain ones outside arenas."""
+LONG_MAX = 8
 
 MISSING_MAX = 8
 """So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
@@ -53,7 +54,7 @@ class _Trust:
         self.kind = type(put.lattice)
         self.arena = _arena_of(put.lattice)  # the store can reach this part of the writer's memory
         self.stamp = newest(put.lattice)  # of the latest plain value
-        self.value: AnyLattice | None = None  # of the key, if it is known and short
+        self.value: AnyLattice | None = None  # of the key, if it is known and kept
 
 
 def _arena_of(lattice: AnyLattice) -> str | None:
@@ -98,6 +99,7 @@ class Own:
         self._outbox = outbox
         self._clock = clock
         self._next_req = next_req
+        self._long: dict[str, None] = {}  # the keys whose long values are kept, the latest last
         self._withdrawn = 0  # when these keys were entrusted
 
     def told(self, put: Put, reply: PutReply) -> None:
@@ -150,7 +152,7 @@ class Own:
             value = None if before is None else lub(before, delta)
         if held is not None:  # the store does not tell us of what we leave
             self._shelf.drop(key)
-        if large or (value is not None and value.nbytes > READ_BYTES_MAX):
+        if large or (kind is not LWW and value is not None and value.nbytes > READ_BYTES_MAX):
             value = None
         stamp = self._clock.last
         put = Put(self._next_req(), key, delta, trust.generation, False, stamp, left=trust.seq)
@@ -172,6 +174,17 @@ class Own:
         if left.draft is not None:
             self._totals.commit(key, left.draft)
         self.keys[key].value = left.value
+        if type(left.value) is LWW and left.value.nbytes > READ_BYTES_MAX:
+            self._keep_long(key)
+
+    def _keep_long(self, key: str) -> None:
+        """Who writes a state again and again mostly reads it in between; but not that of a thousand keys."""
+        self._long[key] = self._long.pop(key, None)
+        if len(self._long) > LONG_MAX:
+            oldest = next(iter(self._long))
+            del self._long[oldest]
+            if oldest in self.keys:
+                self.keys[oldest].value = None
 
     def missed(self, left: Left, delta: AnyLattice) -> None:
         """The store may not find what was left: its writer is about to put it in the ordinary way."""
