@@ -23,7 +23,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.by_value import BY_VALUE, Pickler
-from cloudburst_runtime.canonical import canonical, from_canonical
+from cloudburst_runtime.canonical import all_canonical, canonical, from_canonical
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Put
@@ -467,3 +467,22 @@ def test_a_long_pickle_is_a_buffer_itself() -> None:
         assert value.nbytes > LONG_BYTES_MIN
         assert decode(value) == decode_own(value) == decode_own(value.copied()) == long
     assert not encode(b"x" * (LONG_BYTES_MIN // 2)).buffers
+
+
+ELEMENTS = [
+    st.integers(),
+    st.integers(2**63 - 2, 2**63),
+    st.text(),
+    st.booleans() | st.integers(0, 1),
+    st.floats(),
+]
+
+
+@given(st.one_of([st.lists(each, min_size=5) for each in ELEMENTS]))
+def test_many_values_have_the_canonical_bytes_of_each(many: list[Any]) -> None:
+    assert all_canonical(iter(many)) == [canonical(each) for each in many]
+
+
+def test_among_many_texts_the_one_is_named_that_has_none() -> None:
+    with pytest.raises(SerializationError, match="valid Unicode: 'bad"):
+        all_canonical([*"abcdef", "bad\ud800"])

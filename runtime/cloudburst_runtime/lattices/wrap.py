@@ -17,7 +17,7 @@ from typing import Any, TypeAlias, cast
 import msgspec
 
 from cloudburst_runtime import values
-from cloudburst_runtime.canonical import canonical
+from cloudburst_runtime.canonical import all_canonical, canonical
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
@@ -377,7 +377,7 @@ def _ordered_set(value: object, name: str, writer: PeerName, stamp: Micros) -> O
 def _elements(value: object, name: str) -> dict[bytes, None]:
     if isinstance(value, str | bytes | dict) or not isinstance(value, Iterable):
         raise TypeError(f"lattice={name!r} takes a set or list of elements, not {type(value).__name__}")
-    return dict.fromkeys(sorted(map(canonical, value)))
+    return dict.fromkeys(sorted(all_canonical(value)))
 
 
 def _max(value: object, name: str, writer: PeerName, stamp: Micros) -> Max:
