@@ -147,3 +147,12 @@ def test_only_few_parts_are_looked_at() -> None:
     assert not has_long(endless)
     assert not has_long([LONG] * (FEW + 1))
     assert load(*pieces([LONG, None], kept)) == [LONG, None]
+
+
+@pytest.mark.parametrize("holder", [list, lambda rows: dict(enumerate(rows))])
+def test_many_objects_of_the_notebook_are_pickled_once(monkeypatch: pytest.MonkeyPatch, holder: Any) -> None:
+    row = type("Row", (), {"__module__": "__main__"})
+    monkeypatch.setattr("cloudburst_runtime.values._dumps", lambda *_: pytest.fail("by name, in vain"))
+    rows = holder(row() for _ in range(FEW + 1))
+    assert not has_long(rows)
+    assert type(decode(encode(((rows,), {})))[0][0][FEW]) is row

@@ -40,19 +40,23 @@ def has_long(value: Any) -> bool:
     return stands_out(value, ())
 
 
-def stands_out(value: Any, kinds: Container[type], depth: int = DEEP) -> bool:
-    """Whether a value `has_long`, or an object of one of these types: most have neither, and one look."""
+def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int = DEEP) -> bool:
+    """Whether a value `has_long`, an object of one of these types, or many objects of which the first is of
+    a class in this module: most have none of it, and one look."""
     kind = type(value)
     if kind in _LONG:
         return len(value) >= LONG_BYTES_MIN
-    if kind not in _LOOKED_INTO or len(value) > FEW or not depth:
+    if kind not in _LOOKED_INTO or not depth:
         return kind in kinds
+    if len(value) > FEW:
+        first = next(iter(value.values() if kind is dict else value), None)
+        return bool(module) and getattr(type(first), "__module__", None) == module
     for part in value.values() if kind is dict else value:  # each value that is sent comes by here
         kind = type(part)
         if kind in _LONG:
             if len(part) >= LONG_BYTES_MIN:
                 return True
-        elif (part and stands_out(part, kinds, depth - 1)) if kind in _LOOKED_INTO else kind in kinds:
+        elif (part and stands_out(part, kinds, module, depth - 1)) if kind in _LOOKED_INTO else kind in kinds:
             return True
     return False
 

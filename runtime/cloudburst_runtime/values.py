@@ -109,9 +109,11 @@ def encode(value: object) -> Value:
         return Value(_NONE if value is None else pickle.dumps(value, 5), _NO_BUFFERS)
     if not KINDS and "numpy" in sys.modules:
         learn()
-    is_notable = stands_out(value, KINDS)
+    is_notable = stands_out(value, KINDS, "__main__")
     if is_notable and (found := spelled(value)) is not None:
         return _whole(*found)
+    if is_notable and not stands_out(value, KINDS):  # the notebook's objects: to try pickle doubles the time
+        return encode_by_value(value)
     buffers: list[memoryview] = []
     pieces: list[Any] = []
     try:
