@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
+from benchmarks.cases.arrays import AROUND
 from benchmarks.cases.calls import BESIDE_ZMQ
 from benchmarks.cases.chains import HOP
 from benchmarks.cases.levels import LATENCY, label
@@ -76,13 +77,15 @@ def tail(name: str) -> Callable[[Result], float | None]:
     return figure
 
 
-def beyond(name: str) -> Callable[[Result], float | None]:
-    """The time above the limit's."""
+def beyond(name: str, around: str) -> Callable[[Result], float | None]:
+    """The time above the limit's. That is a small difference of two noisy figures, so it is taken for no less
+    than what another case has measured ``around`` the work."""
 
     def figure(result: Result) -> float | None:
         mine = row(result, name)
         limit = row(result, name, role="limit")
-        return mine["p50"] - limit["p50"] if mine and limit else None
+        least = median(around)(result) or 0.0
+        return max(least, mine["p50"] - limit["p50"]) if mine and limit else None
 
     return figure
 
@@ -158,7 +161,7 @@ GOALS = (
     *(Goal(f"{name}", rate(name), 30_000.0, "/s", least=True) for name in BURST),
     Goal("durable puts, 100 writers", rate("put, 100 writers at once, on disk"), 20_000.0, "/s", least=True),
     *(Goal(f"{name}, ahead of the best peer", ahead(name), 5.0, least=True) for name in BURST),
-    Goal("10 × 8 MB, hot, beyond the time in one process", beyond("10 × 8 MB, hot"), 0.25e-3, "s"),
+    Goal("10 × 8 MB, hot, beyond the time in one process", beyond("10 × 8 MB, hot", AROUND), 0.25e-3, "s"),
     Goal("10 × 8 MB, cold, to one process on newly mapped memory", to_limit("10 × 8 MB, cold"), 1.5),
     Goal("get inside a function, 8 B", median("get inside a function, 8 B"), 3e-6, "s"),
     Goal("get inside a function, 8 MB", median("get inside a function, 8 MB"), 8e-6, "s"),
