@@ -106,6 +106,10 @@ class Contender:
         """So many no-op calls at once, until all results are there; the time of one."""
         return None
 
+    def uneven(self, *seconds: float) -> Probe | None:
+        """Calls at once that compute for so long each, by what the system has to balance its load."""
+        return None
+
     def mapped(self, count: int) -> Probe | None:
         """A no-op for so many elements by the system's own ``map``; the time of one."""
         return None

@@ -183,6 +183,10 @@ for child in children:
         raw = {"key": value.tobytes()}
         return timed(lambda: numpy.frombuffer(raw["key"]))
 
+    def half_of_it(self, seconds: float) -> Probe:
+        """Half of the computing in this process: what two take that share it perfectly."""
+        return timed(lambda: work.compute(seconds / 2))
+
     def in_process(self, size: int, state: str) -> Probe:
         """The sum of ten arrays in this process: kept ones, or ones in memory that is mapped for each sum."""
         expected = work.sum_of_arrays(size)

@@ -152,6 +152,11 @@ cb.down()
         call = self._function("outer", outer)
         return timed(lambda: call(1).get(), expect=1)
 
+    def rewritten(self, size: int) -> Probe:
+        self.cb.put("state", work.value_of(size))
+        step = self._function("step", lambda cloudburst: cloudburst.put("state", cloudburst.get("state") + 1))
+        return timed(lambda: step().get())
+
     def polled(self) -> Probe:
         def once() -> Any:
             future = self.same(1)
@@ -269,6 +274,10 @@ cb.down()
         same, gather = self.same, self.cb.gather
         once = lambda: gather([same(index) for index in range(count)])  # noqa: E731
         return timed(once, expect=list(range(count)), each=count)
+
+    def uneven(self, *seconds: float) -> Probe:
+        compute = self._function("compute", work.compute)
+        return timed(lambda: self.cb.gather(compute.map(seconds)), expect=list(seconds))
 
     def mapped(self, count: int) -> Probe:
         same, gather = self.same, self.cb.gather

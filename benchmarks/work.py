@@ -40,6 +40,14 @@ def add(*numbers: int) -> int:
     return sum(numbers)
 
 
+def compute(seconds: float) -> float:
+    """Keep a processor busy in Python for so long."""
+    end = time.thread_time() + seconds
+    while time.thread_time() < end:
+        pass
+    return seconds
+
+
 def total(*arrays: Any) -> float:
     """The sum of all elements of some arrays."""
     return float(sum(array.sum() for array in arrays))

@@ -24,5 +24,13 @@ def calls(effort: Effort) -> list[Case]:
         Case(GROUP, "a function that calls another and waits", "nested", peers=False, **limit),
         Case(GROUP, "a no-op whose caller asks `done()` until it is", "polled", peers=False, **limit),
         Case(GROUP, "two functions that take turns by a key, each turn", "turns", peers=False, **limit),
+        Case(
+            GROUP,
+            "a function that reads 8 KB and writes them back",
+            "rewritten",
+            (8_000,),
+            peers=False,
+            **limit,
+        ),
         Case(GROUP, "shared counter, one increment", "counter", **limit),
     ]

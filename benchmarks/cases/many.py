@@ -7,6 +7,11 @@ from benchmarks.case import Case, Effort, cases_of, messages_limit
 GROUP = "Throughput"
 COUNT, COUNT_QUICK = 2_000, 500
 CLIENTS = 4
+UNEVEN = {
+    "one call of 40 ms and twenty of 2 ms": (0.04, *[0.002] * 20),
+    "sixteen calls, every other one of 10 ms": (0.01, 0.0) * 8,
+    "forty calls of 2 ms": (0.002,) * 40,
+}
 
 
 @cases_of
@@ -35,4 +40,14 @@ def many(effort: Effort) -> list[Case]:
             each="element",
             **limit,
         ),
+    ]
+
+
+@cases_of
+def uneven(effort: Effort) -> list[Case]:
+    """The same amount of computing, in calls of which nobody knows beforehand how long each takes."""
+    return [
+        Case("Sharing the load", name, "uneven", seconds, limit=("half_of_it", (sum(seconds),)))
+        for name, seconds in UNEVEN.items()
+        if not effort.quick
     ]

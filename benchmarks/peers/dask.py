@@ -117,6 +117,12 @@ cluster.close()
 
         return timed(once, expect=list(range(count)), each=count)
 
+    def uneven(self, *seconds: float) -> Probe:
+        client = self.client
+        return timed(
+            lambda: client.gather(client.map(work.compute, seconds, pure=False)), expect=list(seconds)
+        )
+
     def mapped(self, count: int) -> Probe:
         client = self.client
         return timed(

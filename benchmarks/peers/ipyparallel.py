@@ -119,6 +119,10 @@ cluster.stop_cluster_sync()
 
         return timed(once, expect=list(range(count)), each=count)
 
+    def uneven(self, *seconds: float) -> Probe:
+        view = self.client.load_balanced_view()
+        return timed(lambda: list(view.map_sync(work.compute, seconds)), expect=list(seconds))
+
     def mapped(self, count: int) -> Probe:
         view = self.client.load_balanced_view()
         return timed(

@@ -65,6 +65,9 @@ class Pool(Contender):
 
         return timed(once, expect=list(range(count)), each=count)
 
+    def uneven(self, *seconds: float) -> Probe:
+        return timed(lambda: list(self.pool.map(work.compute, seconds)), expect=list(seconds))
+
     def mapped(self, count: int) -> Probe:
         chunk = max(1, count // (self.workers * CHUNKS_PER_WORKER))
         return timed(

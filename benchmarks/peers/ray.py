@@ -39,6 +39,9 @@ class Worker:
         """The sum."""
         return work.add(*numbers)
 
+    def compute(self, seconds: float) -> float:
+        return work.compute(seconds)
+
     def total(self, *arrays: Any) -> float:
         """The sum of arrays."""
         return work.total(*arrays)
@@ -187,6 +190,13 @@ ray.shutdown()
             return self.ray.get(self.actors[0].add.remote(*parts))
 
         return timed(once, expect=sum(range(1, width + 1)))
+
+    def uneven(self, *seconds: float) -> Probe:
+        pool = self.ray.util.ActorPool(self.actors)
+        return timed(
+            lambda: sorted(pool.map_unordered(lambda actor, each: actor.compute.remote(each), seconds)),
+            expect=sorted(seconds),
+        )
 
     def burst(self, count: int) -> Probe:
         first, second = self.actors
