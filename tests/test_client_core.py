@@ -289,6 +289,15 @@ def test_brief_calls_do_not_go_behind_one_that_may_be_slow(bench):
     assert busy(bench) == {"e1": 2, "e2": 5}
 
 
+def test_nor_behind_one_that_was_handed_over(bench):
+    run_one_after_the_other(bench, *[0.001] * BRIEF_MIN)
+    bench.submit(50, output_key="k"), bench.submit(51, output_key="k")
+    bench.tell("e1", Result(50, 0, encode("v"), [Step(0, "e1", 0.0, 1.0, 1.001)]))
+    bench.tell("e2", Moved(51, 0, 0, "e1", 1))
+    bench.take(SubmitAll(plain_calls(100, 101)))
+    assert busy(bench) == {"e1": 1, "e2": 2}
+
+
 def test_so_do_those_that_are_made_together_if_they_are_few(bench):
     run_one_after_the_other(bench, *[0.001] * BRIEF_MIN)
     bench.take(SubmitAll(plain_calls(*range(30, 34))))

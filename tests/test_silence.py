@@ -18,6 +18,7 @@ from cloudburst_runtime.messages import (
     Args,
     Call,
     Calls,
+    Cancel,
     DagNode,
     ExecutorLost,
     Lease,
@@ -385,6 +386,15 @@ def test_what_is_behind_a_stolen_call_goes_on_and_that_stays(client: Client, vic
     waits.end(2, 4)
     assert places(waits.look()) == ["e2"]
     assert waits.at("e1") == [6]
+
+
+def test_nobody_is_to_take_over_what_is_made_elsewhere(client: Client) -> None:
+    """An executor fell silent amid a handover, and the task ran a second time when that went on."""
+    waits = Waits(client)
+    client.silent.add("e1")
+    waits.look()
+    waits.end(2, 4, 6)
+    assert Send("e2", Cancel("c1", 3, 0, 1)) in waits.look()
 
 
 def test_whose_calls_go_elsewhere_may_go_on_with_its_own(client: Client) -> None:

@@ -7,9 +7,20 @@ from hypothesis import strategies as st
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Timer
 from cloudburst_runtime.executor.pace import RUNS_AT_FIRST
-from cloudburst_runtime.executor.stealing import AMONG_MAX, COPIED_BYTES_MAX, OFFER_MS, TIMER
+from cloudburst_runtime.executor.stealing import HEAVY_BYTES, OFFER_MS, TIMER
 from cloudburst_runtime.executor.tasks import StillRunning
-from cloudburst_runtime.messages import Args, Backlog, Free, Handover, Header, Moved, Ref, Steal, WhenFree
+from cloudburst_runtime.messages import (
+    STOLEN_MAX,
+    Args,
+    Backlog,
+    Free,
+    Handover,
+    Header,
+    Moved,
+    Ref,
+    Steal,
+    WhenFree,
+)
 from cloudburst_runtime.scheduler.stealing import Broker
 from cloudburst_runtime.values import Value, encode
 from tests.test_crowding import end
@@ -17,6 +28,10 @@ from tests.test_executor_core import BATCH, JOIN, SINGLE, Bench, messages, one
 
 AFTER_MS = Config().steal_after_ms
 FREE = Free(["c1"])
+
+
+def backlog(queued, functions):
+    return Backlog(queued, functions, ["c1"] if functions else [])
 
 
 def calls(bench, count, **how):
@@ -49,11 +64,12 @@ def with_quick_f():
     return bench
 
 
-def test_what_waits_behind_a_slow_call_is_told_once():
+def test_what_waits_behind_a_slow_call_is_told_once_for_a_while():
     bench = Bench()
     assert timers(calls(bench, 4)) == [AFTER_MS]
-    assert told(bench) == [Backlog(3, ["f"])]
+    assert told(bench) == [backlog(3, ["f"])]
     assert not timers(bench.call(5) + end(bench, 5.0))
+    assert timers(end(bench, OFFER_MS)), "that may have been lost"
 
 
 def test_nothing_is_told_of_what_has_begun_by_then():
@@ -79,13 +95,14 @@ def test_there_is_none_where_the_load_does_not_count_or_nobody_else_is(config):
 @given(st.integers(1, 200))
 def test_half_goes_with_the_next_one_and_no_task_is_lost_or_doubled(waiting):
     bench = Bench()
+    bench.call(999), end(bench, 20.0)
     calls(bench, waiting + 1)
     told(bench)
     gone, rest = steal(bench)
     left = [task.id.number for task in bench.core.runner.queue]
-    assert (gone[0], len(gone)) == (2, (min(waiting, AMONG_MAX) + 1) // 2)
+    assert (gone[0], len(gone)) == (2, (min(waiting, STOLEN_MAX) + 1) // 2)
     assert left == [number for number in range(2, waiting + 2) if number not in gone]
-    assert rest == Backlog(len(left), ["f"] if left else [])
+    assert rest == backlog(len(left), ["f"] if left else [])
 
 
 def test_quick_calls_behind_a_slow_one_all_go():
@@ -93,13 +110,20 @@ def test_quick_calls_behind_a_slow_one_all_go():
     bench.call(99, JOIN, node=1)
     calls(bench, 3)
     told(bench)
-    assert steal(bench) == ([1, 2, 3], Backlog(0, []))
+    assert steal(bench) == ([1, 2, 3], backlog(0, []))
 
 
-@pytest.mark.parametrize("how", [{"plan": BATCH}, {"args": Args(Value(bytes(COPIED_BYTES_MAX + 1)))}])
+@pytest.mark.parametrize("how", [{"plan": BATCH}, {"args": Args(Value(bytes(HEAVY_BYTES + 1)))}])
 def test_what_makes_a_batch_or_is_heavy_stays(how):
     bench = Bench()
     calls(bench, 4, **how)
+    assert not told(bench)
+
+
+def test_a_great_many_quick_calls_stay():
+    bench = with_quick_f()
+    bench.call(99, JOIN, node=1)
+    calls(bench, STOLEN_MAX + 1)
     assert not told(bench)
 
 
@@ -115,7 +139,7 @@ def test_a_thief_that_may_run_nothing_of_it_is_not_called_again(takes):
     bench = Bench()
     calls(bench, 3)
     told(bench)
-    assert steal(bench, **takes) == ([], Backlog(2, []))
+    assert steal(bench, **takes) == ([], backlog(2, []))
 
 
 def test_an_old_offer_is_made_anew_before_anything_goes():
@@ -124,7 +148,7 @@ def test_an_old_offer_is_made_anew_before_anything_goes():
     calls(bench, 2)
     told(bench)
     bench.now += OFFER_MS + 1
-    assert steal(bench) == ([], Backlog(1, ["f"]))
+    assert steal(bench) == ([], backlog(1, ["f"]))
     assert steal(bench)[0] == [2]
 
 
@@ -160,7 +184,7 @@ def broker():
 
 
 def asked(broker, victim, queued, now=0.0, functions=("f",)):
-    return [send.peer for send in broker.on_backlog(victim, Backlog(queued, list(functions)), now)]
+    return [send.peer for send in broker.on_backlog(victim, backlog(queued, list(functions)), now)]
 
 
 def test_all_who_could_help_are_asked_once_and_again_if_that_may_be_lost(broker):
@@ -186,3 +210,9 @@ def test_a_thief_gets_only_what_is_placed_on_it(broker):
 def test_who_is_free_has_no_backlog(broker):
     asked(broker, "e1", 3)
     assert broker.on_free("e1", FREE) + broker.on_free("e2", FREE) == []
+
+
+def test_a_thief_that_the_client_is_not_connected_to_leaves_the_offer_to_others(broker):
+    asked(broker, "e1", 3)
+    assert broker.on_free("e2", Free(["c2"])) == []
+    assert broker.on_free("e3", FREE) == [Send("e1", Steal("e3", ["f"], ["c1"]))]

@@ -1659,12 +1659,17 @@ class Shed(Wire, tag=85):
     to: list[PeerName]
 
 
+STOLEN_MAX = 64
+"""A thief gets its tasks from among the first so many that wait."""
+
+
 class Backlog(Wire, tag=155):
     """Executor → scheduler: so many tasks wait behind slow ones, and others may have those of these
-    functions. It will say when it is `Free`."""
+    functions and clients. It will say when it is `Free`."""
 
     queued: int
     functions: list[str]
+    clients: list[PeerName]
 
 
 class WhenFree(Wire, tag=156):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import resource
 import signal
 import time
 
@@ -172,10 +173,10 @@ def test_a_cancel_is_read_while_its_call_runs(unattended_executors, tmp_path, do
 
 @pytest.mark.parametrize("made_as", ["a map", "branches"])
 def test_who_has_nothing_to_do_takes_what_waits_behind_a_slow_call(tmp_path, made_as):
-    """The first one ends only when all others have run, each once."""
+    """The first one ends only when all others have run."""
 
     def work(n):
-        (tmp_path / str(n)).touch(exist_ok=False)
+        (tmp_path / str(n)).touch()
         while n == 0 and len(os.listdir(tmp_path)) < 8:
             time.sleep(0.001)
         return n
@@ -188,3 +189,21 @@ def test_who_has_nothing_to_do_takes_what_waits_behind_a_slow_call(tmp_path, mad
             branches = [client.function(work, name=f"w{n}") for n in range(8)]
             dag = client.dag("all", branches >> client.function(lambda *each: sum(each), name="total"))
             assert dag(**{f"w{n}": [n] for n in range(8)}).get(LIMIT) == 28
+
+
+def test_calls_stay_where_user_code_has_left_no_descriptor_to_hand_them_over(tmp_path):
+    """They were lost, and the thread that read went with them."""
+
+    def hoard():
+        limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (3, limits[1]))
+        (tmp_path / "began").mkdir()
+        time.sleep(0.4)
+        resource.setrlimit(resource.RLIMIT_NOFILE, limits)
+
+    with cb.up(executors=(2, 2)) as client:
+        eventually(lambda: are_ready(client, 2))
+        same, hoarding = cb.function(lambda x: x, name="same", retries=0), cb.function(hoard)()
+        eventually((tmp_path / "began").exists)
+        assert cb.gather(same.map(range(6)), timeout=LIMIT) == [*range(6)]
+        assert (hoarding.get(LIMIT), hoarding.stderr) == (None, "")

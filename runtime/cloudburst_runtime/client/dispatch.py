@@ -273,6 +273,7 @@ class Dispatcher:
         schedule = list(call.header.schedule)
         self.release([schedule[node]])
         self.load[executor] = self.load.get(executor, 0) + 1
+        self._occupied[executor] = None
         schedule[node] = executor
         call.header = msgspec.structs.replace(call.header, schedule=schedule)
         return schedule
@@ -347,10 +348,10 @@ def each_is_brief(steps: list[Step]) -> bool:
     return max(times_of(steps[:STEPS_MAX]), default=math.inf) <= BRIEF_MS
 
 
-def cancels(header: Header) -> Effects:
-    """Tell the executors of an attempt that it is not wanted any more."""
+def cancels(header: Header, others: list[PeerName] | None = None) -> Effects:
+    """Tell the executors of an attempt, or ``others``, that it is not wanted any more."""
     cancel = Cancel(header.client, header.number, header.attempt, len(header.schedule))
-    return [Send(peer, cancel) for peer in dict.fromkeys(header.schedule)]
+    return [Send(peer, cancel) for peer in dict.fromkeys(header.schedule if others is None else others)]
 
 
 def starts(call: OwnedCall, header: Header, held: Held) -> Effects:

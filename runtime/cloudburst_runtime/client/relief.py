@@ -15,13 +15,13 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.client.calls import LeaseKey, OwnedCall, plan_key
-from cloudburst_runtime.client.dispatch import Dispatcher
+from cloudburst_runtime.client.dispatch import Dispatcher, cancels
 from cloudburst_runtime.client.leases import Leases
 from cloudburst_runtime.client.recovery import may_be_spared, may_have_begun
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Rouse, Send, SetTimer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import Load, Unread
+from cloudburst_runtime.messages import STOLEN_MAX, Load, Unread
 
 Effects = list[Any]
 
@@ -108,11 +108,17 @@ class Relief:
         if not moving:
             unknown = dict.fromkeys(key for key in map(_key, waiting) if key not in self._leases.held)
             return self._ask(unknown, now) if unknown else [Send(NODE, Unread(peer, _load(had, waiting)))]
-        effects: Effects = []
-        for call in moving[: (len(moving) + 1) // 2]:
+        moving = moving[: (len(moving) + 1) // 2]
+        effects = [cancel for call in moving[:STOLEN_MAX] for cancel in self._forestall(call)]
+        for call in moving:
             call.spared += 1
             effects += self._begin_again(call, now, False)
         return effects
+
+    def _forestall(self, call: OwnedCall) -> Effects:
+        """An executor may have fallen silent just as it was handing a task over: nobody is to take that."""
+        assert call.header is not None
+        return cancels(call.header, [name for name in self._load if name not in call.header.schedule])
 
     def _row(self, call: OwnedCall) -> int:
         """How many calls like this one an executor may have run and not told of yet."""

@@ -125,6 +125,8 @@ class ExecutorCore:
         Whether something is just under way to or from a peer.
     peers
         Those that there are connections with.
+    can_reach
+        Whether there is one with a peer, or a descriptor to make it: user code may have taken all.
     """
 
     def __init__(
@@ -134,7 +136,9 @@ class ExecutorCore:
         clock: HybridClock,
         is_amid: Callable[[PeerName], bool] = at_rest,
         peers: Callable[[], Iterable[PeerName]] = list,
+        can_reach: Callable[[PeerName], bool] = lambda peer: True,
     ) -> None:
+        self._can_reach = can_reach
         self.config = config
         self.name = name
         self.clock = clock
@@ -316,10 +320,12 @@ class ExecutorCore:
     # ------------------------------------------------------------ tasks go
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
-        places = list(takewhile(lambda place: place != self.name, message.to))
+        places = list(takewhile(lambda place: place != self.name and self._can_reach(place), message.to))
         return self._hand_over(self.runner.give_away(len(places)), places)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:
+        if not self._can_reach(message.thief):
+            return []
         tasks, told = self.stealing.on_steal(message, self.runner, now)
         return self._hand_over(tasks, [message.thief] * len(tasks)) + told
 

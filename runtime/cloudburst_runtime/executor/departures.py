@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from cloudburst_runtime.anna import sessions
-from cloudburst_runtime.effects import Hand, Send
+from cloudburst_runtime.effects import Hand, Send, SetTimer
 from cloudburst_runtime.executor.tasks import Execute, Task
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import (
@@ -43,10 +43,11 @@ class Departures:
 
     def after_run(self, effects: Effects) -> Effects:
         """A call has run, with these effects: let an input wait, or let those go that do."""
-        if len(effects) == 2 and type(effects[1]) is Execute and type(effects[0]) is Send:
-            send, execute = effects
-            if type(send.message) is Trigger and _waits_for(execute.tasks[0], send.message):
-                return [*self._put_beside(send.peer, send.message), execute]
+        if len(effects) >= 2 and type(effects[1]) is Execute and type(effects[0]) is Send:
+            send, execute, *timers = effects
+            is_all = not timers or all(type(each) is SetTimer for each in timers)
+            if is_all and type(send.message) is Trigger and _waits_for(execute.tasks[0], send.message):
+                return [*self._put_beside(send.peer, send.message), execute, *timers]
         if not self._inputs:
             return effects
         if effects and type(effects[0]) is Send and self._joins(effects[0].message):

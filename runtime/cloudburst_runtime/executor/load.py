@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.fusion import Fused
+from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
 from cloudburst_runtime.ids import NODE, Millis, TaskId
 from cloudburst_runtime.messages import Doing, Idle, Load, Retire
@@ -25,9 +26,6 @@ Effects = list[Any]
 
 COMPUTING_SHARE = 0.5
 """An executor that uses more of a processor than this computes rather than waits."""
-
-TINY_CALL_MS = 1.0
-"""Calls shorter than this are not helped by more executors than there are cores."""
 
 ASKING_MS = 500.0
 """A function that has asked for something again and again for so long may do nothing else."""
@@ -122,7 +120,9 @@ class LoadWatch:
         if now < due:
             return [SetTimer(PRESSURE_TIMER, due)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
-        if now - runner.since >= period or runner.mean_run_ms >= TINY_CALL_MS:
+        if (
+            now - runner.since >= period or runner.mean_run_ms >= QUICK_MS
+        ):  # more executors do not help others
             effects.append(Measure())
         return effects
 

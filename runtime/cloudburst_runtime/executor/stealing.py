@@ -1,7 +1,7 @@
 """Work stealing, an executor's side: it says what waits behind slow runs, and when it has nothing to do.
 
-Law: only speed depends on it, so nothing is repeated: a message that is lost leaves a task where it is. Of
-quick calls nobody is told anything, for to hand one over takes longer than to run it.
+Law: this only chooses tasks to hand over, so nothing is repeated: an offer that is lost leaves them
+where they are. While quick calls run nobody is told anything: to hand one over takes longer than to run it.
 
 Calls are dealt out before it is known how long each takes. Who is done first takes half of what another has
 left (D. Hendler and N. Shavit, "Non-blocking steal-half work queues", PODC 2002); `scheduler.stealing` brings
@@ -17,9 +17,10 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.load import LoadWatch, function_names
+from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId, is_client
-from cloudburst_runtime.messages import Backlog, Free, Steal
+from cloudburst_runtime.messages import STOLEN_MAX, Backlog, Free, Steal
 
 if TYPE_CHECKING:
     from cloudburst_runtime.executor.runner import Runner
@@ -33,10 +34,7 @@ OFFER_MS = 100.0
 from reading since: then the thief is free no more, and cancels lie unread of calls that were made elsewhere
 (`client.relief`)."""
 
-AMONG_MAX = 64
-"""So many of the tasks that wait are looked at, and so many go at a time at most."""
-
-COPIED_BYTES_MAX = 1 << 20
+HEAVY_BYTES = 1 << 20
 """A task stays that has more than this outside shared memory: to send it may take longer than to wait."""
 
 
@@ -73,16 +71,15 @@ class Stealing:
         self._load = load
         self._peers = peers
         self._armed = False
-        self._told: list[str] = []
-        """The functions of the backlog that the scheduler knows of."""
-        self._told_at: Millis = 0.0
+        self._told: Backlog | None = None
+        self._holds_until: Millis = 0.0
         self.is_asked = False
 
     # ------------------------------------------------------------ with too much to do
 
     def waits(self, runner: Runner, now: Millis) -> Effects:
         """Tasks wait behind what runs."""
-        if self._told or self._armed or not (self._is_on and self._is_slow(runner, now)):
+        if self._armed or now < self._holds_until or not (self._is_on and self._is_slow(runner, now)):
             return []
         self._armed = True
         return [SetTimer(TIMER, max(now, runner.since + self._after_ms))]
@@ -90,13 +87,13 @@ class Stealing:
     def on_timer(self, runner: Runner, now: Millis) -> Effects:
         """Tell the scheduler, if they still do."""
         self._armed = False
-        functions = function_names(self._movable(runner, now))
-        return self._tell(runner, functions, now) if functions else []
+        backlog = self._backlog(runner, now)
+        return self._tell(backlog, now) if backlog.functions else []
 
     def on_steal(self, message: Steal, runner: Runner, now: Millis) -> tuple[list[Task], Effects]:
         """Take a thief's share out of the queue: half, and all quick ones. And tell what is left."""
-        if now > self._told_at + OFFER_MS:
-            return [], self._tell(runner, function_names(self._movable(runner, now)), now)
+        if now > self._holds_until:
+            return [], self._tell(self._backlog(runner, now), now)
         allowed = set(message.functions)
         tasks = [
             task
@@ -106,13 +103,18 @@ class Stealing:
         kept = [task for task in tasks if not runner.is_quick(task)][1::2]
         share = set(map(id, tasks)).difference(map(id, kept))
         stolen = runner.queue.take(len(share), lambda task: id(task) in share)
-        left = function_names(self._movable(runner, now))
+        left = self._backlog(runner, now)
         is_in_vain = not stolen and left == self._told  # the same offer would bring the same thief back
-        return stolen, self._tell(runner, [] if is_in_vain else left, now)
+        return stolen, self._tell(Backlog(left.queued, [], []) if is_in_vain else left, now)
 
-    def _tell(self, runner: Runner, functions: list[str], now: Millis) -> Effects:
-        self._told, self._told_at, self.is_asked = functions, now, True
-        return [Send(NODE, Backlog(runner.queue.count, functions))]
+    def _backlog(self, runner: Runner, now: Millis) -> Backlog:
+        tasks = self._movable(runner, now)
+        return Backlog(runner.queue.count, function_names(tasks), sorted({task.id.client for task in tasks}))
+
+    def _tell(self, backlog: Backlog, now: Millis) -> Effects:
+        self._told, self.is_asked = backlog, True
+        self._holds_until = now + OFFER_MS if backlog.functions else 0.0
+        return [Send(NODE, backlog)]
 
     def _is_slow(self, runner: Runner, now: Millis) -> bool:
         running = runner.running
@@ -121,13 +123,16 @@ class Stealing:
         return not runner.is_quick(running[0]) or (len(running) == 1 and now >= runner.since + self._after_ms)
 
     def _movable(self, runner: Runner, now: Millis) -> list[Task]:
-        """Those of the next tasks that would be done sooner elsewhere. A batch is made of those that wait."""
-        if not self._is_slow(runner, now):
+        """Those of the next tasks that would be done sooner elsewhere: not what makes a batch, nor a great
+        many where runs are mostly quick."""
+        if not self._is_slow(runner, now) or (
+            runner.queue.count > STOLEN_MAX and runner.mean_run_ms < QUICK_MS
+        ):
             return []
         return [
             task
-            for task in islice(runner.queue, AMONG_MAX)
-            if not task.batching and self._load.is_quick_to_load(task) and _copied(task) <= COPIED_BYTES_MAX
+            for task in islice(runner.queue, STOLEN_MAX)
+            if not task.batching and self._load.is_quick_to_load(task) and _copied(task) <= HEAVY_BYTES
         ]
 
     # ------------------------------------------------------------ with too little
@@ -135,12 +140,12 @@ class Stealing:
     def on_ask(self, runner: Runner) -> Effects:
         """Somebody has a backlog. What was just stolen may not run yet, while its references are fetched."""
         self.is_asked = True
-        has_stolen = any(task.hops for task in islice(reversed(self._tasks.values()), 1))
-        return [] if runner.running or has_stolen else self.at_rest()
+        latest = next(reversed(self._tasks.values()), None)
+        return [] if runner.running or (latest is not None and latest.hops) else self.at_rest()
 
     def at_rest(self) -> Effects:
         """Nothing runs, and nothing is ready."""
-        self._told, self.is_asked = [], False
+        self._holds_until, self.is_asked = 0.0, False
         return [Send(NODE, Free(list(filter(is_client, self._peers()))))]
 
 

@@ -52,7 +52,7 @@ class Broker:
         self.forget(thief)
         for victim, backlog in sorted(self._backlogs.items(), key=lambda item: -item[1].queued):
             functions = [name for name in backlog.functions if thief in self._places(name)]
-            if functions:
+            if functions and not set(backlog.clients).isdisjoint(message.clients):
                 del self._backlogs[victim]
                 return [Send(victim, Steal(thief, functions, message.clients))]
         return []

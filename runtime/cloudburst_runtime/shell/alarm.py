@@ -10,6 +10,7 @@ keeps the interpreter meanwhile, when that is done.
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import errno
 import os
@@ -50,6 +51,11 @@ class Alarm:
             run = partial(self._run, self._timer)
             threading.Thread(target=run, name="cloudburst-alarm", daemon=True).start()
         self._timer.set(due)
+
+    def try_to_set(self, due: Millis) -> None:
+        """The same, for who can do without it if user code has left no descriptor, or no thread."""
+        with contextlib.suppress(OSError, RuntimeError):
+            self.set(due)
 
     def _run(self, timer: _Timer) -> None:
         while True:

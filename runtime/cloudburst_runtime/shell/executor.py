@@ -49,12 +49,12 @@ from cloudburst_runtime.executor.tasks import (
     Task,
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
-from cloudburst_runtime.ids import NODE, Millis, TaskId
+from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
-from cloudburst_runtime.shell import heap, holding, interrupts
+from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
@@ -117,7 +117,9 @@ class ExecutorProcess:
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
-        self.core = ExecutorCore(config, name, hybrid_clock(), self.hub.is_amid, self.hub.peers.keys)
+        self.core = ExecutorCore(
+            config, name, hybrid_clock(), self.hub.is_amid, self.hub.peers.keys, self._can_reach
+        )
         inplace.home, inplace.executor = directory, name
         self.streams = Streams(config.printed_bytes_max)
         seeds = None if config.seed is None else Seeds(config.seed)
@@ -261,6 +263,9 @@ class ExecutorProcess:
         if peer is not None and self.hub.may_hand(peer):
             self.loop.rouse(peer)
 
+    def _can_reach(self, peer: PeerName) -> bool:
+        return peer in self.hub.peers or not descriptors.shortage(descriptors.TO_SPARE)
+
     def _dropped(self) -> list[FunctionKey]:
         with self.loop.lock:
             return self.core.dropped()
@@ -273,7 +278,7 @@ class ExecutorProcess:
     def _set_timer(self, effect: SetTimer) -> None:
         self.loop.set_timer(effect)
         if effect.key in self._alarms:
-            self._alarms[effect.key].set(effect.due)
+            self._alarms[effect.key].try_to_set(effect.due)
 
     # ------------------------------------------------------------ what is counted
 

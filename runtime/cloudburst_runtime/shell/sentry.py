@@ -10,7 +10,6 @@ after a wait it is an alarm that has the watch taken up again. Without epoll, th
 
 from __future__ import annotations
 
-import contextlib
 import select
 import threading
 import time
@@ -66,8 +65,7 @@ class Sentry:
         """It has waited, and may soon do so again."""
         if self._on_duty and (now := now_ms()) > self._due - LATER_MS / 2:
             self._due = now + LATER_MS
-            with contextlib.suppress(OSError, RuntimeError):  # user code has left no descriptor, or thread
-                self._alarm.set(self._due)
+            self._alarm.try_to_set(self._due)
 
     def _watch(self) -> None:
         with self._lock:

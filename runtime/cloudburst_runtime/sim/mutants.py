@@ -28,7 +28,7 @@ from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import Op, Ran, Reply, TakenBack, Task
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.messages import Calls, Due, Entry, Results, Trail, Triggers
+from cloudburst_runtime.messages import Calls, Due, Entry, Results, Shed, Steal, Trail, Triggers
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.sim.store_mutants import STORE_MUTANTS
@@ -44,21 +44,27 @@ class _ForgetfulPast(Past):
 
 
 class _Forgetful(ExecutorCore):
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock) -> None:
-        super().__init__(config, name, clock)
+    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
+        super().__init__(config, name, clock, *more)
         self.past.__class__ = _ForgetfulPast
 
 
 class _Keeping(ExecutorCore):
-    def _on_shed(self, message: Any, now: Millis) -> Any:
+    asked_by: type = Shed
+
+    def handle(self, event: Any, now: Millis) -> Any:
         queue = self.runner.queue
-        kept = list(queue)
-        effects = super()._on_shed(message, now)
+        kept = list(queue) if type(getattr(event, "message", None)) is self.asked_by else []
+        effects = super().handle(event, now)
         for task in kept:
             if task not in queue:
                 queue.append(task)
                 self.tasks[task.id] = task
         return effects
+
+
+class _KeepingStolen(_Keeping):
+    asked_by = Steal
 
 
 class _StaleCache(CacheCore):
@@ -89,8 +95,8 @@ class _AmountsCache(CacheCore):
 class _WithCache(ExecutorCore):
     kind: type[CacheCore]
 
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock) -> None:
-        super().__init__(config, name, clock)
+    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
+        super().__init__(config, name, clock, *more)
         operations = self.operations
         self.cache = operations.cache = self.kind(config, name, clock, True, operations.next_req)
 
@@ -123,8 +129,8 @@ class _Hasty(ExecutorCore):
 class _AtLevel(ExecutorCore):
     levels: type[Levels] = Levels
 
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock) -> None:
-        super().__init__(config, name, clock)
+    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
+        super().__init__(config, name, clock, *more)
         self.operations.levels.__class__ = self.levels
         self.mutate(self.operations.snapshots)
 
@@ -327,8 +333,8 @@ class _DeafClock(HybridClock):
 
 
 class _Unheeding(ExecutorCore):
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock) -> None:
-        super().__init__(config, name, _DeafClock(clock))
+    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
+        super().__init__(config, name, _DeafClock(clock), *more)
 
 
 # ---------------------------------------------------------------- entrusted keys
@@ -340,8 +346,8 @@ class _DeafOwn(Own):
 
 
 class _OwnWay(ExecutorCore):
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock) -> None:
-        super().__init__(config, name, clock)
+    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
+        super().__init__(config, name, clock, *more)
         self.cache.own.__class__ = _DeafOwn
 
 
@@ -351,8 +357,8 @@ class _Uncounted(Own):
 
 
 class _Miscounting(ExecutorCore):
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock) -> None:
-        super().__init__(config, name, clock)
+    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
+        super().__init__(config, name, clock, *more)
         self.cache.own.__class__ = _Uncounted
 
 
@@ -404,6 +410,7 @@ MUTANTS: dict[str, Mutant] = {
     **STORE_MUTANTS,
     "executor-repeats": Mutant("an executor runs a repeated call again", executor=_Forgetful),
     "executor-keeps-task": Mutant("a task that is handed over stays in the queue", executor=_Keeping),
+    "executor-keeps-stolen": Mutant("a task that is stolen stays in the queue", executor=_KeepingStolen),
     "executor-hasty-write": Mutant("a write is reported before the store has it", executor=_Hasty),
     "executor-ignores-stamps": Mutant("an executor's clock does not observe", executor=_Unheeding),
     "executor-goes-its-own-way": Mutant(
