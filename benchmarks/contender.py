@@ -76,8 +76,8 @@ class Contender:
         """A call that returns its argument."""
         return None
 
-    def noop_with_dataclass(self) -> Probe | None:
-        """The same with an object whose class has to travel, too."""
+    def noop_with_own(self, kind: str) -> Probe | None:
+        """The same with an object whose class has to travel, too: one of `work.OWN`."""
         return None
 
     def square_increment(self) -> Probe | None:

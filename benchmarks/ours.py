@@ -128,8 +128,8 @@ cb.down()
     def processor_time_after(self, pause: float) -> Probe:
         return pauses.processor_time(lambda: self.same(1).get(), pause)
 
-    def noop_with_dataclass(self) -> Probe:
-        same, item = self.same, work.item()
+    def noop_with_own(self, kind: str) -> Probe:
+        same, item = self.same, work.OWN[kind]()
         return timed(lambda: same(item).get().name, expect=item.name)
 
     def noop_with_new_key(self) -> Probe:

@@ -71,6 +71,19 @@ def item() -> Any:
     return Item(1, "one")
 
 
+def model() -> Any:
+    """Such an object with a function in it that uses a package: that is pickled anew each time."""
+
+    class Model:
+        def __init__(self, activation: Any) -> None:
+            self.name, self.activation = "model", activation
+
+    return Model(lambda x: numpy.tanh(x))
+
+
+OWN = {"dataclass": item, "model": model}
+
+
 def value_of(size: int, as_bytes: bool = False) -> Any:
     """A value of about so many bytes: small ones are bytes, others an array unless ``as_bytes``."""
     return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)

@@ -78,8 +78,8 @@ cluster.close()
         submit = self.client.submit
         return timed(lambda: submit(work.same, 1, pure=False).result(), expect=1)
 
-    def noop_with_dataclass(self) -> Probe:
-        submit, item = self.client.submit, work.item()
+    def noop_with_own(self, kind: str) -> Probe:
+        submit, item = self.client.submit, work.OWN[kind]()
         return timed(lambda: submit(work.same, item, pure=False).result().name, expect=item.name)
 
     def square_increment(self) -> Probe:

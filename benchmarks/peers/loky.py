@@ -36,6 +36,6 @@ pool.shutdown()
         self.pool = loky.get_reusable_executor(max_workers=self.workers, timeout=None)
         self.warm()
 
-    def noop_with_dataclass(self) -> Probe:
-        submit, item = self.pool.submit, work.item()
+    def noop_with_own(self, kind: str) -> Probe:
+        submit, item = self.pool.submit, work.OWN[kind]()
         return timed(lambda: submit(work.same, item).result().name, expect=item.name)

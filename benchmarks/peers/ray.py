@@ -124,8 +124,8 @@ ray.shutdown()
         get, actor = self.ray.get, self.actors[0]
         return timed(lambda: get(actor.same.remote(1)), expect=1)
 
-    def noop_with_dataclass(self) -> Probe:
-        get, actor, item = self.ray.get, self.actors[0], work.item()
+    def noop_with_own(self, kind: str) -> Probe:
+        get, actor, item = self.ray.get, self.actors[0], work.OWN[kind]()
         return timed(lambda: get(actor.same.remote(item)).name, expect=item.name)
 
     def square_increment(self) -> Probe:

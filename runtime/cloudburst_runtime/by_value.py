@@ -23,8 +23,10 @@ import msgspec
 from cloudpickle.cloudpickle import (
     _PICKLE_BY_VALUE_MODULES,
     _class_setstate,
-    _find_imported_submodules,
+    _function_getstate,
     _function_setstate,
+    _make_function,
+    subimport,
 )
 
 from . import annotated, bytecode, decorated, definitions, guards, inplace, structs, tensors
@@ -36,6 +38,13 @@ Collect = Callable[[pickle.PickleBuffer], Any]
 MAIN = b"__main__"
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
+_MAKERS = frozenset((definitions.defined, bytecode.code, _make_function, _function_setstate, subimport))
+"""What most pickles of code refer to, and need not be looked up to know that it goes by name."""
+_state_of = types.FunctionType(
+    _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
+)
+"""What cloudpickle keeps of a function, without its search through all imported modules: in a notebook that
+takes longer than the rest of a call. A copy, for others use cloudpickle too."""
 
 
 class ByValueModules:
@@ -118,14 +127,15 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             make, parts, state, *_ = reduced
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
-        if type(reduced) is tuple and len(reduced) == 6 and reduced[5] is _function_setstate:
-            reduced[2][1]["_cloudpickle_submodules"] = submodules(obj)
         return reduced
 
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         if decorated.is_dispatcher(function):
             return decorated.dispatcher(function)
-        return super()._dynamic_function_reduce(annotated.sayable(function))
+        function = annotated.sayable(function)
+        state = _state_of(function)
+        state[1]["_cloudpickle_submodules"] = submodules(function)
+        return _make_function, self._function_getnewargs(function), state, None, None, _function_setstate
 
 
 class ValuePickler(Pickler):
@@ -162,7 +172,7 @@ class ValuePickler(Pickler):
             if reduced is NotImplemented:
                 self._ordinary.add(kind)
             return reduced
-        if obj is definitions.defined:
+        if kind is types.FunctionType and obj in _MAKERS:
             return NotImplemented
         if not (self._has_code or obj is self._own or travels_by_name(obj)):
             if isinstance(obj, type) and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
@@ -198,7 +208,12 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
     codes = [function.__code__] if packages else []
     for code in codes:  # which grows
         codes += [constant for constant in code.co_consts if isinstance(constant, types.CodeType)]
-        found.update((module.__name__, module) for module in _find_imported_submodules(code, packages))
+        paths = [package.__name__ for package in packages if getattr(package, "__package__", None)]
+        for path in paths:  # which grows, too
+            for name in code.co_names:
+                if (module := sys.modules.get(inner := f"{path}.{name}")) is not None:
+                    found[module.__name__] = module
+                    paths.append(inner)
     return list(found.values())
 
 
