@@ -39,12 +39,14 @@ MAIN = b"__main__"
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset((definitions.defined, bytecode.code, _make_function, _function_setstate, subimport))
-"""What most pickles of code refer to, and need not be looked up to know that it goes by name."""
+"""Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
 )
 """What cloudpickle keeps of a function, without its search through all imported modules: in a notebook that
 takes longer than the rest of a call. A copy, for others use cloudpickle too."""
+_state_of.__defaults__ = _function_getstate.__defaults__
+_state_of.__kwdefaults__ = _function_getstate.__kwdefaults__
 
 
 class ByValueModules:
@@ -203,12 +205,13 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
     >>> [module.__name__ for module in submodules(lambda: [concurrent.futures.wait(x) for x in ()])]
     ['concurrent.futures']
     """
-    packages = [value for _, value in captured(function) if isinstance(value, types.ModuleType)]
+    modules = [value for _, value in captured(function) if isinstance(value, types.ModuleType)]
+    packages = [module.__name__ for module in modules if getattr(module, "__package__", None)]
     found: dict[str, types.ModuleType] = {}
     codes = [function.__code__] if packages else []
     for code in codes:  # which grows
         codes += [constant for constant in code.co_consts if isinstance(constant, types.CodeType)]
-        paths = [package.__name__ for package in packages if getattr(package, "__package__", None)]
+        paths = list(packages)
         for path in paths:  # which grows, too
             for name in code.co_names:
                 if (module := sys.modules.get(inner := f"{path}.{name}")) is not None:
