@@ -28,6 +28,9 @@ def _bound(method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
 def ref(key: str) -> CloudburstReference:
     """A reference: as an argument it becomes the value of its key, once that exists.
 
+    It is read at any time before the function begins. If the key is deleted meanwhile, the call may wait
+    until it exists again.
+
     Raises
     ------
     InvalidName

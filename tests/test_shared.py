@@ -461,7 +461,7 @@ def test_a_trigger_whose_write_was_lost_on_its_way_is_unknown(memory: Memory) ->
 def test_so_it_is_with_a_task_that_is_handed_over(memory: Memory) -> None:
     cluster = having_written(memory)
     cluster.end("e1")
-    effect = sending("e4", handover(cluster.running("e2")))
+    effect = sending("e4", handover(cluster.running("e2"), 0, {}))
     assert type(effect) is Hand
     memory.segments.clear()
     cluster.tell("e2", "e4", effect.message)

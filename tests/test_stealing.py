@@ -16,15 +16,19 @@ from cloudburst_runtime.messages import (
     Free,
     Handover,
     Header,
+    Load,
     Moved,
     Ref,
     Steal,
+    Trigger,
+    Unread,
     WhenFree,
 )
 from cloudburst_runtime.scheduler.stealing import Broker
 from cloudburst_runtime.values import Value, encode
+from tests.scheduling import World, fn, receivers
 from tests.test_crowding import end
-from tests.test_executor_core import BATCH, JOIN, SINGLE, Bench, messages, one
+from tests.test_executor_core import BATCH, JOIN, RACE, SINGLE, Bench, messages, one
 
 AFTER_MS = Config().steal_after_ms
 FREE = Free(["c1"])
@@ -120,6 +124,16 @@ def test_what_makes_a_batch_or_is_heavy_stays(how):
     assert not told(bench)
 
 
+def test_a_race_stays_where_it_has_tried():
+    bench = Bench()
+    bench.trigger(1, 0, 2, plan=RACE)
+    bench.ran(invalid=True)
+    bench.call(2)
+    bench.trigger(1, 1, 2, plan=RACE)
+    assert bench.core.runner.queue.count == 1
+    assert not told(bench)
+
+
 def test_a_great_many_quick_calls_stay():
     bench = with_quick_f()
     bench.call(99, JOIN, node=1)
@@ -175,6 +189,20 @@ def test_a_thief_is_not_free_while_it_fetches_what_its_task_refers_to():
     assert not bench.tell("node", WhenFree())
 
 
+def test_a_thief_is_free_while_it_stores_what_its_task_gave():
+    bench, header = Bench(), Header("c1", 1, 0, SINGLE, ["e2"], output_key="k")
+    bench.tell("e2", Handover(header, 0, Args(encode(((), {}))), [], {}))
+    bench.ran()
+    assert one(bench.tell("node", WhenFree()), Free) == ("node", FREE)
+
+
+def test_a_thief_is_free_while_its_race_waits_for_another_input():
+    bench, header = Bench(), Header("c1", 1, 0, RACE, ["e2"] * 3)
+    bench.tell("e2", Handover(header, 2, None, [Trigger(header, 0, 2, encode(1), {})], {}))
+    bench.ran(invalid=True)
+    assert one(bench.tell("node", WhenFree()), Free) == ("node", FREE)
+
+
 # ---------------------------------------------------------------- the scheduler
 
 
@@ -216,3 +244,15 @@ def test_a_thief_that_the_client_is_not_connected_to_leaves_the_offer_to_others(
     asked(broker, "e1", 3)
     assert broker.on_free("e2", Free(["c2"])) == []
     assert broker.on_free("e3", FREE) == [Send("e1", Steal("e3", ["f"], ["c1"]))]
+
+
+def test_who_seemed_silent_a_moment_ago_may_steal():
+    """As one does whose client looks just after it has sent a cancel."""
+    world = World(executors_min=2, executors_max=2)
+    world.hello("e1", "e2")
+    world.join("c1")
+    world.register("c1", fn("f"))
+    world.say("c1", Unread("e2", Load(0, "f", computing=True)))
+    assert world.lease("c1", "f").placement == [["e1"]]
+    assert receivers(world.say("e1", backlog(2, ["f"])), WhenFree) == ["e2"]
+    assert receivers(world.say("e2", FREE), Steal) == ["e1"]

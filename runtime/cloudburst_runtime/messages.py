@@ -1393,7 +1393,7 @@ class Handover(Wire, tag=67):
     gets later follow it.
 
     ``hops`` counts the handovers of this task, so that one that comes back is told from a repetition.
-    ``used`` are the inputs that a MULTIEXEC node has tried.
+    ``used`` are the inputs that a MULTIEXEC node has tried; the header has what those tries have seen.
     """
 
     header: Header

@@ -334,7 +334,7 @@ class ExecutorCore:
         handed, told = [], []
         for task, place in zip(tasks, places, strict=False):
             del self.tasks[task.id]
-            handed.append(sending(place, handover(task)))
+            handed.append(sending(place, handover(task, self.clock.last, self.cache.floor)))
             told.append(Send(task.id.client, self.past.move(task.id, Away(place, task.hops + 1))))
         return handed + told
 

@@ -33,7 +33,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.trails import grown, merged, nodes_of
 from cloudburst_runtime.values import Value
-from cloudburst_runtime.vectors import Vector
+from cloudburst_runtime.vectors import Vector, joined
 
 Outputs: TypeAlias = list[tuple[PeerName, Message]]
 """Messages, and whom each is for; that may be this very executor."""
@@ -230,18 +230,16 @@ def _trail(task: Task) -> Trail:
 # ---------------------------------------------------------------- on the way
 
 
-def handover(task: Task) -> Handover:
-    """A queued task, for another executor."""
+def handover(task: Task, clock: Micros, floor: Vector) -> Handover:
+    """A queued task, for another executor. A MULTIEXEC one goes on from its tries, as a next step would."""
+    header = task.header.numbered(task.id.number)
     unused = {trigger.source for trigger in task.unused}
-    return Handover(
-        task.header.numbered(task.id.number),
-        task.id.node,
-        task.args,
-        list(task.triggers.values()),
-        _trail(task),
-        task.hops + 1,
-        [source for source in task.triggers if source not in unused],
-    )
+    is_race = task.node is not None and task.node.invalid is not None
+    used = [source for source in task.triggers if is_race and source not in unused]
+    if used:
+        header = _onward(header, clock, joined(task.floor, floor), task.session)
+    inputs = list(task.triggers.values())
+    return Handover(header, task.id.node, task.args, inputs, _trail(task), task.hops + 1, used)
 
 
 def probes_behind(header: Header, node: int, known: Known | None, asked: int) -> Outputs:

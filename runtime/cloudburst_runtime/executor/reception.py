@@ -270,6 +270,8 @@ class Reception:
         for trigger in message.inputs:
             if trigger.source not in task.triggers:  # else it was sent again to where the client had heard of
                 self._take_input(task, trigger, now, trigger.source not in message.used)
+        if message.used:
+            self._go_on_from(task, message.header)
         self._load.helps()
         effects = self._waiting.advance(task, now)
         moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running")
@@ -290,12 +292,16 @@ class Reception:
             task.last_failure = trigger.failure
         elif unused:
             task.unused.append(trigger)
-        self._operations.levels.begin(task, trigger.header.session)
-        if trigger.header is task.header:  # then the task began with what it says
+        self._go_on_from(task, trigger.header)
+
+    def _go_on_from(self, task: Task, header: Header) -> None:
+        """Let a task know what a step before it has seen, or its own tries on another executor."""
+        self._operations.levels.begin(task, header.session)
+        if header is task.header:  # then the task began with what it says
             return
-        task.floor = joined(task.floor, trigger.header.floor)
-        task.told = joined(task.told, trigger.header.floor)
-        self._clock.observe(trigger.header.clock)
+        task.floor = joined(task.floor, header.floor)
+        task.told = joined(task.told, header.floor)
+        self._clock.observe(header.clock)
 
     # ------------------------------------------------------------ they are asked after
 

@@ -124,7 +124,7 @@ class Stealing:
 
     def _movable(self, runner: Runner, now: Millis) -> list[Task]:
         """Those of the next tasks that would be done sooner elsewhere: not what makes a batch, nor a great
-        many where runs are mostly quick."""
+        many where runs are mostly quick. Nor a MULTIEXEC task that has tried here: its mail comes here."""
         if not self._is_slow(runner, now) or (
             runner.queue.count > STOLEN_MAX and runner.mean_run_ms < QUICK_MS
         ):
@@ -132,7 +132,8 @@ class Stealing:
         return [
             task
             for task in islice(runner.queue, STOLEN_MAX)
-            if not task.batching and self._load.is_quick_to_load(task) and _copied(task) <= HEAVY_BYTES
+            if not task.batching and task.step is None
+            if self._load.is_quick_to_load(task) and _copied(task) <= HEAVY_BYTES
         ]
 
     # ------------------------------------------------------------ with too little
@@ -141,12 +142,17 @@ class Stealing:
         """Somebody has a backlog. What was just stolen may not run yet, while its references are fetched."""
         self.is_asked = True
         latest = next(reversed(self._tasks.values()), None)
-        return [] if runner.running or (latest is not None and latest.hops) else self.at_rest()
+        return [] if runner.running or (latest is not None and _is_arriving(latest)) else self.at_rest()
 
     def at_rest(self) -> Effects:
         """Nothing runs, and nothing is ready."""
         self._holds_until, self.is_asked = 0.0, False
         return [Send(NODE, Free(list(filter(is_client, self._peers()))))]
+
+
+def _is_arriving(task: Task) -> bool:
+    """Whether it was handed over and has not run since. Should it never run, pressure relieves others."""
+    return task.hops > 0 and task.step is None
 
 
 def _copied(task: Task) -> int:

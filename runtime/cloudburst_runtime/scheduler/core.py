@@ -136,7 +136,7 @@ class SchedulerCore:
         self.leases = Leases(config)
         self.placing = Placing(config, self.registry, self.pool, holders, uniform)
         self.grants = Grants(config, self.registry, self.pool, self.leases, self.placing)
-        self.broker = Broker(self.placing.of_function, config.resend_ms)
+        self.broker = Broker(self.placing.able_to_run, config.resend_ms)
         self.clients: dict[PeerName, None] = {}
         self._replies = Replies()
         self._store_stats = store_stats

@@ -41,7 +41,7 @@ class Placing:
         self._pool = pool
         self._holders = holders
         self._uniform = uniform
-        self._memory: dict[tuple[str, bool, bool], list[PeerName]] = {}
+        self._memory: dict[tuple[str, bool, bool, bool], list[PeerName]] = {}
 
     def moved(self) -> None:
         """The pool or the functions changed."""
@@ -49,34 +49,37 @@ class Placing:
 
     def changed(self, function: str) -> None:
         """One function changed; the others stay where they are."""
-        for gpu, batching in product((False, True), repeat=2):
-            self._memory.pop((function, gpu, batching), None)
+        for gpu, batching, avoiding in product((False, True), repeat=3):
+            self._memory.pop((function, gpu, batching, avoiding), None)
 
     # ------------------------------------------------------------ where
 
-    def of_node(self, node: DagNode) -> list[PeerName]:
-        """The executors of one node; empty if none is ready.
+    def of_node(self, node: DagNode, avoiding: bool = True) -> list[PeerName]:
+        """The executors of one node; empty if none is ready. ``avoiding``: prefer those without load.
 
         Raises
         ------
         NoResources
             If it needs a GPU and no executor has one.
         """
-        key = (node.function, node.gpu, node.batching)
+        key = (node.function, node.gpu, node.batching, avoiding)
         names = self._memory.get(key)
         if names is None:
+            seats = self._pool.seats()
             names = self._memory[key] = place(
                 node.function,
-                self._pool.seats(),
+                seats if avoiding else [seat._replace(avoided=False) for seat in seats],
                 gpu=node.gpu,
                 batching=node.batching,
                 batchers=self._registry.batchers(node.gpu),
             )
         return names
 
-    def of_function(self, name: str) -> list[PeerName]:
-        """The executors of a function as it is registered now, if it is."""
-        return self._places(_node_of(self._registry.latest(name))) if name in self._registry.functions else []
+    def able_to_run(self, name: str) -> list[PeerName]:
+        """The executors of a function as it is registered now, if it is; whatever was said of their load."""
+        if name not in self._registry.functions:
+            return []
+        return self._places(_node_of(self._registry.latest(name)), avoiding=False)
 
     def of_plan(self, planned: Planned) -> Placement:
         """The executors of each node of a plan."""
@@ -160,9 +163,9 @@ class Placing:
         missing += [f"#{number}" for number in message.plans if number not in self._registry.plans]
         return [Send(peer, Pin(functions, plans, missing))]
 
-    def _places(self, node: DagNode) -> list[PeerName]:
+    def _places(self, node: DagNode, avoiding: bool = True) -> list[PeerName]:
         try:
-            return self.of_node(node)
+            return self.of_node(node, avoiding)
         except NoResources:
             return []
 
