@@ -10,6 +10,7 @@ import time
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime.client import relief
 from cloudburst_runtime.shell import background
 from tests.processes.watching import Script, eventually, runtime
 
@@ -172,11 +173,12 @@ def test_a_cancel_is_read_while_its_call_runs(unattended_executors, tmp_path, do
 
 
 @pytest.mark.parametrize("made_as", ["a map", "branches"])
-def test_who_has_nothing_to_do_takes_what_waits_behind_a_slow_call(tmp_path, made_as):
-    """The first one ends only when all others have run."""
+def test_who_has_nothing_to_do_takes_what_waits_behind_a_slow_call(tmp_path, monkeypatch, made_as):
+    """The first one ends only when all others have run, each once."""
+    monkeypatch.setattr(relief, "LOOK_MS", HOURS_MS)  # on a slow machine the client would make calls again
 
     def work(n):
-        (tmp_path / str(n)).touch()
+        (tmp_path / str(n)).touch(exist_ok=False)
         while n == 0 and len(os.listdir(tmp_path)) < 8:
             time.sleep(0.001)
         return n
