@@ -155,9 +155,11 @@ class Cluster:
         element = delta(value, None, name, core.clock.tick(self.now), level)
         assert self.replies[self.ask(name, "write", key, element, *waits)] is None
 
-    def end(self, name: str, failure: Failure | None = None, settles: bool = True) -> None:
+    def end(
+        self, name: str, failure: Failure | None = None, settles: bool = True, invalid: bool = False
+    ) -> None:
         """What runs has ended; ``settles``: and what then waits for company leaves."""
-        outcome = Outcome(None if failure else encode(0), failure, self.now, self.now)
+        outcome = Outcome(None if failure else encode(0), failure, self.now, self.now, invalid=invalid)
         tasks = list(self.executors[name].running)
         self.perform(name, self.executors[name].handle(Ran(tasks, [outcome]), self.now))
         self.settle()

@@ -2,10 +2,8 @@
 
 import pytest
 
-from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Shed, Update
-from cloudburst_runtime.values import encode
 from tests.levels_world import FIRST, Cluster
 
 
@@ -22,9 +20,7 @@ def at_first_try(level):
 
 
 def try_again_on_e1(cluster):
-    core = cluster.executors["e4"]
-    dropped = Outcome(encode(None), None, cluster.now, cluster.now, invalid=True)
-    cluster.perform("e4", core.handle(Ran(list(core.running), [dropped]), cluster.now))
+    cluster.end("e4", invalid=True)
     cluster.start("lww", number=2, schedule=["e4"] * 3)
     cluster.end("e3")
     cluster.tell("node", "e4", Shed(["e1"]))
@@ -36,6 +32,7 @@ def test_it_reads_its_own_writes_and_they_stay(level):
     cluster.held = lambda sender, receiver, message: receiver == "e1" and isinstance(message, Update)
     cluster.put("e4", "k", "mine")
     try_again_on_e1(cluster)
+    assert reveal(cluster.executors["e1"].cache.peek("k", {}).lattice) == "old"
     cached = cluster.executors["e1"].operations.levels.peek(cluster.running("e1"), "k")
     assert cached is None or reveal(cached.lattice) == "mine"
     cluster.release()
