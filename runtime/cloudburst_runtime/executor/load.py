@@ -120,9 +120,8 @@ class LoadWatch:
         if now < due:
             return [SetTimer(PRESSURE_TIMER, due)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
-        if (
-            now - runner.since >= period or runner.mean_run_ms >= QUICK_MS
-        ):  # more executors do not help others
+        # Quick calls are not helped by more executors than there are cores.
+        if now - runner.since >= period or runner.mean_run_ms >= QUICK_MS:
             effects.append(Measure())
         return effects
 
