@@ -228,6 +228,12 @@ class Client(Futures, Keys, Stores):
         InvalidDag, InvalidName, FunctionNotFound, DagExists
             The message shows the cycle, the second sink, the unknown function.
 
+        Notes
+        -----
+        A function with invalid results comes after the inputs that it has tried; steps that it has outrun are
+        cancelled when the call ends. At ``"atomic"`` nothing is published of those, nor of a step or a try
+        that has raised; a try that has returned an invalid result keeps its writes.
+
         Examples
         --------
         >>> increment = cb.function(lambda x: x + 1, name="increment")

@@ -3,7 +3,7 @@
 import pytest
 
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import Shed, Update
+from cloudburst_runtime.messages import Failure, Result, Shed, Update
 from tests.levels_world import FIRST, Cluster
 
 
@@ -19,8 +19,8 @@ def at_first_try(level):
     return cluster
 
 
-def try_again_on_e1(cluster):
-    cluster.end("e4", invalid=True)
+def try_again_on_e1(cluster, failure=None):
+    cluster.end("e4", failure, invalid=failure is None)
     cluster.start("lww", number=2, schedule=["e4"] * 3)
     cluster.end("e3")
     cluster.tell("node", "e4", Shed(["e1"]))
@@ -61,3 +61,10 @@ def test_its_reads_repeat(level):
     cluster.outside("j", "later")
     try_again_on_e1(cluster)
     assert cluster.get("e1", "j") == "read"
+
+
+def test_it_fails_with_what_it_had_raised_if_nothing_is_valid():
+    cluster = at_first_try("lww")
+    try_again_on_e1(cluster, Failure("user", "broken"))
+    cluster.end("e1", invalid=True)
+    assert [each.failure.message for each in cluster.told if isinstance(each, Result)] == ["broken"]

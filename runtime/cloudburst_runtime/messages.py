@@ -1393,7 +1393,8 @@ class Handover(Wire, tag=67):
     gets later follow it.
 
     ``hops`` counts the handovers of this task, so that one that comes back is told from a repetition.
-    ``used`` are the inputs that a MULTIEXEC node has tried; the header has what those tries have seen.
+    ``used`` are the inputs that a MULTIEXEC node has tried; the header has what those tries have seen, and
+    ``failure`` is the latest of a try or an input.
     """
 
     header: Header
@@ -1403,6 +1404,7 @@ class Handover(Wire, tag=67):
     trail: Trail
     hops: int = 1
     used: list[int] = []
+    failure: Failure | None = None
 
 
 class Probe(Wire, tag=69):
@@ -1528,10 +1530,11 @@ class Claim(Wire, tag=152):
 
 
 class Claimed(Wire, tag=153):
-    """What was read there, and is kept; None: nothing."""
+    """What was read there, and is kept; None: nothing. ``forgotten``: unknown, the attempt is over."""
 
     req: int
     entry: Entry | None
+    forgotten: bool = False
 
 
 class Release(Wire, tag=74):

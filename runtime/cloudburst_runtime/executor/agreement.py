@@ -36,7 +36,7 @@ ATTEMPTS_KEPT_MIN = 1024
 TIMER = "claims"
 
 GONE = Entry(-1, None)
-"""What a claim comes to if one that was asked is gone, and none of the others has read the key."""
+"""What a claim comes to if one that was asked is gone or has forgotten, and no other has read the key."""
 
 
 def unchanged(entry: Entry, start: Vector) -> bool:
@@ -161,6 +161,7 @@ class Claims:
         asked = question.round
         asked.left -= 1
         asked.found = asked.found or message.entry
+        asked.lost |= message.forgotten
         if asked.left:
             return []
         return asked.then(asked.found or (GONE if asked.lost else None), now)

@@ -166,7 +166,6 @@ class ExecutorCore:
             self.operations,
             self.releases,
             deliver=self._deliver,
-            next_input=self._await_next_input,
         )
         self.limits = Limits(self.tasks, self.runner, self._on_outcome)
         self.waiting = Waiting(
@@ -178,7 +177,6 @@ class ExecutorCore:
             ready=self.runner.add,
             ready_limited=self.limits.ready,
             fail=self.endings.fail,
-            exhausted=self.endings.fail_call,
         )
         self.reception = Reception(
             name,
@@ -435,17 +433,12 @@ class ExecutorCore:
             return []
         seen = witness(task, outcome, batch) if task.header.record else None
         conclude(task, step_of(task, outcome, self.name, seen))
+        if outcome.invalid or (outcome.failure is not None and task.is_race):
+            return self.waiting.next_try(task, outcome.failure, now)
         if outcome.failure is not None:
             return self.endings.fail(task, outcome.failure, now)
-        if outcome.invalid:
-            return self._await_next_input(task, now)
         assert outcome.value is not None
         return self.endings.succeed(task, outcome.value, now)
-
-    def _await_next_input(self, task: Task, now: Millis) -> Effects:
-        """A MULTIEXEC node dropped a result: take the next input, or give up when there is none left."""
-        task.state = "waiting"
-        return self.waiting.advance(task, now)
 
     def _deliver(self, sent: Outputs, now: Millis) -> Effects:
         """Send what is for others, and take what is for this executor, one by one: each may lead to the next,

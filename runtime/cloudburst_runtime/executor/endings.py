@@ -2,7 +2,8 @@
 
 Law: a task ends once. What it gives is kept for a repetition, and goes out after all that is to be in the
 store by then: what it wrote under an output key, or at ``atomic`` all that its call wrote. With the call's
-last step, nothing is kept for the attempt any more, here and elsewhere.
+last step, nothing is kept for the attempt any more, here and elsewhere; but where a race may have outrun
+other steps, not before the client has cancelled those.
 
 A trail that has grown long goes to the client, after the triggers, which go on without it.
 
@@ -62,8 +63,6 @@ class Endings:
         The executor's: what is kept of a task, the store, and the word that an attempt is over.
     deliver
         Sends outputs to others, and gives those for this executor to itself.
-    next_input
-        Takes a MULTIEXEC task whose last input gave nothing.
     """
 
     def __init__(
@@ -76,7 +75,6 @@ class Endings:
         operations: Operations,
         releases: Releases,
         deliver: Callable[[Outputs, Millis], Effects],
-        next_input: Callable[[Task, Millis], Effects],
     ) -> None:
         self._output_kept_bytes_max = config.output_kept_bytes_max
         self._trail_bytes_max = config.trail_bytes_max
@@ -87,7 +85,6 @@ class Endings:
         self._operations = operations
         self._releases = releases
         self._deliver = deliver
-        self._next_input = next_input
 
     # ------------------------------------------------------------ a value
 
@@ -193,19 +190,9 @@ class Endings:
 
     def fail(self, task: Task, failure: Failure, now: Millis) -> Effects:
         """A task failed: so does its call, unless what follows can do without this input."""
-        if task.known is None:
-            return self.fail_call(task, failure, now)
-        if task.node is not None and task.node.invalid is not None:
-            task.last_failure = failure
-            return self._next_input(task, now)
-        nodes = task.known.plan.nodes
-        if any(nodes[target].invalid is None for target in task.targets):
-            return self.fail_call(task, failure, now)
-        return self._end(task, None, failure, task.targets, now)
-
-    def fail_call(self, task: Task, failure: Failure, now: Millis) -> Effects:
-        """The whole call fails."""
-        return self._end(task, None, failure, (), now)
+        known = task.known
+        goes_on = known is not None and all(target in known.races for target in task.targets)
+        return self._end(task, None, failure, task.targets if goes_on else (), now)
 
     # ------------------------------------------------------------ the end
 
@@ -226,7 +213,7 @@ class Endings:
         )
         self._past.finish(task.id, sent if is_kept else None)
         effects = self._deliver(sent, now) + leg
-        kept_by = [] if targets else keepers(task)
+        kept_by = [] if targets or _may_outrun(task) else keepers(task)
         if kept_by:  # nothing is to be kept for the attempt any more, here and elsewhere
             effects += self._releases.add(task.id[:3], kept_by, now)
         return [*effects, *self._operations.snapshots.watch(now)]
@@ -274,6 +261,14 @@ class Endings:
         if value is None or (not value.buffers and value.shared is None):
             return value is None or len(value.data) <= limit
         return value.nbytes <= limit and not value.is_live
+
+
+def _may_outrun(last: Task) -> bool:
+    """Whether other steps may still read when this one has ended its call."""
+    known = last.known
+    if known is None or not known.races:
+        return False
+    return known.races != (last.id.node,) or len(last.triggers) < len(known.topology.preds[last.id.node])
 
 
 def _is_bare(value: Value | None) -> bool:

@@ -131,7 +131,7 @@ class Holder:
         """A home asks what was read of a key here, and decides on it from now on."""
         attempt = (message.client, message.number, message.attempt)
         if self._kept.is_over(attempt):
-            return [Send(message.sender, Claimed(message.req, None))]
+            return [Send(message.sender, Claimed(message.req, None, forgotten=True))]
         self._claims.give(attempt, message.key)
         read = self._kept.find(attempt, placed(message.key, NO_WRITES))
         if read is not None and read.lattice is None:

@@ -234,12 +234,11 @@ def handover(task: Task, clock: Micros, floor: Vector) -> Handover:
     """A queued task, for another executor. A MULTIEXEC one goes on from its tries, as a next step would."""
     header = task.header.numbered(task.id.number)
     unused = {trigger.source for trigger in task.unused}
-    is_race = task.node is not None and task.node.invalid is not None
-    used = [source for source in task.triggers if is_race and source not in unused]
+    used = [source for source in task.triggers if task.is_race and source not in unused]
     if used:
         header = _onward(header, clock, joined(task.floor, floor), task.session)
-    inputs = list(task.triggers.values())
-    return Handover(header, task.id.node, task.args, inputs, _trail(task), task.hops + 1, used)
+    inputs, hops = list(task.triggers.values()), task.hops + 1
+    return Handover(header, task.id.node, task.args, inputs, _trail(task), hops, used, task.last_failure)
 
 
 def probes_behind(header: Header, node: int, known: Known | None, asked: int) -> Outputs:

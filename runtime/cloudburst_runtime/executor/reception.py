@@ -271,6 +271,8 @@ class Reception:
             if trigger.source not in task.triggers:  # else it was sent again to where the client had heard of
                 self._take_input(task, trigger, now, trigger.source not in message.used)
         if message.used:
+            task.last_failure = message.failure
+            self._operations.levels.begin(task, message.header.session)
             self._go_on_from(task, message.header)
         self._load.helps()
         effects = self._waiting.advance(task, now)
@@ -295,8 +297,7 @@ class Reception:
         self._go_on_from(task, trigger.header)
 
     def _go_on_from(self, task: Task, header: Header) -> None:
-        """Let a task know what a step before it has seen, or its own tries on another executor."""
-        self._operations.levels.begin(task, header.session)
+        """Raise a task's floor and clock to those of a step before it, or of its own tries elsewhere."""
         if header is task.header:  # then the task began with what it says
             return
         task.floor = joined(task.floor, header.floor)

@@ -122,7 +122,7 @@ class Runner:
             batch += self._companions(task)
         for member in batch:
             member.state = "running"
-            if member.node is not None and member.node.invalid is not None:
+            if member.unused and member.is_race:
                 member.inputs = [member.unused.pop(0)]
         self.running = batch
         if self.queue.count and not self.is_quick(task):

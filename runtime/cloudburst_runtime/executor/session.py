@@ -55,11 +55,25 @@ class Levels:
             sessions.join(task.session, came)
 
     def ready(self, task: Task) -> None:
-        """The inputs of a task at another level than ``lww`` are there."""
+        """The inputs of a task are there. A MULTIEXEC one goes on from that which it tries next, and knows
+        nothing of those that have failed, wait for their turn, or come while it runs."""
+        if task.is_race and task.unused:
+            self.begin(task, task.unused[0].header.session)
+            task.before_try = None if task.session is None else dict(task.session.writes)
+        elif task.session is None:
+            for trigger in task.triggers.values():
+                self.begin(task, trigger.header.session)
         if task.session is None:
             self.begin(task, task.header.session)
-        if task.own is None and self._snapshots.agreement.is_apart(task):
+        if task.session is not None and task.own is None and self._snapshots.agreement.is_apart(task):
             task.own = {}
+
+    @staticmethod
+    def undo_try(task: Task) -> None:
+        """A try of a MULTIEXEC task has failed, perhaps halfway: at ``atomic`` it has written nothing."""
+        if task.session is not None:
+            task.session = sessions.begun(task.session)  # user code that is late may still have the old one
+            task.session.writes = task.before_try or {}
 
     @staticmethod
     def level(task: Task) -> str:

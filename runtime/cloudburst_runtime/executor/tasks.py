@@ -9,7 +9,7 @@ import msgspec
 
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, Millis, PeerName, TaskId
-from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.messages import (
     Args,
     DagNode,
@@ -50,12 +50,15 @@ class Known(Record, frozen=True):
     links
         For each node, whether it is an ordinary one whose outcome is the call's, or is for one other task
         that gets no other.
+    races
+        The MULTIEXEC nodes.
     """
 
     plan: Plan
     topology: Topology
     single: bool
     links: tuple[bool, ...]
+    races: tuple[int, ...]
 
     @classmethod
     def of(cls, plan: Plan) -> Known:
@@ -67,7 +70,8 @@ class Known(Record, frozen=True):
             and all(len(topology.preds[target]) == 1 and nodes[target].invalid is None for target in after)
             for node, after in zip(nodes, topology.succs, strict=True)
         )
-        return cls(plan, topology, len(nodes) == 1 and nodes[0].invalid is None, links)
+        races = tuple(index for index, node in enumerate(nodes) if node.invalid is not None)
+        return cls(plan, topology, len(nodes) == 1 and not races, links, races)
 
 
 class Task(msgspec.Struct, eq=False, gc=False):
@@ -133,9 +137,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
     printed: tuple[str, str] = ("", "")
     session: Session | None = None
     """What its call knows of the store, at another level than ``lww``; the task's own, to be changed. None
-    as long as it has no input to bring it."""
+    until its inputs are there."""
     own: dict[str, Entry] | None = None
     """What it has read by itself, where that is its own business until it ends (`agreement`)."""
+    before_try: dict[str, LWW] | None = None
+    """Of a MULTIEXEC task, the writes that waited in its session when its latest try began."""
     published: int | None = None
     """The attempt whose writes were published, if it was another one."""
     doing: int = -1
@@ -150,6 +156,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
     misses: int = 0
     stamps: list[Millis] | None = None
     """For its step, if the runtime is traced (`shell.tracing`)."""
+
+    @property
+    def is_race(self) -> bool:
+        """Whether it is known to be of a MULTIEXEC node."""
+        return self.node is not None and self.node.invalid is not None
 
     @property
     def targets(self) -> tuple[int, ...]:

@@ -56,8 +56,6 @@ class Waiting:
         The same of a step of a DAG whose function has a time-out.
     fail
         Takes a task that misses something for good, and why.
-    exhausted
-        Takes a MULTIEXEC task all of whose inputs came and gave nothing valid.
     """
 
     def __init__(
@@ -70,7 +68,6 @@ class Waiting:
         ready: Callable[[Task, Millis], Effects],
         ready_limited: Callable[[Task, Millis], Effects],
         fail: Fail,
-        exhausted: Fail,
     ) -> None:
         self._name = name
         self._wanted_after = WANTED_AFTER * resend_ms
@@ -80,7 +77,6 @@ class Waiting:
         self._ready = ready
         self._ready_limited = ready_limited
         self._fail = fail
-        self._exhausted = exhausted
         self._armed = False
         self._joins: dict[TaskId, None] = {}
         self._behind: dict[Keys, deque[TaskId]] = {}
@@ -104,9 +100,9 @@ class Waiting:
         if not (task.started if known.single else _take_inputs(task, known)):
             failure = _nothing_valid(task, known)
             if failure is not None:
-                return self._exhausted(task, failure, now)
+                return self._fail(task, failure, now)
             return self._ask_later(now) + self._tell_later(task, now)
-        if task.header.session is not None:
+        if task.triggers or task.header.session is not None:
             self._operations.levels.ready(task)
         if task.args is not None and task.args.refs and task.resolved is None:
             return self._resolve(task, now)
@@ -119,6 +115,15 @@ class Waiting:
         if task.function.timeout is not None and not known.single:
             return self._ready_limited(task, now)
         return self._ready(task, now)
+
+    def next_try(self, task: Task, failure: Failure | None, now: Millis) -> Effects:
+        """A try of a MULTIEXEC task has failed or was dropped: on to the next input, if one is left."""
+        if failure is not None:
+            task.last_failure = failure
+            self._operations.levels.undo_try(task)
+        task.state = "waiting"
+        task.resolved = None  # the step that gives that input may have written them
+        return self.advance(task, now)
 
     def _resolve(self, task: Task, now: Millis) -> Effects:
         """Read the references; once all of them exist, the task goes on."""
@@ -241,7 +246,7 @@ def _take_inputs(task: Task, known: Known) -> bool:
     node = task.id.node
     predecessors = known.topology.preds[node]
     if not predecessors:
-        return task.started
+        return task.started and task.step is None  # a MULTIEXEC source has one try
     if not task.started and task.header.is_fixed(node):
         return False
     assert task.node is not None
@@ -257,7 +262,8 @@ def _nothing_valid(task: Task, known: Known) -> Failure | None:
     """Why a MULTIEXEC task can give nothing any more, if all its inputs came and gave nothing valid."""
     assert task.node is not None
     expected = len(known.topology.preds[task.id.node])
-    if task.node.invalid is None or task.unused or not expected or len(task.triggers) < expected:
+    if not task.is_race or task.unused or len(task.triggers) < expected or not (expected or task.started):
         return None
-    message = f"each of the {len(task.triggers)} inputs of {task.node.function!r} gave an invalid result"
+    each = f"each of the {expected} inputs of " if expected > 1 else ""
+    message = f"{each}{task.node.function!r} gave an invalid result"
     return task.last_failure or Failure("CloudburstError", message)
