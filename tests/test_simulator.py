@@ -38,6 +38,7 @@ BLOCK_SEEDS = 20
 VERSIONS_SEEDS = 24
 FILLING_SEEDS = 12
 FULL_SEEDS = 3
+RACE_SEEDS = 10
 
 SHOWN_BY = {
     "atomic-twice": 11,
@@ -93,6 +94,7 @@ LEVEL_REGRESSIONS = (
     ("dsrr", 1059),  # an attempt astray sent nothing again, and looked at that without end
     ("dsrr", 61077),  # where branches met, an own write hid what another branch had read after it
     ("dsrr", 61084),  # a client did not find what its call had been shown by another cache
+    ("dsrr/races", 68),  # an executor that had heard of the cancel first said that it had read nothing
     ("dsrr/stores", 1059),  # a last read came before the third copy of what was written just before it
     ("atomic/stores", 2),  # what a record had came with a version of a store that does not exist
     ("atomic", 19),  # a client found an older write than its call had had from a record
@@ -165,6 +167,13 @@ def test_what_clients_see_is_right_under_every_kind_of_fault(first):
 def test_what_executions_read_is_what_their_level_promises(level, first):
     for seed in range(first, first + 10):
         check(seed, level)
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_levels_keep_their_promise_in_races(level):
+    for seed in range(RACE_SEEDS):
+        check(seed, f"{level}/races")
+    check(RACE_SEEDS, f"{level}/races/stores")
 
 
 @pytest.mark.parametrize("first", range(0, RESTART_SEEDS, 8))

@@ -43,13 +43,13 @@ def drive_blocks(world: World) -> list[str]:
     return drive("atomic", _block, world)
 
 
-def drive(level: str, action: Action, world: World) -> list[str]:
+def drive(level: str, action: Action, world: World, set_up: Action = Visitor.set_up) -> list[str]:
     """Run the scenario; what is wrong."""
     if world.faults.loss or world.faults.splits:
         world.history.note(world.now, "net", "lossy")
     world.start_node()
     made = [_visitor(world, f"c{number}", level) for number in range(1, CLIENTS + 1)]
-    made[0].set_up()
+    set_up(made[0])
     made[0].go()
     world.run(SET_UP_MS, lambda: made[0].done)
     crashes.plan(world, list(made))
@@ -101,14 +101,15 @@ def _act_once(visitor: Visitor) -> None:
     pick = random.random()
     if pick < 0.7:
         shape = random.randrange(len(SHAPES))
-        visitor.visit(shape, [_script(visitor) for _ in range(size(shape))])
+        visitor.visit(shape, [script(visitor) for _ in range(size(shape))])
     elif pick < 0.85:
         visitor.look(random.choice(KEYS))
     else:
         visitor.put(random.choice(KEYS))
 
 
-def _script(visitor: Visitor) -> Script:
+def script(visitor: Visitor) -> Script:
+    """What one function is to read and write."""
     random = visitor.random
     steps = random.choice((0, 1, 2, 2, 3))
     return [_step(visitor, random.choice(KEYS), random.random() < 0.35) for _ in range(steps)]

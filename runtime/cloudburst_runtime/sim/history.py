@@ -39,9 +39,12 @@ class Spot(NamedTuple):
     call, attempt
         The call, by the name that its `Act` has, and which try of it: together one *execution*.
     node, after
-        The node of the DAG that runs, and every node before it, not only those that feed it.
+        The node of the DAG that runs, and every node before it, not only those that feed it. Of those that
+        feed a MULTIEXEC node, only what that has tried is before it.
     cache
         The process whose cache answers.
+    racing
+        Whether the call may end without this node.
     """
 
     call: str
@@ -49,6 +52,7 @@ class Spot(NamedTuple):
     node: int
     after: tuple[int, ...]
     cache: PeerName
+    racing: bool = False
 
     @property
     def session(self) -> str:
@@ -84,7 +88,7 @@ class Act(NamedTuple):
 class Event(NamedTuple):
     """One line of a history.
 
-    ``attempt``: how often the call had been tried again by then. ``spot``: of a step's beginning.
+    ``attempt``: how often the call had been tried again by then. ``spot``: of a step's beginning, or a try.
     """
 
     at: Millis
@@ -144,6 +148,10 @@ class History:
     def note(self, at: Millis, who: PeerName, what: str, op: int = 0) -> None:
         """Something that is no operation: ``crash``, ``lossy`` wires, the ``cancel`` of one."""
         self.events.append(Event(at, who, op, what, None))
+
+    def tried(self, at: Millis, spot: Spot, raised: bool) -> None:
+        """A try of a MULTIEXEC node is over."""
+        self.events.append(Event(at, spot.session, 0, "raised" if raised else "tried", None, spot=spot))
 
     def operations(self) -> list[Operation]:
         """What clients asked for, in the order of the beginnings; the first end counts."""

@@ -362,6 +362,37 @@ class _Miscounting(ExecutorCore):
         self.cache.own.__class__ = _Uncounted
 
 
+# ---------------------------------------------------------------- races
+
+
+class _GreedyLevels(Levels):
+    def ready(self, task: Task) -> None:
+        for trigger in task.triggers.values():
+            self.begin(task, trigger.header.session)
+        super().ready(task)
+
+
+class _Greedy(_AtLevel):
+    levels = _GreedyLevels
+
+
+class _LenientLevels(Levels):
+    @staticmethod
+    def undo_try(task: Task) -> None:
+        pass
+
+
+class _Lenient(_AtLevel):
+    levels = _LenientLevels
+
+
+class _Unpacked(ExecutorCore):
+    def _hand_over(self, tasks: list[Task], places: list[PeerName]) -> Any:
+        for task in tasks:
+            task.session = task.header.session
+        return super()._hand_over(tasks, places)
+
+
 # ---------------------------------------------------------------- what travels together
 
 
@@ -453,6 +484,9 @@ MUTANTS: dict[str, Mutant] = {
     "snapshot-not-released": Mutant("what is kept is never released", executor=_Hoarding, scenario="dsrr"),
     "atomic-mixed": Mutant("what is read need not go together", executor=_Mixing, scenario="atomic"),
     "atomic-too-early": Mutant("each step publishes what it wrote", executor=_Blurting, scenario="atomic"),
+    "race-takes-all": Mutant("a race goes on from untried inputs", executor=_Greedy, scenario="sk/races"),
+    "race-keeps-failed": Mutant("a failed try is published", executor=_Lenient, scenario="atomic/races"),
+    "race-moves-bare": Mutant("a moved race forgets its tries", executor=_Unpacked, scenario="atomic/races"),
     "session-forgets": Mutant("a session forgets what it has seen", session=_Amnesiac, scenario="sk"),
     "block-torn": Mutant(
         "a block reads what was published with a key that it had read",

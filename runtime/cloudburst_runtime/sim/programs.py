@@ -140,9 +140,21 @@ def touch(who: Who, script: list[list[Any]], *args: Any) -> Steps:
 def visit(who: Who, script: list[list[Any]], *args: Any) -> Steps:
     """As ``touch``, but take some time over each step, and return nothing of what was found."""
     for kind, key, value in script:
+        if kind == "sleep":
+            yield Sleep(value)
+            continue
+        if kind == "raise":
+            raise ValueError(f"{who.name} gives up")
         yield Sleep(1.0)
         yield Put(key, f"{value}/{who.attempt}") if kind == "put" else Get(key, kind == "siblings")
     return who.name
+
+
+def referee(who: Who, tries: dict[str, tuple[list[list[Any]], bool]], racer: str) -> Steps:
+    """Visit what ``tries`` has for this input, and take it if that says so."""
+    script, takes = tries[racer]
+    yield from visit(who, script)
+    return who.name if takes else INVALID
 
 
 def ponger(who: Who, box: str) -> Steps:
@@ -181,7 +193,9 @@ PROGRAMS: dict[str, Program] = {
     "ponger": ponger,
     "pinger": pinger,
 }
+"""Those that `workload` registers."""
 
+_ALL: dict[str, Program] = {**PROGRAMS, "referee": referee}
 
 ASKING = ("touch", "again", "visit", "ponger", "pinger")
 """Those that ask the user library for something."""
@@ -217,7 +231,7 @@ def begin(tasks: list[Task], address: str) -> Steps:
     assert task.function is not None
     function = task.function
     who = Who(function.name, function.version, task.id.attempt, address)
-    program = PROGRAMS[function.payload.decode()]
+    program = _ALL[function.payload.decode()]
     if task.batching:
         columns = zip(*(arguments(each) for each in tasks), strict=True)
         return program(who, *(list(column) for column in columns))

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import LEVELS
-from cloudburst_runtime.sim import calls, executions, faults, filling, restarts, versions
+from cloudburst_runtime.sim import calls, executions, faults, filling, races, restarts, versions
 from cloudburst_runtime.sim.faults import Faults
 from cloudburst_runtime.sim.mutant import HONEST, Mutant
 from cloudburst_runtime.sim.world import World
@@ -34,6 +34,9 @@ FULL = "/full"
 
 TIGHT = "/tight"
 """How those end in which several stores have memory for few of their values."""
+
+RACES = "/races"
+"""What is in the names of those in which the tries of MULTIEXEC steps read and write."""
 
 FILLING = "filling"
 """The scenario of bursts of writes, of which a full disk refuses some."""
@@ -66,6 +69,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     FILLING: filling.drive,
     FILLING + STORES: filling.drive,
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
+    **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
     **{level + FULL: restarts.at(level, several=True) for level in LEVELS},

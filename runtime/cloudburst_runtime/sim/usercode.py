@@ -6,7 +6,7 @@ the history, which ends when the program has the answer.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -20,7 +20,7 @@ from cloudburst_runtime.sim.history import Act, Spot
 from cloudburst_runtime.values import decode, encode
 
 if TYPE_CHECKING:
-    from cloudburst_runtime.sim.processes import ExecutorProcess
+    from cloudburst_runtime.sim.processes import Execution, ExecutorProcess
 
 STEP_MS = 0.02
 """What a step of user code takes besides what it asks for."""
@@ -33,7 +33,7 @@ class UserCode:
         self.process = process
         self.world = process.world
         self.tasks = tasks
-        self.spot = spot_of(tasks[0], process.name)
+        self.spot = spot_of(tasks[0], process.name, self.world.executions)
         self.level = process.core.operations.levels.level(tasks[0])
         self.started = self.world.now
         self._steps: programs.Steps | None = None
@@ -130,8 +130,8 @@ class UserCode:
 
     def _begun(self, act: Act) -> None:
         act = act._replace(level=self.level)
-        self.world.history.invoke(self.world.now, self.spot.session, self._turn, act, self.spot)
-        self._asking = self._turn
+        self._asking = len(self.world.history.events)  # the tries of a node are one session
+        self.world.history.invoke(self.world.now, self.spot.session, self._asking, act, self.spot)
 
     def _ended(self, answer: Any) -> Any:
         if self._asking is not None:
@@ -179,6 +179,8 @@ class UserCode:
         node = self.tasks[0].node
         invalid = [decode(value) for value in (node.invalid or [])] if node is not None else []
         now = self.world.now
+        if self.tasks[0].is_race:
+            self.world.history.tried(now, self.spot, results[0][1] is not None)
         outcomes = [
             Outcome(
                 None if failure is not None else encode(value),
@@ -192,18 +194,34 @@ class UserCode:
         self.process.ended(self.tasks, outcomes)
 
 
-def spot_of(task: Task, executor: str) -> Spot:
-    """Where a task runs, as the history says it."""
+def spot_of(task: Task, executor: str, runs: list[Execution]) -> Spot:
+    """Where a task runs, as the history says it; ``runs``: all that have begun."""
     assert task.known is not None
-    preds = task.known.topology.preds
-    after: dict[int, None] = {}
-    frontier = list(preds[task.id.node])
+    nodes, topology = task.known.plan.nodes, task.known.topology
+
+    def needed(node: int) -> Iterable[int]:
+        return topology.preds[node] if nodes[node].invalid is None else ()
+
+    def taken(node: int) -> Iterable[int]:
+        if nodes[node].invalid is None:
+            return topology.preds[node]
+        race = task.id._replace(node=node)
+        return [run.source for run in runs if run.task == race]
+
+    node, sink = task.id.node, topology.order[-1]
+    racing = node != sink and node not in _before(sink, needed)
+    return Spot(str(task.id.call), task.id.attempt, node, _before(node, taken), executor, racing)
+
+
+def _before(last: int, feeding: Callable[[int], Iterable[int]]) -> tuple[int, ...]:
+    found: set[int] = set()
+    frontier = list(feeding(last))
     while frontier:
         node = frontier.pop()
-        if node not in after:
-            after[node] = None
-            frontier += preds[node]
-    return Spot(str(task.id.call), task.id.attempt, task.id.node, tuple(sorted(after)), executor)
+        if node not in found:
+            found.add(node)
+            frontier += feeding(node)
+    return tuple(sorted(found))
 
 
 def revealed(found: Any, every: bool = False) -> Any:

@@ -27,7 +27,7 @@ SHAPES: tuple[tuple[tuple[int, int], ...], ...] = (
 
 FUNCTIONS = ("visit0", "visit1", "visit2", "visit3")
 Script = list[list[Any]]
-"""Steps of (kind, key, value): ``get`` or ``put``."""
+"""Steps of (kind, key, value): ``get``, ``siblings``, ``put``, ``raise``, or ``sleep`` (milliseconds)."""
 
 
 def size(shape: int) -> int:
@@ -55,15 +55,21 @@ class Visitor(Session):
     def set_up(self) -> None:
         """Register the functions and the DAGs."""
         for name in FUNCTIONS:
-            spec = FunctionSpec(name, 0, b"visit", library=True, retries=RETRIES)
-            self.to_do.append(partial(self._ask, partial(_register, spec)))
+            self.will_register(name, "visit")
         self.to_do.append(self.wait)
         for number, edges in enumerate(SHAPES):
             nodes = [DagNode(name) for name in FUNCTIONS[: size(number)]]
-            self.to_do.append(
-                partial(self._ask, partial(_define, DagSpec(f"dag{number}", nodes, list(edges))))
-            )
+            self.will_define(DagSpec(f"dag{number}", nodes, list(edges)))
         self.to_do.append(self.wait)
+
+    def will_register(self, name: str, program: str) -> None:
+        """Register a function, after all that is to do."""
+        spec = FunctionSpec(name, 0, program.encode(), library=True, retries=RETRIES)
+        self.to_do.append(partial(self._ask, partial(_register, spec)))
+
+    def will_define(self, spec: DagSpec) -> None:
+        """Define a DAG, after all that is to do."""
+        self.to_do.append(partial(self._ask, partial(_define, spec)))
 
     def visit(self, shape: int, scripts: list[Script]) -> None:
         """Run one execution, with a script for each node."""

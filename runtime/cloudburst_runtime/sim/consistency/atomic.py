@@ -19,7 +19,9 @@ def published(causality: Causality) -> dict[str, dict[str, int]]:
     found: dict[str, dict[str, int]] = {}
     for position, access in enumerate(causality.record):
         if access.execution and access.kind == "write":
-            found.setdefault(access.execution, {})[access.key] = position
+            left = found.setdefault(access.execution, {})
+            if not access.span.void:
+                left[access.key] = position
     return found
 
 
@@ -68,7 +70,8 @@ def unpublished(causality: Causality) -> Iterator[Violation]:
             write = record.accesses[source]
             if not write.execution or write.execution == access.execution:
                 continue
-            overwritten = causality.past[left[write.execution][write.key]] & causality.bits([source])
+            last = left[write.execution].get(write.key, source)
+            overwritten = causality.past[last] & causality.bits([source])
             if write.span.void or overwritten:
                 why = "whose execution failed" if write.span.void else "which its execution overwrote"
                 yield Violation("unpublished", f"{where(access)} {access}, {why}", (access, write))

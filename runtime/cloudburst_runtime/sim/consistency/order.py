@@ -60,22 +60,23 @@ def _order_spans(record: Record, members: list[int], before: list[list[int]]) ->
         spans.setdefault((access.span.begin, access.execution), []).append(position)
     frontier: dict[tuple[int, str], None] = {}
     behind: dict[tuple[int, str], list[tuple[int, str]]] = {}
-    ends = sorted((_end(record, spans[name]), name) for name in spans if _end(record, spans[name]) >= 0)
+    done = {name: [each for each in spans[name] if _end(record, each) >= 0] for name in spans}
+    ends = sorted((_end(record, done[name][0]), name) for name in spans if done[name])
     over = 0
     for name in sorted(spans):
         while over < len(ends) and ends[over][0] < name[0]:
             ended = ends[over][1]
-            for older in behind[ended] if _sure(record, spans[ended]) else ():  # else it leads to nothing
+            for older in behind[ended] if _sure(record, done[ended]) else ():  # else it leads to nothing
                 frontier.pop(older, None)
             frontier[ended] = None
             over += 1
         behind[name] = list(frontier)
-        tails = _sure(record, [position for earlier in frontier for position in spans[earlier]])
+        tails = _sure(record, [position for earlier in frontier for position in done[earlier]])
         _order_steps(record, spans[name], tails, before)
 
 
-def _end(record: Record, members: list[int]) -> int:
-    end = record.accesses[members[0]].span.end
+def _end(record: Record, position: int) -> int:
+    end = record.accesses[position].span.end
     return -1 if end is None else end
 
 
@@ -85,13 +86,21 @@ def _order_steps(record: Record, members: list[int], tails: list[int], before: l
     for position in members:
         spot = record.accesses[position].spot
         nodes.setdefault(-1 if spot is None else spot.node, []).append(position)
-    for node, steps in nodes.items():
-        spot = record.accesses[steps[0]].spot
-        fed = [each for each in (spot.after if spot is not None else ()) if each in nodes and each != node]
-        ahead = [position for each in fed for position in _sure(record, nodes[each])[-1:]]
-        before[steps[0]] += ahead or tails
+
+    def last_of(fed: Iterable[int]) -> list[int]:
+        return [position for each in fed for position in _sure(record, nodes.get(each, []))[-1:]]
+
+    for steps in nodes.values():
+        before[steps[0]] += last_of(_after(record, steps[0])) or tails
         for earlier, step in pairwise(steps):
             before[step] += _sure(record, [earlier]) or before[earlier]
+            tried = _after(record, earlier)  # the next try of a MULTIEXEC node has one more input
+            before[step] += last_of(each for each in _after(record, step) if each not in tried)
+
+
+def _after(record: Record, position: int) -> tuple[int, ...]:
+    spot = record.accesses[position].spot
+    return () if spot is None else spot.after
 
 
 def _sure(record: Record, positions: list[int]) -> list[int]:

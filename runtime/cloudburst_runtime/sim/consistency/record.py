@@ -7,6 +7,7 @@ record again, because the order is derived from what each access says of itself;
 of an execution follow each other within a node, and along the DAG between nodes. A call stands between the
 two: its steps come after all that its client had finished, and, if the call ended well, before all that
 its client began afterwards. What did not surely happen (``fail``, ``info``, no end) comes before nothing.
+Nor does a racing step, unless one that the call cannot end without has come after it.
 
 Only keys that hold plain unique values, and are never deleted, are judged.
 """
@@ -31,7 +32,7 @@ class Span(NamedTuple):
     session, begin, end
         Whose it is, when it began, and when it surely had happened; None if that is not known.
     void
-        Whether it surely failed: its function raised.
+        Whether it surely failed: its function raised, or its call went on without it.
     """
 
     session: str
@@ -142,7 +143,27 @@ class Record:
         calls = {each.act.call: each for each in everything if each.act.kind == "call" and each.act.call}
         excluded = set(_unfit(everything))
         made = (_access(each, calls) for each in everything if each.act.name not in excluded)
-        return cls(tuple(access for access in made if access is not None))
+        return cls(tuple(_raced(filter(None, made), history)))
+
+
+def _raced(accesses: Iterable[Access], history: History) -> Iterator[Access]:
+    """The accesses; void are those of steps that were outrun, and at ``atomic`` of tries that raised."""
+    needed = [event.spot for event in history.events if event.spot is not None and not event.spot.racing]
+    awaited = {spot._replace(node=node).session for spot in needed for node in spot.after}
+    raised = {event.spot for event in history.events if event.kind == "raised"}
+    for access in accesses:
+        spot = access.spot
+        if access.level == "atomic" and spot in raised:
+            if access.kind == "write":  # its reads may have shown what is undone
+                yield _void(access)._replace(end=None)
+        elif spot is not None and spot.racing and spot.session not in awaited:
+            yield _void(access)
+        else:
+            yield access
+
+
+def _void(access: Access) -> Access:
+    return access._replace(span=access.span._replace(end=None, void=True))
 
 
 def _counts(access: Access, level: str) -> bool:
