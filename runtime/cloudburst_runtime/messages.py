@@ -1407,6 +1407,12 @@ class Handover(Wire, tag=67):
     failure: Failure | None = None
 
 
+class Handovers(Wire, tag=159):
+    """Executor → executor: tasks that make a batch. One by one, the first would begin without the others."""
+
+    tasks: list[Handover]
+
+
 class Probe(Wire, tag=69):
     """Client → executor: how is this task? Finished: its outcome is sent again, or `Gone` if it is no
     longer kept. Not heard of: `Unknown`. Alive: no answer. ``hops`` counts the handovers that the client
@@ -1657,7 +1663,7 @@ class Ran(Wire, tag=89):
 
 
 class Shed(Wire, tag=85):
-    """Scheduler → executor: hand waiting tasks over to these executors, one each, in turn."""
+    """Scheduler → executor: hand waiting tasks over to these executors, one or a batch each, in turn."""
 
     to: list[PeerName]
 
@@ -1829,6 +1835,7 @@ Message: TypeAlias = (
     | Gone
     | Running
     | Handover
+    | Handovers
     | Produced
     | Leg
     | AskLeg

@@ -86,6 +86,7 @@ from cloudburst_runtime.messages import (
     Claimed,
     ExecutorLost,
     Handover,
+    Handovers,
     Inherit,
     KeysReply,
     Mail,
@@ -197,6 +198,7 @@ class ExecutorCore:
             Trigger: self.reception.on_trigger,
             Triggers: self.reception.on_triggers,
             Handover: self.reception.on_handover,
+            Handovers: self.reception.on_handovers,
             Cancel: self._on_cancel,
             Probe: self.reception.on_probe,
             AskLeg: self.endings.on_ask_leg,
@@ -319,21 +321,24 @@ class ExecutorCore:
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name and self._can_reach(place), message.to))
+        self.load.shed(places, now)
         return self._hand_over(self.runner.give_away(len(places)), places)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:
         if not self._can_reach(message.thief):
             return []
         tasks, told = self.stealing.on_steal(message, self.runner, now)
-        return self._hand_over(tasks, [message.thief] * len(tasks)) + told
+        return self._hand_over([[task] for task in tasks], [message.thief] * len(tasks)) + told
 
-    def _hand_over(self, tasks: list[Task], places: list[PeerName]) -> Effects:
-        """Each task goes to its place. Messages to one peer follow each other, and so leave in one piece."""
+    def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Effects:
+        """Each run goes to its place. Messages to one peer follow each other, and so leave in one piece."""
         handed, told = [], []
-        for task, place in zip(tasks, places, strict=False):
-            del self.tasks[task.id]
-            handed.append(sending(place, handover(task, self.clock.last, self.cache.floor)))
-            told.append(Send(task.id.client, self.past.move(task.id, Away(place, task.hops + 1))))
+        for run, place in zip(runs, places, strict=False):
+            given = [handover(task, self.clock.last, self.cache.floor) for task in run]
+            handed.append(sending(place, given[0] if len(given) == 1 else Handovers(given)))
+            for task in run:
+                del self.tasks[task.id]
+                told.append(Send(task.id.client, self.past.move(task.id, Away(place, task.hops + 1))))
         return handed + told
 
     def _on_cancel(self, message: Cancel, now: Millis) -> Effects:

@@ -7,6 +7,7 @@ wait for long, and whether more executors would help; idleness when there was no
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
@@ -16,7 +17,7 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
-from cloudburst_runtime.ids import NODE, Millis, TaskId
+from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Doing, Idle, Load, Retire
 
 if TYPE_CHECKING:
@@ -32,6 +33,9 @@ ASKING_MS = 500.0
 
 AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
+
+MANY = 64
+"""Who is given so many tasks at a time has run half as many within a moment (`scheduler.pool`)."""
 
 GATHERING_MS = 1.0
 """Tasks that are held up by a long run are reported with those that come within this time."""
@@ -71,6 +75,12 @@ class LoadWatch:
         self._retiring = False
         self._said_doing = ""
         self._asks_since: Millis | None = None
+        self._looked: tuple[Millis, int] = (0.0, 0)
+        """When pressure was last looked for, and how many tasks had run by then."""
+        self._drains_until: Millis = 0.0
+        """Until then, what waits counts as quick."""
+        self._asked_for = 0
+        """How many executors it was worth at the last report."""
         self._load_ms: dict[tuple[str, int], Millis] = {}
         """How long it took to load functions for which that is long: another version may be there at once."""
 
@@ -112,6 +122,7 @@ class LoadWatch:
     def on_pressure(self, runner: Runner, now: Millis) -> Effects:
         """Tasks waited for as long as that: find out whether more executors would help."""
         self._pressure_armed = False
+        (then, done), self._looked = self._looked, (now, runner.done)
         if not runner.queue:
             return self._calm(runner, now)
         self._pressure_armed = True
@@ -121,9 +132,11 @@ class LoadWatch:
             return [SetTimer(PRESSURE_TIMER, due)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
         # Quick calls are not helped by more executors than there are cores.
-        if now - runner.since >= period or runner.mean_run_ms >= QUICK_MS:
-            effects.append(Measure())
-        return effects
+        # One stall upsets their moving average, but not their number.
+        is_brisk = (runner.done - done) * QUICK_MS > now - then and len(runner.queue) > MANY
+        if now - runner.since >= period or (runner.mean_run_ms >= QUICK_MS and not is_brisk):
+            return [*effects, Measure()]
+        return effects + self._calm(runner, now) if is_brisk else effects
 
     def on_measured(self, event: Measured, runner: Runner, now: Millis) -> Effects:
         """It is known whether this executor computes: report what waits.
@@ -148,13 +161,21 @@ class LoadWatch:
         self._pressed = True
         running = _running_name(runner)
         computes = event.share > COMPUTING_SHARE or _is_loading_alone(event)
-        worth = self._worth(runner, now)
-        names = _names(functions)
+        names, worth = _names(functions), self._worth(runner, now)
+        if len(queue) > MANY and now < self._drains_until:
+            computes = True
+        elif len(queue) > MANY and running not in names:  # that it is blocked says nothing of them
+            worth = self._asked_for = min(worth, 2 * self._asked_for or 1)
         load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
         alike = names == [running] and not (event.calling or event.looking)
         places = event.places if alike else None
         load = Load(len(queue), running, names, worth, computes, event.calling, asking, load_ms, places)
         return [Send(NODE, load)]
+
+    def shed(self, places: list[PeerName], now: Millis) -> None:
+        """Tasks go to these executors, which tells whether those before them were quick."""
+        if max(Counter(places).values(), default=0) >= MANY:
+            self._drains_until = now + self._config.drain_ms
 
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
@@ -180,9 +201,12 @@ class LoadWatch:
     def _worth(self, runner: Runner, now: Millis) -> int:
         """How many more executors what waits here is worth: of short calls, one runs many."""
         waiting = len(runner.queue)
+        ahead = islice(runner.queue, AHEAD_MAX)
+        batched = Counter(_function_name(task) for task in ahead if task.takes_company)
+        runs = waiting - sum(count - math.ceil(count / self._config.batch_max) for count in batched.values())
         if now - runner.since >= self._config.pressure_after_ms:
-            return waiting
-        return min(waiting, math.ceil(waiting * runner.mean_run_ms / self._config.drain_ms))
+            return runs
+        return min(runs, math.ceil(waiting * runner.mean_run_ms / self._config.drain_ms))
 
     def _calm(self, runner: Runner, now: Millis) -> Effects:
         """Nothing waits any more: its tasks went elsewhere, or one of them runs.
@@ -190,6 +214,7 @@ class LoadWatch:
         If what runs does so for long, this executor is not free, whatever its queue says: the tasks that
         it gave away would come back to it, and go round for ever among executors that all are blocked.
         """
+        self._asked_for = 0
         if not self._pressed:
             return []
         if not runner.running or now - runner.since < self._config.pressure_after_ms:

@@ -18,6 +18,7 @@ from cloudburst_runtime.messages import (
     Failure,
     Gone,
     Handover,
+    Handovers,
     Header,
     Intake,
     Message,
@@ -77,18 +78,20 @@ def sending(peer: PeerName, message: Message) -> Send | Hand:
     """What sends an output, or a task with its inputs."""
     if type(message) is Result or (type(message) is Trigger and message.header.session is None):
         shares = message.value is not None and message.value.shared is not None
-    elif type(message) is Trigger or type(message) is Handover:
+    elif type(message) is Trigger or type(message) is Handover or type(message) is Handovers:
         shares = any(value.shared is not None for value in carried(message))
     else:
         shares = False
     return Hand(peer, message) if shares else Send(peer, message)
 
 
-def carried(message: Trigger | Handover) -> list[Value]:
+def carried(message: Trigger | Handover | Handovers) -> list[Value]:
     """The values in a message that nobody but executors holds: inputs, and writes that wait.
 
     Of a trigger without a session it is its value, at which each hop looks itself: in a sixth of the time.
     """
+    if isinstance(message, Handovers):
+        return [value for each in message.tasks for value in carried(each)]
     values = sessions.written(message.header.session)
     if isinstance(message, Handover):
         return values + [value for each in message.inputs for value in carried(each)]

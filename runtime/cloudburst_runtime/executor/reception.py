@@ -27,6 +27,7 @@ from cloudburst_runtime.messages import (
     Calls,
     Gone,
     Handover,
+    Handovers,
     Header,
     Moved,
     Probe,
@@ -278,6 +279,10 @@ class Reception:
         effects = self._waiting.advance(task, now)
         moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running")
         return [Send(task_id.client, moved), *effects]
+
+    def on_handovers(self, message: Handovers, now: Millis) -> Effects:
+        """The same of a batch."""
+        return self._runner.together((self.on_handover(each, now) for each in message.tasks), now)
 
     def _new_task(self, task_id: TaskId, header: Header) -> Task:
         task = Task(task_id, header, clock=header.clock, floor=header.floor, told=header.floor)

@@ -12,6 +12,8 @@ again.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
+from itertools import islice
 from typing import Any
 
 from cloudburst_runtime.config import Config
@@ -53,6 +55,8 @@ class Runner:
         When what runs was begun, or what ran last has ended.
     mean_run_ms
         How long a task takes, as a moving average.
+    done
+        How many have run.
     pace
         Which functions are quick.
     """
@@ -69,17 +73,28 @@ class Runner:
         self.running: list[Task] = []
         self.since: Millis = 0.0
         self.mean_run_ms = 0.0
+        self.done = 0
         self.pace = Pace()
         self._function: FunctionSpec | None = None
         self._short_runs = 0
         self._spent_ms: Millis = 0.0
+        self._gathers = False
 
     def add(self, task: Task, now: Millis) -> Effects:
         """A task is ready: run it, or let it wait for its turn."""
         task.state = "queued"
         task.ready_at = now
         self.queue.append(task)
+        if self._gathers:
+            return []
         return self._waits(now) if self.running else self.run_next(now)
+
+    def together(self, steps: Iterator[Effects], now: Millis) -> Effects:
+        """Take steps that may each `add` a task; none of those begins before the last one is there."""
+        self._gathers = True
+        effects = [effect for step in steps for effect in step]
+        self._gathers = False
+        return effects + self._go_on(now) if self.queue.count else effects
 
     def start(self, task: Task, now: Millis) -> Effects:
         """The same of one that is no MULTIEXEC task: mostly it runs at once."""
@@ -95,6 +110,9 @@ class Runner:
         if not tasks:
             return []
         self.queue.extend(tasks)
+        return self._go_on(now)
+
+    def _go_on(self, now: Millis) -> Effects:
         effects = [] if self.running else self.run_next(now)
         return effects + self._waits(now) if self.queue.count else effects
 
@@ -118,7 +136,7 @@ class Runner:
                 self.running = row
                 return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
         batch = [task]
-        if task.batching and task.session is None:
+        if task.batching:
             batch += self._companions(task)
         for member in batch:
             member.state = "running"
@@ -146,21 +164,19 @@ class Runner:
         return row
 
     def _companions(self, first: Task) -> list[Task]:
-        """The other waiting requests of the same function, up to the batch's limit.
-
-        A call at another level than ``lww`` runs by itself: what it sees is its own.
-        """
+        """Take the other waiting requests that make a batch with this one, up to its limit."""
 
         def fits(task: Task) -> bool:
-            return task.function is first.function and task.batching and task.session is None
+            return task.function is first.function and task.takes_company
 
-        return self.queue.take(self._batch_max - 1, fits)
+        return self.queue.take(self._batch_max - 1, fits) if first.takes_company else []
 
     def ended(self, tasks: list[Task], now: Millis) -> None:
         """What ran has ended; of a row, perhaps only the first of them."""
         count, took_ms, function = len(tasks), now - self.since, tasks[0].function
         self.running = self.running[count:]
         self.since = now
+        self.done += count
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if function is not None and (took_ms >= QUICK_MS or function.name not in self.pace.quick):
             self.pace.note(function.name, took_ms / count, count)
@@ -192,15 +208,32 @@ class Runner:
         self.queue.restore(wanted)
         return self._waits(now)
 
-    def give_away(self, places_max: int) -> list[Task]:
-        """Take up to so many tasks out of the queue, to go elsewhere.
+    def give_away(self, places_max: int) -> list[list[Task]]:
+        """Take up to so many runs out of the queue, to go elsewhere: each a task, or a batch.
 
         Those of other functions than the one that they wait for go first, as they may be quicker.
         """
         running = self.running[0].function if self.running else None
-        take = self.queue.take
-        others = take(places_max, lambda task: task.function is not running, AHEAD_MAX)
-        return others + take(places_max - len(others), lambda task: True, places_max + AHEAD_MAX)
+        others = self._take_runs(places_max, lambda task: task.function is not running, AHEAD_MAX)
+        left = places_max - len(others)
+        return others + self._take_runs(left, lambda task: True, left + AHEAD_MAX)
+
+    def _take_runs(self, most: int, fits: Callable[[Task], bool], among: int) -> list[list[Task]]:
+        runs: list[list[Task]] = []
+        filling: dict[int, list[Task]] = {}  # by function, the batch that has room
+        for task in filter(fits, islice(self.queue, among)):
+            run = filling.pop(id(task.function), None) if task.takes_company else None
+            if run is None and len(runs) < most:
+                runs.append(run := [])
+            if run is not None:
+                run.append(task)
+                if task.takes_company and len(run) < self._batch_max:
+                    filling[id(task.function)] = run
+            elif not filling:
+                break
+        taken = {id(task) for run in runs for task in run}
+        self.queue.take(len(taken), lambda task: id(task) in taken)
+        return runs
 
     def validate(self) -> None:
         """Assert what must hold between events."""

@@ -163,6 +163,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
+    def takes_company(self) -> bool:
+        """Whether it may be one of a batch. What a call at another level than ``lww`` sees is its own."""
+        return self.batching and self.session is None
+
+    @property
     def targets(self) -> tuple[int, ...]:
         """The nodes that its outcome goes to; none for the sink. Its plan must be known."""
         assert self.known is not None

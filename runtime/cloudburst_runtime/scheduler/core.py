@@ -374,7 +374,7 @@ class SchedulerCore:
         self.placing.moved()
         for effect in effects:
             if isinstance(effect, Send) and isinstance(effect.message, Shed):
-                for name in effect.message.to:
+                for name in dict.fromkeys(effect.message.to):
                     pins += self.placing.welcome(self.pool.executors[name])
         return pins + effects
 

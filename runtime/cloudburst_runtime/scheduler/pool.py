@@ -309,13 +309,14 @@ class Pool:
         return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
 
     def _most_loaded(self, free: Executor, gpu_only: dict[str, None]) -> Executor | None:
+        """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
         best: Executor | None = None
         for executor in self.ready():
             if executor is free or not executor.queued:
                 continue
             if not free.gpus and any(name in gpu_only for name in executor.waiting):
                 continue
-            if best is None or executor.queued > best.queued:
+            if best is None or (not executor.computing, executor.queued) > (not best.computing, best.queued):
                 best = executor
         return best
 

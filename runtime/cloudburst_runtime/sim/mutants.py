@@ -387,10 +387,10 @@ class _Lenient(_AtLevel):
 
 
 class _Unpacked(ExecutorCore):
-    def _hand_over(self, tasks: list[Task], places: list[PeerName]) -> Any:
-        for task in tasks:
+    def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Any:
+        for task, *_ in runs:
             task.session = task.header.session
-        return super()._hand_over(tasks, places)
+        return super()._hand_over(runs, places)
 
 
 # ---------------------------------------------------------------- what travels together

@@ -1,0 +1,104 @@
+"""What pressure moves and how many executors it asks for: of batches, and of a great many quick calls."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime.effects import Hand, Timer
+from cloudburst_runtime.executor.load import MANY, PRESSURE_TIMER
+from cloudburst_runtime.executor.tasks import Measure, Measured
+from cloudburst_runtime.messages import Backlog, Free, Handovers, Load, Moved, Shed, Steal
+from tests.scheduling import World, fn, receivers
+from tests.test_executor_core import BATCH, JOIN, SHARED, SINGLE, Bench, executed, messages, one, shed
+
+
+def behind_another(plans, **config):
+    """Calls of these plans wait behind a long one of another function."""
+    bench = Bench(**config)
+    bench.call(0, JOIN, node=1)
+    for number, plan in enumerate(plans, 1):
+        bench.call(number, plan)
+    return bench
+
+
+def report(bench):
+    bench.now += 100
+    bench.take(Timer(PRESSURE_TIMER))
+    return one(bench.take(Measured(0.0)), Load)[1]
+
+
+def test_a_batch_goes_as_one_and_runs_as_one():
+    _, batch = one(shed(behind_another([BATCH] * 5, batch_max=3), "e2"), Handovers)
+    helper = Bench()
+    assert executed(helper.tell("e2", batch)) == [["c1.1.0.0", "c1.2.0.0", "c1.3.0.0"]]
+    helper.ran()
+    assert executed(helper.tell("e2", batch)) == []
+
+
+def test_the_shared_memory_of_a_batch_is_held_on_its_way():
+    bench = behind_another([BATCH] * 2)
+    bench.trigger(7, 0, 2)
+    [trigger] = list(bench.core.tasks.values())[-1].triggers.values()
+    trigger.value = SHARED
+    list(bench.core.runner.queue)[-1].triggers = {0: trigger}
+    assert type(shed(bench, "e2")[0]) is Hand
+
+
+@given(st.lists(st.sampled_from([SINGLE, BATCH]), max_size=20), st.integers(1, 8))
+def test_the_runs_that_go_are_those_that_would_have_been_next(plans, places):
+    stays = behind_another(plans, batch_max=3)
+    expected = []
+    while len(expected) < places and (run := executed(stays.ran())):
+        expected += run
+        stays.now += 10
+    names = [f"e{2 + place}" for place in range(places)]
+    gone = {}
+    for _, moved in messages(shed(behind_another(plans, batch_max=3), *names), Moved):
+        gone.setdefault(moved.executor, []).append(f"c1.{moved.number}.0.0")
+    assert list(gone.values()) == expected
+
+
+def test_a_batch_is_worth_one_executor():
+    assert report(behind_another([BATCH] * 7 + [SINGLE], batch_max=3)).worth == 4
+
+
+def test_for_many_calls_of_which_nothing_is_known_executors_come_a_few_at_a_time():
+    bench = behind_another([SINGLE] * 3 * MANY)
+    assert [report(bench).worth for _ in range(4)] == [1, 2, 4, 8]
+
+
+def test_calls_that_others_run_by_the_dozen_need_processors():
+    bench = behind_another([SINGLE] * 4 * MANY)
+    shed(bench, *["e2", "e3"] * (MANY // 2))
+    assert not report(bench).computing
+    shed(bench, *["e2"] * MANY)
+    assert report(bench).computing
+    bench.now += 1_000
+    assert not report(bench).computing
+
+
+def test_pressure_is_over_when_calls_run_quickly_though_one_has_stalled():
+    bench = behind_another([SINGLE] * 400, row_max=1)
+    assert report(bench).queued == 400
+    for took in [0.1] * 200 + [80]:
+        bench.now += took
+        bench.ran()
+    effects = bench.take(Timer(PRESSURE_TIMER))
+    assert Measure() not in effects
+    assert one(effects, Load)[1] == Load(0)
+
+
+def test_a_new_executor_helps_the_one_that_it_was_started_for():
+    world = World(executors_min=2, executors_max=8, cores=2)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"))
+    world.say("e2", Load(900, "f", ["f"], 900, computing=True))
+    world.say("e1", Load(1, "g", ["f"], 1))
+    assert receivers(world.hello("e3"), Shed) == ["e1"]
+
+
+def test_the_executor_of_a_batching_function_steals_while_that_has_nothing_to_do():
+    world = World(executors_min=3)
+    world.hello("e1", "e2", "e3")
+    world.register("c1", fn("f"), fn("predict", batching=True))
+    world.say("e1", Backlog(1, ["f"], ["c1"]))
+    assert receivers(world.say("e3", Free(["c1"])), Steal) == ["e1"]
