@@ -143,6 +143,12 @@ cb.down()
 
         return timed(lambda: self.same(self.cb.ref(key)).get(), expect=1, before=put)
 
+    def looked_up(self, count: int, copy: bool) -> Probe:
+        """One of so many entries of a dict that is given by reference."""
+        self.cb.put("table", {index: str(index) for index in range(count)})
+        look, table = self._function("look", lambda table: table[7]), self.cb.ref("table", copy=copy)
+        return timed(lambda: look(table).get(), expect="7")
+
     def nested(self) -> Probe:
         def outer(x: int) -> Any:
             import cloudburst_nb

@@ -77,7 +77,7 @@ def plain_arguments(
     Examples
     --------
     >>> plain_arguments("f", (1, CloudburstReference("key")), {}).refs
-    [Ref(slot=1, key='key')]
+    [Ref(slot=1, key='key', copy=True)]
     """
     for arg in args:  # they are few: a loop begins sooner than `map`
         if type(arg) not in NUMBERS:
@@ -117,11 +117,11 @@ def are_numbers(rows: dict[str, tuple[Any, ...]]) -> bool:
 
 def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled) -> Args:
     """Encode arguments with None in place of references and futures, and say where the references were."""
-    refs = [Ref(slot, arg.key) for slot, arg in enumerate(args) if type(arg) is CloudburstReference]
+    refs = [Ref(slot, arg.key, arg.copy) for slot, arg in enumerate(args) if type(arg) is CloudburstReference]
     own = tuple([None if type(arg) in BY_KEY else arg for arg in args])
     if not kwargs and NUMBERS.issuperset(map(type, own)):
         return Args(encode_numbers(own), refs, [])
-    refs += [Ref(slot, arg.key) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
+    refs += [Ref(slot, arg.key, arg.copy) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
     named = {slot: None if type(arg) in BY_KEY else arg for slot, arg in kwargs.items()}
     return Args(encode_arguments(name, own, named, settled), refs, [])
 

@@ -551,7 +551,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     def __reduce__(self) -> Any:
         raise SerializationError(
             f"the future of {self._target!r} cannot be sent inside another value: give it as an argument by "
-            "itself, or give its .key"
+            "itself (a list of them as *futures), or give its .key"
         )
 
 

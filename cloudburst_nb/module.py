@@ -25,11 +25,21 @@ def _bound(method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
     return refusing(call)
 
 
-def ref(key: str) -> CloudburstReference:
+def ref(key: str, *, copy: bool = True) -> CloudburstReference:
     """A reference: as an argument it becomes the value of its key, once that exists.
 
     It is read at any time before the function begins. If the key is deleted meanwhile, the call may wait
     until it exists again.
+
+    Parameters
+    ----------
+    key
+        The key, in the store.
+    copy
+        Whether each call gets an object of its own. Of a large dict, a table with texts or a model, that
+        takes milliseconds; large arrays are read-only views anyway. With False an executor decodes the value
+        once, keeps it in memory until the key changes, and gives calls the same object. They must not change
+        it: some later calls would see that, and neither the store nor a replay.
 
     Raises
     ------
@@ -42,7 +52,7 @@ def ref(key: str) -> CloudburstReference:
     >>> square(cb.ref("side")).get()
     81
     """
-    return CloudburstReference(key)
+    return CloudburstReference(key, copy=copy)
 
 
 add_store = _bound(Client.add_store)

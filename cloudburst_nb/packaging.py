@@ -359,9 +359,10 @@ def _code_bytes(value: Any) -> int:
 def _report_large(label: str, captured: list[Captured]) -> None:
     for name, kind, nbytes in captured:
         if nbytes > CAPTURED_LARGE_BYTES:
+            ref = f"cb.ref({name!r})" if kind == "numpy.ndarray" else f"cb.ref({name!r}, copy=False)"
             text = (
                 f"{label} captures `{name}`, of type {kind}, {nbytes / 1e6:.1f} MB, which travels with every "
-                f"registration: put it in the store, cb.put({name!r}, {name}), and pass cb.ref({name!r})"
+                f"registration: put it in the store, cb.put({name!r}, {name}), and pass {ref}"
             )
             warnings.warn(text, CapturedLargeValue, stacklevel=_frames_of_ours())
 

@@ -14,6 +14,8 @@ class CloudburstReference:
         The key, in the store.
     deserialize
         Part of the original's signature. Values always arrive decoded.
+    copy
+        As of `cloudburst_nb.ref`.
 
     Raises
     ------
@@ -26,17 +28,18 @@ class CloudburstReference:
     CloudburstReference('weights')
     """
 
-    __slots__ = ("deserialize", "key")
+    __slots__ = ("copy", "deserialize", "key")
 
-    def __init__(self, key: str, deserialize: bool = True) -> None:
+    def __init__(self, key: str, deserialize: bool = True, *, copy: bool = True) -> None:
         self.key = check_name(key, "key")
         self.deserialize = deserialize
+        self.copy = bool(copy)
 
     def __repr__(self) -> str:
-        return f"CloudburstReference({self.key!r})"
+        return f"CloudburstReference({self.key!r}{'' if self.copy else ', copy=False'})"
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, CloudburstReference) and other.key == self.key
+        return isinstance(other, CloudburstReference) and (other.key, other.copy) == (self.key, self.copy)
 
     def __hash__(self) -> int:
         return hash((CloudburstReference, self.key))

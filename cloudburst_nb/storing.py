@@ -254,8 +254,10 @@ class Keys(Connection):
         """
         self._shell.store("delete", check_name(key, "key"), timeout=timeout, session=current(self))
 
-    def ref(self, key: str) -> CloudburstReference:
+    def ref(self, key: str, *, copy: bool = True) -> CloudburstReference:
         """A reference: as an argument it becomes the value of its key, once that exists.
+
+        ``copy``: as of `cloudburst_nb.ref`.
 
         Raises
         ------
@@ -268,7 +270,7 @@ class Keys(Connection):
         >>> square(cb.ref("side")).get()
         81
         """
-        return CloudburstReference(key)
+        return CloudburstReference(key, copy=copy)
 
     def keys(self, prefix: str = "") -> list[str]:
         """Keys in the store that begin with ``prefix``, sorted.

@@ -241,6 +241,12 @@ def test_a_variable_nested_too_deeply_is_named() -> None:
 # ---------------------------------------------------------------- large variables
 
 
+def test_what_takes_long_to_decode_is_not_to_be_copied_for_each_call() -> None:
+    names = cell("def f(): return table[7]", table=dict.fromkeys(range(300_000)))
+    with pytest.warns(CapturedLargeValue, match=r"cb.ref\('table', copy=False\)"):
+        pack(names["f"])
+
+
 def test_a_large_variable_is_reported_with_its_size(tmp_path: Path) -> None:
     names = cell("def helper(): return table.sum()\ndef f(): return helper()", table=np.zeros(250_000))
     with pytest.warns(CapturedLargeValue) as caught:

@@ -22,6 +22,8 @@ def calls(effort: Effort) -> list[Case]:
         Case(GROUP, "a notebook's dataclass there and back", "noop_with_own", ("dataclass",), **limit),
         Case(GROUP, "a notebook's model there and back", "noop_with_own", ("model",), **limit),
         Case(GROUP, "a call with a reference to a new key", "noop_with_new_key", peers=False, **limit),
+        Case(GROUP, "a reference to a dict of 10,000", "looked_up", (10_000, True), peers=False, **limit),
+        Case(GROUP, "such a reference with `copy=False`", "looked_up", (10_000, False), peers=False, **limit),
         Case(GROUP, "a function that calls another and waits", "nested", peers=False, **limit),
         Case(GROUP, "a no-op whose caller asks `done()` until it is", "polled", peers=False, **limit),
         Case(GROUP, "two functions that take turns by a key, each turn", "turns", peers=False, **limit),

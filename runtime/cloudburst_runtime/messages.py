@@ -66,10 +66,14 @@ class Failure(Wire):
 
 
 class Ref(Wire):
-    """An argument that is the value of a key: a position in the arguments, or a keyword."""
+    """An argument that is the value of a key: a position in the arguments, or a keyword.
+
+    ``copy``: whether the call gets an object of its own; else one that other calls may get, too.
+    """
 
     slot: int | str
     key: str
+    copy: bool = True
 
 
 class Inline(Wire):

@@ -110,6 +110,7 @@ class CacheCore:
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
         self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max)
         self._held = shelf.entries
+        self.derived = shelf.derived
         self._subscription = Subscription(shelf, sources, outbox, clock, next_req, config.resend_ms)
         self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription)
         self.own = self._writes.own

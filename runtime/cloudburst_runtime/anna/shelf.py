@@ -6,9 +6,11 @@ Law: this file merges, measures and evicts; whether an entry may be held is deci
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Callable
+from typing import Any
 
 from cloudburst_runtime.ids import Micros
-from cloudburst_runtime.lattices import lub
+from cloudburst_runtime.lattices import AnyLattice, lub
 from cloudburst_runtime.lattices.wrap import private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import joined
@@ -48,6 +50,7 @@ class Shelf:
         self._shared_max = shared_bytes_max
         self._shared: OrderedDict[str, int] = OrderedDict()  # bytes by key, if there is such a bound
         self._shared_bytes = 0
+        self._derived: dict[str, tuple[AnyLattice, Any]] = {}
 
     def put(self, key: str, entry: Entry) -> None:
         """Hold this entry from now on."""
@@ -62,6 +65,21 @@ class Shelf:
                 self._shared[key] = shared
                 self._shared_bytes += shared
         self.entries[key] = entry
+        if self._derived:
+            self._derived.pop(key, None)
+
+    def derived(self, key: str, lattice: AnyLattice, derive: Callable[[AnyLattice], Any]) -> Any:
+        """What ``derive`` makes of what was read of a key; it is kept until the key changes or is dropped.
+
+        Another thread may change the shelf meanwhile. Its size is not known, and not counted.
+        """
+        kept = self._derived.get(key)
+        if kept is None or kept[0] is not lattice:
+            kept = self._derived[key] = (lattice, derive(lattice))
+            held = self.entries.get(key)
+            if held is None or held.lattice is None:
+                self._derived.pop(key, None)
+        return kept[1]
 
     def absorb(self, key: str, entry: Entry) -> Entry:
         """Merge into what is held, if the key is; return the newest that is known."""
@@ -76,6 +94,7 @@ class Shelf:
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""
         del self.entries[key]
+        self._derived.pop(key, None)
         self._shared_bytes -= self._shared.pop(key, 0)
         self.nbytes -= self._sizes.pop(key)
 
@@ -90,6 +109,7 @@ class Shelf:
     def clear(self) -> None:
         """Drop everything but the generations."""
         self.entries.clear()
+        self._derived.clear()
         self._sizes.clear()
         self._shared.clear()
         self.nbytes = self._shared_bytes = 0

@@ -1,35 +1,57 @@
 """What user code is called with.
 
-Law: arguments are decoded for each call, so that no call sees what another did to them.
+Law: arguments are decoded for each call, so that no call sees what another did to them; but for
+references that say that they need no copy.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Any
 
 from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import FunctionSpec
 from cloudburst_runtime.values import Value, decode_own
 
+Derived = Callable[[str, AnyLattice, Callable[[AnyLattice], Any]], Any]
+
 _value = attrgetter("value")
 
 
-def of_task(task: Task) -> tuple[list[Any], dict[str, Any]]:
-    """Fixed arguments with references filled in, then the predecessors' results in order."""
-    if task.args is None:
-        args, kwargs = [], {}
-    else:
-        given, kwargs = decode_own(task.args.value)
-        args = [*given]
-        if task.resolved:
-            for slot, kept in task.resolved.items():
-                _fill(args, kwargs, slot, reveal(kept))
-        for inline in task.args.inline:
-            _fill(args, kwargs, inline.slot, decode_own(inline.value))
-    return followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
+class Arguments:
+    """Decodes them; ``derived`` keeps what references without a copy become, as `Shelf.derived` does."""
+
+    def __init__(self, derived: Derived) -> None:
+        self._derived = derived
+
+    def of_task(self, task: Task) -> tuple[list[Any], dict[str, Any]]:
+        """Fixed arguments with references filled in, then the predecessors' results in order."""
+        if task.args is None:
+            args, kwargs = [], {}
+        else:
+            given, kwargs = decode_own(task.args.value)
+            args = [*given]
+            if task.resolved:
+                for ref in task.args.refs:
+                    if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
+                        value = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
+                        _fill(args, kwargs, ref.slot, value)
+            for inline in task.args.inline:
+                _fill(args, kwargs, inline.slot, decode_own(inline.value))
+        return followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
+
+    def columns(self, tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
+        """Those of a batch: a list for each argument."""
+        rows = [self.of_task(task) for task in tasks]
+        counts = {(len(args), tuple(sorted(kwargs))) for args, kwargs in rows}
+        if len(counts) > 1:
+            raise TypeError(f"requests of the batching function {function.name!r} differ in their arguments")
+        args = [list(column) for column in zip(*(args for args, _ in rows), strict=True)]
+        kwargs = {name: [row[1][name] for row in rows] for name in rows[0][1]}
+        return args, kwargs
 
 
 def followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:
@@ -49,14 +71,3 @@ def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) 
         args[slot] = value
     else:
         kwargs[slot] = value
-
-
-def columns(tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
-    """Those of a batch: a list for each argument."""
-    rows = [of_task(task) for task in tasks]
-    counts = {(len(args), tuple(sorted(kwargs))) for args, kwargs in rows}
-    if len(counts) > 1:
-        raise TypeError(f"requests of the batching function {function.name!r} differ in their arguments")
-    args = [list(column) for column in zip(*(args for args, _ in rows), strict=True)]
-    kwargs = {name: [row[1][name] for row in rows] for name in rows[0][1]}
-    return args, kwargs

@@ -78,6 +78,8 @@ class Sandbox:
         Has a large result in shared memory, if the one it is for can have it from there.
     soon
         Is told of a task that has run for long, before its result is encoded.
+    derived
+        As of `arguments.Arguments`.
 
     Attributes
     ----------
@@ -100,6 +102,7 @@ class Sandbox:
         dropped: Callable[[], Iterable[tuple[str, int]]] = tuple,
         share: Callable[[Value, Task], Value | None] = lambda value, task: None,
         soon: Callable[[Task], None] = lambda task: None,
+        derived: arguments.Derived = lambda key, lattice, derive: derive(lattice),
     ) -> None:
         self.library = library
         self.witnessing = library if witnessing is None else witnessing
@@ -108,6 +111,7 @@ class Sandbox:
         self._dropped = dropped
         self._share = share
         self._soon = soon
+        self._arguments = arguments.Arguments(derived)
         self.in_user_code = self.loading = False
         self.tasks: list[Task] = []
         self.forked = False
@@ -135,7 +139,7 @@ class Sandbox:
         self.tasks = [task]
         if type(task.function) is Fused:
             return self._run_whole(task, task.function)
-        failure, result, started, ended, decode_ms = self._attempt(task, arguments.of_task)
+        failure, result, started, ended, decode_ms = self._attempt(task, self._arguments.of_task)
         if not waits and ended - started > LONG_MS:
             self._soon(task)
         value, invalid = None, False
@@ -343,7 +347,7 @@ class Sandbox:
         function = tasks[0].function
         assert function is not None
         failure, results, started, ended, decode_ms = self._attempt(
-            tasks[0], lambda _: arguments.columns(tasks, function)
+            tasks[0], lambda _: self._arguments.columns(tasks, function)
         )
         stdout, stderr = self.streams.take()
         shown = figures.take() if figures.shown else None

@@ -126,7 +126,14 @@ class ExecutorProcess:
         served = (self.core, self._perform, self._pump, self._freshen)
         library, witnessing = UserLibrary(*served), WitnessLibrary(*served)
         self.sandbox = Sandbox(
-            library, self.streams, seeds, witnessing, self._dropped, self._share, self._soon
+            library,
+            self.streams,
+            seeds,
+            witnessing,
+            self._dropped,
+            self._share,
+            self._soon,
+            self.core.cache.derived,
         )
         inplace.library = self.sandbox.library_in_place
         self.todo: deque[list[Task]] = deque()
