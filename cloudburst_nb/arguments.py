@@ -59,12 +59,10 @@ def _pack_future(
     number, result = future._number, future._result
     if number in call.depends:
         call.depends[number].append((packed, slot))
-    elif result is None:
+    elif result is None or result.failure is not None:
         call.depends[number] = [(packed, slot)]
         future._subscribe(partial(_arrive, call))
     else:
-        if result.failure is not None:
-            future.get()
         assert result.value is not None
         packed.inline.append(Inline(slot, result.value))
 

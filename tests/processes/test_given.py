@@ -83,8 +83,9 @@ def test_a_failed_future_as_argument_fails_the_call_with_its_exception(wait_firs
     bad = fail("gone")
     if wait_first:
         assert isinstance(bad.exception(LIMIT), KeyError)
+    last = use(use(bad))  # whether it has failed by now is a matter of chance: so this does not raise
     with pytest.raises(KeyError, match="gone"):
-        use(use(bad)).get(LIMIT)
+        last.get(LIMIT)
 
 
 def test_the_key_of_a_future_holds_its_value_for_anybody():
