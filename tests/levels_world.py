@@ -53,10 +53,10 @@ PLANS[-1].nodes[-1].invalid = []
 class Cluster:
     """Executors e1 … e4 and a store; ``held`` says which messages are kept back on their way."""
 
-    def __init__(self) -> None:
+    def __init__(self, **config: Any) -> None:
         self.replica = ReplicaCore(Config())
         self.executors = {
-            name: ExecutorCore(Config(), name, HybridClock(0)) for name in ("e1", "e2", "e3", "e4")
+            name: ExecutorCore(Config(**config), name, HybridClock(0)) for name in ("e1", "e2", "e3", "e4")
         }
         self.wires: deque[tuple[str, str, Message]] = deque()
         self.told: list[Message] = []

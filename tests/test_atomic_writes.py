@@ -15,6 +15,7 @@ from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.lattices.wrap import delta, dotted, reveal
 from cloudburst_runtime.messages import (
+    AskOver,
     Astray,
     Cancel,
     Delete,
@@ -24,6 +25,7 @@ from cloudburst_runtime.messages import (
     Failure,
     Inherit,
     Keys,
+    Over,
     Put,
     Result,
 )
@@ -44,6 +46,32 @@ def run(cluster: Cluster, number: int, **writes: object) -> None:
         cluster.put("e2", key, value)
     cluster.end("e2")
     cluster.end("e3")
+
+
+def test_of_records_that_take_much_room_the_older_go_when_their_calls_have_ended():
+    def kept():
+        return [number for number in (1, 2, 3) if cluster.stored(record_key(f"c1.{number}")).lattice]
+
+    cluster = Cluster(records_bytes_max=2_500)
+    for number in (1, 2, 3):
+        run(cluster, number, weights=bytes(1_000))
+    assert [each for each in cluster.told if isinstance(each, AskOver)] == [AskOver("e3", [1, 2])]
+    assert kept() == [1, 2, 3]
+    cluster.tell("c1", "e3", Over("c1", [2]))
+    assert kept() == [1, 3]
+    cluster.fire("e3", RECORDS_TIMER)
+    assert kept() == [3]
+    cluster.fire("e3", RECORDS_TIMER)
+    assert kept() == []
+
+
+def test_a_record_stays_whose_writes_may_not_be_on_disk():
+    cluster = Cluster(records_bytes_max=0)
+    cluster.start("atomic")
+    cluster.put("e1", "x", "new", False)
+    for name in ("e1", "e2", "e3"):
+        cluster.end(name)
+    assert [type(each) for each in cluster.told] == [Result]
 
 
 def test_writes_are_read_by_what_follows_and_published_at_the_end(cluster):

@@ -4,6 +4,7 @@ A failing seed prints how to replay it. Seeds that once found a defect in a core
 """
 
 import os
+import re
 import subprocess
 import sys
 from collections import Counter
@@ -41,6 +42,7 @@ FULL_SEEDS = 3
 RACE_SEEDS = 10
 
 SHOWN_BY = {
+    "atomic-record-early": 661,
     "atomic-twice": 11,
     "block-late": 10,
     "cache-overlooks-gap": 2,
@@ -174,6 +176,12 @@ def test_levels_keep_their_promise_in_races(level):
     for seed in range(RACE_SEEDS):
         check(seed, f"{level}/races")
     check(RACE_SEEDS, f"{level}/races/stores")
+
+
+@pytest.mark.parametrize("how", ["", "/blocks", "/restarts", "/ambush"])
+def test_atomic_keeps_its_promise_when_records_go_early(how):
+    for seed in range(AMBUSH_SEEDS):
+        check(seed, f"atomic/heavy{how}")
 
 
 @pytest.mark.parametrize("first", range(0, RESTART_SEEDS, 8))
@@ -327,8 +335,9 @@ def test_a_seed_that_once_broke_a_promise_keeps_it(level, seed):
 @pytest.mark.parametrize("name", sorted(MUTANTS))
 def test_a_planted_defect_is_noticed(name):
     seeds = [SHOWN_BY.get(name, 0), *range(MUTANT_SEEDS)]
-    caught = next((seed for seed in seeds if run(seed, MUTANTS[name]).violations), None)
-    assert caught is not None, f"{MUTANTS[name].defect}, and no seed below {MUTANT_SEEDS} notices"
+    found = next(filter(None, (run(seed, MUTANTS[name]).violations for seed in seeds)), None)
+    assert found is not None, f"{MUTANTS[name].defect}, and no seed below {MUTANT_SEEDS} notices"
+    assert not re.match("crash: (?!AssertionError|Livelock)", found[0]), "the mutant no longer fits the cores"
 
 
 def test_a_defect_of_stores_is_in_the_nodes_own_one_too():

@@ -1567,6 +1567,20 @@ class Kept(Wire, tag=75):
     executor: PeerName
 
 
+class AskOver(Wire, tag=160):
+    """Executor → client: the records of these atomic calls take much room. Which of them have ended?"""
+
+    executor: PeerName
+    numbers: list[int]
+
+
+class Over(Wire, tag=161):
+    """Client → executor: these calls have ended, and will have no other attempt."""
+
+    client: PeerName
+    numbers: list[int]
+
+
 class UnderWay(Wire, tag=141):
     """Client → executor: yes, this attempt is under way."""
 
@@ -1851,6 +1865,8 @@ Message: TypeAlias = (
     | Release
     | Kept
     | UnderWay
+    | AskOver
+    | Over
     | Astray
     | Pin
     | Unpin

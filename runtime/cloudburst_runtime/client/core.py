@@ -53,6 +53,7 @@ from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unre
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
+    AskOver,
     Astray,
     Crowded,
     DefineDag,
@@ -152,6 +153,7 @@ class ClientCore:
             Unknown: self.recovery.on_unknown,
             Running: self.recovery.on_running,
             Kept: self.recovery.on_kept,
+            AskOver: self.recovery.on_ask_over,
             Astray: self.recovery.on_astray,
             Leg: self._on_leg,
             Produced: self._on_produced,

@@ -22,6 +22,7 @@ from cloudburst_runtime.effects import Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
     AskLeg,
+    AskOver,
     Astray,
     Call,
     Cancel,
@@ -31,6 +32,7 @@ from cloudburst_runtime.messages import (
     Header,
     Kept,
     Moved,
+    Over,
     Probe,
     Running,
     Trigger,
@@ -335,6 +337,11 @@ class Recovery:
         if call is None or message.attempt != call.attempt:
             return self._unwanted(message)
         return [Send(message.executor, UnderWay(self._name, message.number, message.attempt))]
+
+    def on_ask_over(self, message: AskOver, now: Millis) -> Effects:
+        """An executor would delete what only another attempt of these calls could need."""
+        ended = [number for number in message.numbers if number not in self._calls]
+        return [Send(message.executor, Over(self._name, ended))]
 
     def on_astray(self, message: Astray, now: Millis) -> Effects:
         """An attempt cannot see what its level promises: begin another one."""

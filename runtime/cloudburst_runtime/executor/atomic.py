@@ -17,7 +17,7 @@ Fault-Tolerance Shim for Serverless Computing" (EuroSys 2020).
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeAlias
 
@@ -25,16 +25,16 @@ from cloudburst_runtime.anna import transactions
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.transactions import dues, order_of, parts_of, published, record_key, result_of
-from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.errors import PASSING
 from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
-from cloudburst_runtime.ids import HybridClock, Millis, PeerName
+from cloudburst_runtime.ids import CallId, HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import LWW, Atomic, MapLattice
 from cloudburst_runtime.lattices.atomic import packed, size_of
 from cloudburst_runtime.lattices.causal import NEVER, Order
 from cloudburst_runtime.lattices.compound import takes_plain
-from cloudburst_runtime.messages import TAKEN, WAITS, Due, Entry, Failure, Session
+from cloudburst_runtime.messages import TAKEN, WAITS, AskOver, Due, Entry, Failure, Over, Session
 from cloudburst_runtime.values import Value
 
 Effects = list[Any]
@@ -136,6 +136,8 @@ class Publishing:
     ----------
     name, clock, cache
         The executor's.
+    bytes_max
+        How much its records may hold before their clients are asked whether the calls have ended.
     begin, pass_on
         Of its operations: a new one, and the cache's effects.
     """
@@ -145,6 +147,7 @@ class Publishing:
         name: PeerName,
         clock: HybridClock,
         cache: CacheCore,
+        bytes_max: int,
         begin: Callable[[Callable[[Any, Millis], Effects]], int],
         pass_on: Callable[[Effects, Millis], Effects],
     ) -> None:
@@ -153,7 +156,10 @@ class Publishing:
         self._cache = cache
         self._begin = begin
         self._pass_on = pass_on
-        self._kept: deque[tuple[Millis, _Rest]] = deque()  # records, and when they may go, in this order
+        self._kept: OrderedDict[str, tuple[Millis, _Rest]] = OrderedDict()  # by when they may go
+        self._unasked: OrderedDict[str, tuple[CallId, int]] = OrderedDict()  # of those, with their bytes
+        self._unasked_bytes = 0
+        self._bytes_max = bytes_max
 
     def publish(self, task: Task, value: Value, then: Published, now: Millis) -> Effects:
         """Publish a call's writes, unless a key of theirs holds what plain values cannot meet."""
@@ -223,7 +229,11 @@ class Publishing:
 
         def done(failures: dict[str, Failure], later: Millis) -> Effects:
             told = next(map(_incomplete, failures.values()), result.value)
-            return [*self._keep(rest.after(failures), later), *then(told, result.stamp, later)]
+            effects = [*self._keep(rest.after(failures), later), *then(told, result.stamp, later)]
+            if failures or not (self._cache.sync if rest.sync is None else rest.sync):
+                return effects  # after a crash, the record may be all that there is of a write
+            nbytes = result.value.nbytes + sum(part.value.nbytes for part in parts.values())
+            return effects + self._weigh(key, task.id.call, nbytes)
 
         return self._write(rest, done, now)
 
@@ -253,20 +263,51 @@ class Publishing:
     # ------------------------------------------------------------ records that are not needed any more
 
     def _keep(self, rest: _Rest, now: Millis) -> Effects:
-        self._kept.append((now + RECORD_KEPT_MS, rest))
-        return [SetTimer(TIMER, self._kept[0][0])] if len(self._kept) == 1 else []
+        self._forget(rest.key)
+        self._kept[rest.key] = (now + RECORD_KEPT_MS, rest)
+        return [SetTimer(TIMER, now + RECORD_KEPT_MS)] if len(self._kept) == 1 else []
+
+    def _forget(self, key: str) -> None:
+        self._kept.pop(key, None)
+        self._unasked_bytes -= self._unasked.pop(key, (None, 0))[1]
 
     def on_timer(self, now: Millis) -> Effects:
         """Delete the records whose time is over; of those that are not published in full, try the rest."""
         effects: Effects = []
-        while self._kept and self._kept[0][0] <= now:
-            _, rest = self._kept.popleft()
+        while self._kept:
+            due, rest = next(iter(self._kept.values()))
+            if due > now:
+                return [*effects, SetTimer(TIMER, due)]
+            self._forget(rest.key)
             effects += self._try_rest(rest, now) if rest.parts else self._delete(rest.key, now)
-        return [*effects, *([SetTimer(TIMER, self._kept[0][0])] if self._kept else [])]
+        return effects
+
+    def _weigh(self, key: str, call: CallId, nbytes: int) -> Effects:
+        """A record is published in full. If such hold too much, ask after the older half, once."""
+        self._unasked[key] = (call, nbytes)
+        self._unasked_bytes += nbytes
+        if self._unasked_bytes <= self._bytes_max:
+            return []
+        numbers: dict[PeerName, list[int]] = {}
+        while self._unasked_bytes > self._bytes_max // 2:
+            _, (old, size) = self._unasked.popitem(last=False)
+            self._unasked_bytes -= size
+            numbers.setdefault(old.client, []).append(old.number)
+        return [Send(client, AskOver(self._name, some)) for client, some in numbers.items()]
+
+    def on_over(self, message: Over, now: Millis) -> Effects:
+        """No other attempt will look for the records of these calls."""
+        effects: Effects = []
+        for number in message.numbers:
+            key = record_key(str(CallId(message.client, number)))
+            if key in self._kept:
+                self._forget(key)
+                effects += self._delete(key, now)
+        return effects
 
     def kept(self) -> dict[str, None]:
         """The records that this executor sees to; not those of which it is writing the keys."""
-        return {rest.key: None for _, rest in self._kept}
+        return dict.fromkeys(self._kept)
 
     def finish(self, key: str, parts: dict[str, Atomic], now: Millis) -> Effects:
         """See to a record of which these writes are left."""

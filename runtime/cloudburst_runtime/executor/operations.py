@@ -70,7 +70,9 @@ class Operations:
             self.cancel,
         )
         self.levels = Levels(self.cache, self.snapshots)
-        self.publishing = Publishing(name, clock, self.cache, self.begin, self.pass_on)
+        self.publishing = Publishing(
+            name, clock, self.cache, config.records_bytes_max, self.begin, self.pass_on
+        )
         self.leftovers = Leftovers(
             config.resend_ms, self.cache, self.publishing, self.begin, self.cancel, self.pass_on
         )

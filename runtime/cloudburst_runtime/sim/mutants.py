@@ -28,7 +28,18 @@ from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import Op, Ran, Reply, TakenBack, Task
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.messages import Calls, Due, Entry, Results, Shed, Steal, Trail, Triggers
+from cloudburst_runtime.messages import (
+    AskOver,
+    Calls,
+    Due,
+    Entry,
+    Over,
+    Results,
+    Shed,
+    Steal,
+    Trail,
+    Triggers,
+)
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.sim.store_mutants import STORE_MUTANTS
@@ -362,6 +373,13 @@ class _Miscounting(ExecutorCore):
         self.cache.own.__class__ = _Uncounted
 
 
+class _Dismissing(ClientCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is AskOver:
+            return [Send(event.peer, Over(self.recovery._name, event.message.numbers))]
+        return super().handle(event, now)
+
+
 # ---------------------------------------------------------------- races
 
 
@@ -484,6 +502,9 @@ MUTANTS: dict[str, Mutant] = {
     "snapshot-not-released": Mutant("what is kept is never released", executor=_Hoarding, scenario="dsrr"),
     "atomic-mixed": Mutant("what is read need not go together", executor=_Mixing, scenario="atomic"),
     "atomic-too-early": Mutant("each step publishes what it wrote", executor=_Blurting, scenario="atomic"),
+    "atomic-record-early": Mutant(
+        "the record of a call goes while that is under way", client=_Dismissing, scenario="atomic/heavy"
+    ),
     "race-takes-all": Mutant("a race goes on from untried inputs", executor=_Greedy, scenario="sk/races"),
     "race-keeps-failed": Mutant("a failed try is published", executor=_Lenient, scenario="atomic/races"),
     "race-moves-bare": Mutant("a moved race forgets its tries", executor=_Unpacked, scenario="atomic/races"),

@@ -7,6 +7,8 @@ from collections.abc import Callable
 from pathlib import PurePath
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.sim import calls, executions, faults, filling, races, restarts, versions
@@ -37,6 +39,9 @@ TIGHT = "/tight"
 
 RACES = "/races"
 """What is in the names of those in which the tries of MULTIEXEC steps read and write."""
+
+HEAVY = "/heavy"
+"""What is in the names of those in which the record of each atomic call goes as early as it may."""
 
 FILLING = "filling"
 """The scenario of bursts of writes, of which a full disk refuses some."""
@@ -77,6 +82,9 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + ABROAD: restarts.at(level, several=True, hosts=2) for level in LEVELS},
 }
 """By name: drives a world, and returns what is wrong with its history."""
+SCENARIOS |= {
+    name.replace("atomic", "atomic" + HEAVY): drive for name, drive in SCENARIOS.items() if "atomic" in name
+}
 
 
 class Report(NamedTuple):
@@ -133,6 +141,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_hosts(seed, config)
     if scenario in (MANY, SILENT):
         config = faults.with_company(seed, config)
+    if HEAVY in scenario:
+        config = replace(config, records_bytes_max=0)
     return plan, config
 
 
