@@ -232,7 +232,8 @@ class Client(Futures, Keys, Stores):
         -----
         A function with invalid results comes after the inputs that it has tried; steps that it has outrun are
         cancelled when the call ends. At ``"atomic"`` nothing is published of those, nor of a step or a try
-        that has raised; a try that has returned an invalid result keeps its writes.
+        that has raised; a try that has returned an invalid result keeps its writes. Its references are read
+        for each try.
 
         Examples
         --------

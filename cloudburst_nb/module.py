@@ -39,7 +39,9 @@ def ref(key: str, *, copy: bool = True) -> CloudburstReference:
         Whether each call gets an object of its own. Of a large dict, a table with texts or a model, that
         takes milliseconds; large arrays are read-only views anyway. With False an executor decodes the value
         once, keeps it in memory until the key changes, and gives calls the same object. They must not change
-        it: some later calls would see that, and neither the store nor a replay.
+        it: some later calls would see that, and neither the store nor a replay. The object counts against no
+        limit of the cache. If its class is the notebook's, the class attributes and the variables that its
+        methods use are those that came with the last object of that class which the executor has decoded.
 
     Raises
     ------

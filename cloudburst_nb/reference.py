@@ -15,7 +15,7 @@ class CloudburstReference:
     deserialize
         Part of the original's signature. Values always arrive decoded.
     copy
-        As of `cloudburst_nb.ref`.
+        See `cloudburst_nb.ref`.
 
     Raises
     ------

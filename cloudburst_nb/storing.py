@@ -257,7 +257,7 @@ class Keys(Connection):
     def ref(self, key: str, *, copy: bool = True) -> CloudburstReference:
         """A reference: as an argument it becomes the value of its key, once that exists.
 
-        ``copy``: as of `cloudburst_nb.ref`.
+        ``copy``: see `cloudburst_nb.ref`.
 
         Raises
         ------

@@ -15,8 +15,9 @@ from cloudburst_runtime.lattices import Atomic
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.lattices.wrap import delta, dotted, reveal
 from cloudburst_runtime.messages import (
-    AskOver,
+    AskCallsEnded,
     Astray,
+    CallsEnded,
     Cancel,
     Delete,
     Due,
@@ -25,7 +26,6 @@ from cloudburst_runtime.messages import (
     Failure,
     Inherit,
     Keys,
-    Over,
     Put,
     Result,
 )
@@ -55,14 +55,32 @@ def test_of_records_that_take_much_room_the_older_go_when_their_calls_have_ended
     cluster = Cluster(records_bytes_max=2_500)
     for number in (1, 2, 3):
         run(cluster, number, weights=bytes(1_000))
-    assert [each for each in cluster.told if isinstance(each, AskOver)] == [AskOver("e3", [1, 2])]
+    assert [each for each in cluster.told if isinstance(each, AskCallsEnded)] == [AskCallsEnded("e3", [1, 2])]
     assert kept() == [1, 2, 3]
-    cluster.tell("c1", "e3", Over("c1", [2]))
+    cluster.tell("c1", "e3", CallsEnded("c1", [2]))
     assert kept() == [1, 3]
     cluster.fire("e3", RECORDS_TIMER)
     assert kept() == [3]
     cluster.fire("e3", RECORDS_TIMER)
     assert kept() == []
+
+
+def test_records_that_blocks_may_want_to_read_have_more_room():
+    cluster = Cluster(records_bytes_max=200)
+    run(cluster, 1, x=bytes(1_000), y=bytes(1_000))
+    assert type(cluster.told[-1]) is Result
+    run(cluster, 2, x=bytes(1_000), y=bytes(1_000))
+    assert type(cluster.told[-1]) is AskCallsEnded
+
+
+def test_a_record_does_not_go_early_of_which_a_write_was_refused():
+    cluster = Cluster(records_bytes_max=0)
+    cluster.held = lambda sender, receiver, message: isinstance(message, Put) and message.key == "y"
+    run(cluster, 1, x="new", y="new")
+    cluster.tell("node", "e3", Failed(cluster.back.pop()[2].req, Failure("StorageFull", "no room")))
+    assert [type(each) for each in cluster.told] == [Result]
+    cluster.tell("c1", "e3", CallsEnded("c1", [1]))
+    assert cluster.stored(record_key("c1.1")).lattice is not None
 
 
 def test_a_record_stays_whose_writes_may_not_be_on_disk():

@@ -25,9 +25,11 @@ from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.messages import (
     Args,
+    AskCallsEnded,
     Astray,
     Call,
     Calls,
+    CallsEnded,
     Cancel,
     DagNode,
     DagSpec,
@@ -630,6 +632,20 @@ def test_a_retired_executor_costs_no_retry(bench):
     bench.running(1, retries=0)
     effects = bench.tell("node", ExecutorLost("e1", "retired", retired=True))
     assert [type(m) for _, m in messages(effects)] == [Cancel, Place]
+
+
+def test_who_asks_is_told_of_the_calls_that_have_ended_alone(bench):
+    bench.running(1)
+    bench.submit(2)
+    bench.result(1)
+    assert messages(bench.tell("e1", AskCallsEnded("e1", [1, 2]))) == [("e1", CallsEnded("c1", [1]))]
+
+
+def test_the_end_of_a_race_is_told_where_it_has_been(bench):
+    args = {name: Args(encode(((1,), {}))) for name in "ab"}
+    bench.running(1, "race", places=("e1", "e2", "e3"), args=args)
+    bench.tell("e3", Moved(1, 0, 2, "e4", 1))
+    assert sorted(peer for peer, _ in messages(bench.result(1), Cancel)) == ["e1", "e2", "e3", "e4"]
 
 
 def test_a_race_that_moved_needs_the_executor_that_its_late_inputs_still_go_to(bench):

@@ -108,6 +108,19 @@ def test_a_reference_has_what_the_input_of_each_try_has_written(level):
     assert reveal(cluster.running("e4").resolved[0]) == "late"
 
 
+@pytest.mark.parametrize("level", ["lww", "dsrr", "dsc"])
+def test_a_reference_stays_as_it_was_if_a_try_deletes_its_key(level):
+    cluster = racing(level)
+    cluster.tell(
+        "c1", "e4", Call(cluster.running("e2").header, 3, Args(encode(((None,), {})), [Ref(0, "k")]))
+    )
+    cluster.end("e2")
+    cluster.ask("e4", "delete", "k")
+    cluster.end("e4", invalid=True)
+    cluster.end("e3")
+    assert reveal(cluster.running("e4").resolved[0]) == "old"
+
+
 def with_races(*names):
     """A diamond has begun in which these functions are MULTIEXEC ones."""
     cluster = Cluster()

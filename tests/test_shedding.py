@@ -5,15 +5,27 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.effects import Hand, Timer
 from cloudburst_runtime.executor.load import MANY, PRESSURE_TIMER
+from cloudburst_runtime.executor.outgoing import sending
 from cloudburst_runtime.executor.tasks import Measure, Measured
-from cloudburst_runtime.messages import Backlog, Free, Handovers, Load, Moved, Shed, Steal
+from cloudburst_runtime.messages import (
+    Backlog,
+    Free,
+    Handover,
+    Handovers,
+    Header,
+    Load,
+    Moved,
+    Shed,
+    Steal,
+    Trigger,
+)
 from tests.scheduling import World, fn, receivers
 from tests.test_executor_core import BATCH, JOIN, SHARED, SINGLE, Bench, executed, messages, one, shed
 
 
 def behind_another(plans, **config):
     """Calls of these plans wait behind a long one of another function."""
-    bench = Bench(**config)
+    bench = Bench(**{"executors_min": 1, "executors_max": 1, **config})
     bench.call(0, JOIN, node=1)
     for number, plan in enumerate(plans, 1):
         bench.call(number, plan)
@@ -35,12 +47,9 @@ def test_a_batch_goes_as_one_and_runs_as_one():
 
 
 def test_the_shared_memory_of_a_batch_is_held_on_its_way():
-    bench = behind_another([BATCH] * 2)
-    bench.trigger(7, 0, 2)
-    [trigger] = list(bench.core.tasks.values())[-1].triggers.values()
-    trigger.value = SHARED
-    list(bench.core.runner.queue)[-1].triggers = {0: trigger}
-    assert type(shed(bench, "e2")[0]) is Hand
+    header = Header("c1", 1, 0, BATCH, ["e1"])
+    tasks = [Handover(header, 1, None, [Trigger(header, 0, 1, value, {})], {}) for value in (None, SHARED)]
+    assert type(sending("e2", Handovers(tasks))) is Hand
 
 
 @given(st.lists(st.sampled_from([SINGLE, BATCH]), max_size=20), st.integers(1, 8))
@@ -57,8 +66,23 @@ def test_the_runs_that_go_are_those_that_would_have_been_next(plans, places):
     assert list(gone.values()) == expected
 
 
+def test_few_requests_are_spread_for_each_may_take_long():
+    bench = behind_another([BATCH] * 16, executors_max=8)
+    assert report(bench).worth == 8
+    assert [len(batch.tasks) for _, batch in messages(shed(bench, "e2", "e3"), Handovers)] == [2, 2]
+
+
 def test_a_batch_is_worth_one_executor():
     assert report(behind_another([BATCH] * 7 + [SINGLE], batch_max=3)).worth == 4
+    assert report(behind_another([BATCH] * 1_200)).worth == 60
+
+
+def test_no_executor_is_started_for_batches_that_others_have_been_given():
+    world = World(executors_min=3, executors_max=8)
+    world.hello("e1", "e2", "e3")
+    assert one(world.say("e1", Load(40, "f", ["f"], 2, runs=2)), Shed)[1].to == ["e2", "e3"]
+    assert not messages(world.say("e2", Load(0)), Shed)
+    assert world.core.pool.starting() == 0
 
 
 def test_for_many_calls_of_which_nothing_is_known_executors_come_a_few_at_a_time():
@@ -96,9 +120,10 @@ def test_a_new_executor_helps_the_one_that_it_was_started_for():
     assert receivers(world.hello("e3"), Shed) == ["e1"]
 
 
-def test_the_executor_of_a_batching_function_steals_while_that_has_nothing_to_do():
+def test_the_executor_of_a_batching_function_does_not_steal():
+    """Functions that wait for it would soon have all executors."""
     world = World(executors_min=3)
     world.hello("e1", "e2", "e3")
     world.register("c1", fn("f"), fn("predict", batching=True))
     world.say("e1", Backlog(1, ["f"], ["c1"]))
-    assert receivers(world.say("e3", Free(["c1"])), Steal) == ["e1"]
+    assert receivers(world.say("e3", Free(["c1"])), Steal) == []

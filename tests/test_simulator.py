@@ -99,6 +99,7 @@ LEVEL_REGRESSIONS = (
     ("dsrr/races", 68),  # an executor that had heard of the cancel first said that it had read nothing
     ("dsrr/stores", 1059),  # a last read came before the third copy of what was written just before it
     ("atomic/stores", 2),  # what a record had came with a version of a store that does not exist
+    ("atomic/heavy", 661),  # a record is asked after whose call will have another attempt
     ("atomic", 19),  # a client found an older write than its call had had from a record
     ("atomic/restarts", 2),  # a restart left half of what a call had committed unpublished
     ("lww/stores", 9),  # a client that asked a dead store did not learn of another

@@ -122,6 +122,8 @@ class KeptArgs(Entry):
     value: Kept
     refs: list[tuple[int | str, str]] = []
     inline: list[tuple[int | str, Kept]] = []
+    uncopied: list[int | str] = []
+    """The slots of the references with ``copy=False``."""
 
 
 # ---------------------------------------------------------------- what stands in a log

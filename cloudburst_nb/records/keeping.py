@@ -134,6 +134,7 @@ class Keeper:
             self.value(args.value),
             [(ref.slot, ref.key) for ref in args.refs],
             [(inline.slot, self.value(inline.value)) for inline in args.inline],
+            [ref.slot for ref in args.refs if not ref.copy],
         )
 
     def failure(self, failure: Failure | None) -> KeptFailure | None:

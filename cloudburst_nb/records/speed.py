@@ -272,7 +272,7 @@ class _Rerun:
         self._defined[call.target] = (call.nodes, call.edges)
 
     def _args(self, kept: KeptArgs) -> Args:
-        refs = [Ref(slot, key) for slot, key in kept.refs]
+        refs = [Ref(slot, key, slot not in kept.uncopied) for slot, key in kept.refs]
         inline = [Inline(slot, self._record.value(value)) for slot, value in kept.inline]
         return Args(self._record.value(kept.value), refs, inline)
 

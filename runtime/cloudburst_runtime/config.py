@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 14
+PROTOCOL = 15
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 THREAD_VARIABLES = (
@@ -160,7 +160,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     results_bytes_max: int = 1024 * 1024 * 1024
     """and the oldest beyond these bytes."""
     records_bytes_max: int = 128 * 1024 * 1024
-    """When the records of one executor's atomic calls hold more, those of calls that have ended go early."""
+    """When the records of one executor's atomic calls hold more, those of calls that have ended go early.
+    For records of several keys it is 16 times as much."""
     siblings_max: int = 64
     """Concurrent causal writes of one key that are kept side by side; the oldest beyond these are dropped."""
 

@@ -1540,7 +1540,10 @@ class Claim(Wire, tag=152):
 
 
 class Claimed(Wire, tag=153):
-    """What was read there, and is kept; None: nothing. ``forgotten``: unknown, the attempt is over."""
+    """What was read there, and is kept; None: nothing.
+
+    ``forgotten``: the attempt is over there, so it is no longer known whether something was read.
+    """
 
     req: int
     entry: Entry | None
@@ -1567,14 +1570,14 @@ class Kept(Wire, tag=75):
     executor: PeerName
 
 
-class AskOver(Wire, tag=160):
+class AskCallsEnded(Wire, tag=160):
     """Executor → client: the records of these atomic calls take much room. Which of them have ended?"""
 
     executor: PeerName
     numbers: list[int]
 
 
-class Over(Wire, tag=161):
+class CallsEnded(Wire, tag=161):
     """Client → executor: these calls have ended, and will have no other attempt."""
 
     client: PeerName
@@ -1640,7 +1643,8 @@ class Load(Wire, tag=83):
     ``calling``: the function that runs has made calls that have not ended. ``asking``: though it computes, it
     may do no more than ask again and again whether another function has done something. ``load_ms``: how long
     another executor has to load what waits, if that is long. ``places``: for how many more there is memory,
-    if all that waits is what runs here, and that waits for no other function.
+    if all that waits is what runs here, and that waits for no other function. ``runs``: how many runs they
+    take, a batch being one; 0: one each.
     """
 
     queued: int
@@ -1652,6 +1656,7 @@ class Load(Wire, tag=83):
     asking: bool = False
     load_ms: float = 0.0
     places: int | None = None
+    runs: int = 0
 
 
 class Unread(Wire, tag=90):
@@ -1865,8 +1870,8 @@ Message: TypeAlias = (
     | Release
     | Kept
     | UnderWay
-    | AskOver
-    | Over
+    | AskCallsEnded
+    | CallsEnded
     | Astray
     | Pin
     | Unpin

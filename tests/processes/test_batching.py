@@ -72,3 +72,12 @@ def test_a_batch_that_returns_the_wrong_number_of_results_is_told_so():
 
     with pytest.raises(ValueError, match="one result per request"):
         short(1).get(LIMIT)
+
+
+def test_invalid_results_of_a_batch_are_dropped():
+    cb.function(lambda x: x, name="offer")
+    cb.function(lambda offers: offers, name="choose", batching=True)
+    race = cb.dag("choice", functions=["offer", ("choose", [None])], edges=[("offer", "choose")])
+    dropped, taken = race(None), race(7)
+    assert taken.get(LIMIT) == 7
+    assert "invalid result" in str(dropped.exception(LIMIT))

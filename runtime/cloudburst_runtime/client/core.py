@@ -53,7 +53,7 @@ from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unre
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
-    AskOver,
+    AskCallsEnded,
     Astray,
     Crowded,
     DefineDag,
@@ -62,6 +62,7 @@ from cloudburst_runtime.messages import (
     Failed,
     Failure,
     Gone,
+    Header,
     Inline,
     Kept,
     Leg,
@@ -153,7 +154,7 @@ class ClientCore:
             Unknown: self.recovery.on_unknown,
             Running: self.recovery.on_running,
             Kept: self.recovery.on_kept,
-            AskOver: self.recovery.on_ask_over,
+            AskCallsEnded: self.recovery.on_ask_ended,
             Astray: self.recovery.on_astray,
             Leg: self._on_leg,
             Produced: self._on_produced,
@@ -386,7 +387,7 @@ class ClientCore:
             call.session.came_back(message, str(CallId(header.client, header.number)))
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
-            effects += cancels(header)
+            effects += cancels(header, _involved(call, header))
         return self._after(effects, message, now) if self.blocked or self.leases.drains else effects
 
     def _on_leg(self, message: Leg, now: Millis) -> Effects:
@@ -601,3 +602,9 @@ class ClientCore:
 
 def _failed(call: OwnedCall, failure: Failure) -> Result:
     return Result(call.number, call.attempt, None, [], failure)
+
+
+def _involved(call: OwnedCall, header: Header) -> list[PeerName]:
+    """Who may still run or keep something for an attempt: also its home, and where a race has been."""
+    home = [header.session.home] if header.session is not None and header.session.home else []
+    return [*header.schedule, *home, *(executor for _, executor in call.relays)]

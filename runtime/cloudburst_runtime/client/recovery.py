@@ -21,10 +21,11 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
+    AskCallsEnded,
     AskLeg,
-    AskOver,
     Astray,
     Call,
+    CallsEnded,
     Cancel,
     ExecutorLost,
     Failure,
@@ -32,7 +33,6 @@ from cloudburst_runtime.messages import (
     Header,
     Kept,
     Moved,
-    Over,
     Probe,
     Running,
     Trigger,
@@ -338,10 +338,10 @@ class Recovery:
             return self._unwanted(message)
         return [Send(message.executor, UnderWay(self._name, message.number, message.attempt))]
 
-    def on_ask_over(self, message: AskOver, now: Millis) -> Effects:
+    def on_ask_ended(self, message: AskCallsEnded, now: Millis) -> Effects:
         """An executor would delete what only another attempt of these calls could need."""
         ended = [number for number in message.numbers if number not in self._calls]
-        return [Send(message.executor, Over(self._name, ended))]
+        return [Send(message.executor, CallsEnded(self._name, ended))]
 
     def on_astray(self, message: Astray, now: Millis) -> Effects:
         """An attempt cannot see what its level promises: begin another one."""

@@ -34,7 +34,7 @@ from cloudburst_runtime.lattices import LWW, Atomic, MapLattice
 from cloudburst_runtime.lattices.atomic import packed, size_of
 from cloudburst_runtime.lattices.causal import NEVER, Order
 from cloudburst_runtime.lattices.compound import takes_plain
-from cloudburst_runtime.messages import TAKEN, WAITS, AskOver, Due, Entry, Failure, Over, Session
+from cloudburst_runtime.messages import TAKEN, WAITS, AskCallsEnded, CallsEnded, Due, Entry, Failure, Session
 from cloudburst_runtime.values import Value
 
 Effects = list[Any]
@@ -42,7 +42,12 @@ Published: TypeAlias = Callable[[Value | Failure, int, Millis], Effects]
 """Gets a call's value, and the attempt whose value and writes these are; or why it cannot be."""
 
 RECORD_KEPT_MS = 30_000.0
-"""How long a record outlives the publishing of its writes; after as long the rest is tried again."""
+"""How long a record outlives the publishing of its writes, unless records take much room and its call is
+known to have ended; after as long the rest is tried again."""
+
+SEVERAL_TIMES = 16
+"""Records of several keys may hold so many times as much as others: a block that has read one of the keys
+finds the rest there when they have been overwritten, and fails without."""
 
 NAMES_BYTES_MAX = 512 * 2**20
 """Each write of a call names all its keys: so much that may come to."""
@@ -115,6 +120,31 @@ class _Rest(NamedTuple):
         return self._replace(parts={name: self.parts[name] for name in passing})
 
 
+class _Unasked:
+    """Records that are published in full, of whose calls it was not asked yet whether they have ended."""
+
+    def __init__(self, bytes_max: int) -> None:
+        self._records: OrderedDict[str, tuple[CallId, int]] = OrderedDict()
+        self._nbytes = 0
+        self._bytes_max = bytes_max
+
+    def add(self, key: str, call: CallId, nbytes: int) -> dict[PeerName, list[int]]:
+        """If they hold too much with this one, take the older half out: their calls' numbers, by client."""
+        self._records[key] = (call, nbytes)
+        self._nbytes += nbytes
+        numbers: dict[PeerName, list[int]] = {}
+        if self._nbytes > self._bytes_max:
+            while self._nbytes > self._bytes_max // 2:
+                _, (old, size) = self._records.popitem(last=False)
+                self._nbytes -= size
+                numbers.setdefault(old.client, []).append(old.number)
+        return numbers
+
+    def discard(self, key: str) -> None:
+        """This one no longer counts."""
+        self._nbytes -= self._records.pop(key, (None, 0))[1]
+
+
 def _too_many(count: int, nbytes: int) -> Failure:
     text = (
         f"a call at 'atomic' wrote {count:,} keys, each of which would name all the others, in "
@@ -137,7 +167,7 @@ class Publishing:
     name, clock, cache
         The executor's.
     bytes_max
-        How much its records may hold before their clients are asked whether the calls have ended.
+        How much its records of one key may hold before clients are asked whether the calls have ended.
     begin, pass_on
         Of its operations: a new one, and the cache's effects.
     """
@@ -157,9 +187,7 @@ class Publishing:
         self._begin = begin
         self._pass_on = pass_on
         self._kept: OrderedDict[str, tuple[Millis, _Rest]] = OrderedDict()  # by when they may go
-        self._unasked: OrderedDict[str, tuple[CallId, int]] = OrderedDict()  # of those, with their bytes
-        self._unasked_bytes = 0
-        self._bytes_max = bytes_max
+        self._of_one_key, self._of_several = _Unasked(bytes_max), _Unasked(SEVERAL_TIMES * bytes_max)
 
     def publish(self, task: Task, value: Value, then: Published, now: Millis) -> Effects:
         """Publish a call's writes, unless a key of theirs holds what plain values cannot meet."""
@@ -233,7 +261,8 @@ class Publishing:
             if failures or not (self._cache.sync if rest.sync is None else rest.sync):
                 return effects  # after a crash, the record may be all that there is of a write
             nbytes = result.value.nbytes + sum(part.value.nbytes for part in parts.values())
-            return effects + self._weigh(key, task.id.call, nbytes)
+            old = (self._of_several if len(parts) > 1 else self._of_one_key).add(key, task.id.call, nbytes)
+            return effects + [Send(client, AskCallsEnded(self._name, old[client])) for client in old]
 
         return self._write(rest, done, now)
 
@@ -269,7 +298,8 @@ class Publishing:
 
     def _forget(self, key: str) -> None:
         self._kept.pop(key, None)
-        self._unasked_bytes -= self._unasked.pop(key, (None, 0))[1]
+        self._of_one_key.discard(key)
+        self._of_several.discard(key)
 
     def on_timer(self, now: Millis) -> Effects:
         """Delete the records whose time is over; of those that are not published in full, try the rest."""
@@ -282,25 +312,12 @@ class Publishing:
             effects += self._try_rest(rest, now) if rest.parts else self._delete(rest.key, now)
         return effects
 
-    def _weigh(self, key: str, call: CallId, nbytes: int) -> Effects:
-        """A record is published in full. If such hold too much, ask after the older half, once."""
-        self._unasked[key] = (call, nbytes)
-        self._unasked_bytes += nbytes
-        if self._unasked_bytes <= self._bytes_max:
-            return []
-        numbers: dict[PeerName, list[int]] = {}
-        while self._unasked_bytes > self._bytes_max // 2:
-            _, (old, size) = self._unasked.popitem(last=False)
-            self._unasked_bytes -= size
-            numbers.setdefault(old.client, []).append(old.number)
-        return [Send(client, AskOver(self._name, some)) for client, some in numbers.items()]
-
-    def on_over(self, message: Over, now: Millis) -> Effects:
+    def on_ended(self, message: CallsEnded, now: Millis) -> Effects:
         """No other attempt will look for the records of these calls."""
         effects: Effects = []
         for number in message.numbers:
             key = record_key(str(CallId(message.client, number)))
-            if key in self._kept:
+            if key in self._kept and not self._kept[key][1].parts:
                 self._forget(key)
                 effects += self._delete(key, now)
         return effects

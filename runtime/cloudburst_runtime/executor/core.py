@@ -81,6 +81,7 @@ from cloudburst_runtime.messages import (
     AskLeg,
     Call,
     Calls,
+    CallsEnded,
     Cancel,
     Claim,
     Claimed,
@@ -91,7 +92,6 @@ from cloudburst_runtime.messages import (
     KeysReply,
     Mail,
     Message,
-    Over,
     Pin,
     Probe,
     Recall,
@@ -210,7 +210,7 @@ class ExecutorCore:
             Claimed: snapshots.claims.on_claimed,
             Release: self._on_release,
             UnderWay: snapshots.keeping.on_under_way,
-            Over: self.operations.publishing.on_over,
+            CallsEnded: self.operations.publishing.on_ended,
             Pin: self.waiting.on_pin,
             Unpin: self.catalog.on_unpin,
             ExecutorLost: self._on_executor_lost,
@@ -323,7 +323,7 @@ class ExecutorCore:
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name and self._can_reach(place), message.to))
-        self.load.shed(places, now)
+        self.load.note_shed(places, now)
         return self._hand_over(self.runner.give_away(len(places)), places)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:

@@ -1,6 +1,6 @@
 """The records of atomic calls that an executor which is gone was to see to.
 
-Law: who made a record publishes what it has and deletes it half a minute later (`atomic`), and nobody says
+Law: who made a record publishes what it has and deletes it within half a minute (`atomic`), and nobody says
 which records are whose. So an executor that hears that it is the *heir* of one that is gone looks twice: a
 record that was there at once, and still is after all that time twice over, is seen to by nobody. It publishes
 what is not there yet, but for keys that were deleted since, and the record goes the usual way.

@@ -35,7 +35,7 @@ AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
 
 MANY = 64
-"""Who is given so many tasks at a time has run half as many within a moment (`scheduler.pool`)."""
+"""So many runs are a long queue, and a large share for one helper (`scheduler.pool`)."""
 
 GATHERING_MS = 1.0
 """Tasks that are held up by a long run are reported with those that come within this time."""
@@ -122,7 +122,7 @@ class LoadWatch:
     def on_pressure(self, runner: Runner, now: Millis) -> Effects:
         """Tasks waited for as long as that: find out whether more executors would help."""
         self._pressure_armed = False
-        (then, done), self._looked = self._looked, (now, runner.done)
+        (then, done), self._looked = self._looked, (now, runner.ran_count)
         if not runner.queue:
             return self._calm(runner, now)
         self._pressure_armed = True
@@ -133,7 +133,7 @@ class LoadWatch:
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
         # Quick calls are not helped by more executors than there are cores.
         # One stall upsets their moving average, but not their number.
-        is_brisk = (runner.done - done) * QUICK_MS > now - then and len(runner.queue) > MANY
+        is_brisk = (runner.ran_count - done) * QUICK_MS > now - then and len(runner.queue) > MANY
         if now - runner.since >= period or (runner.mean_run_ms >= QUICK_MS and not is_brisk):
             return [*effects, Measure()]
         return effects + self._calm(runner, now) if is_brisk else effects
@@ -161,19 +161,20 @@ class LoadWatch:
         self._pressed = True
         running = _running_name(runner)
         computes = event.share > COMPUTING_SHARE or _is_loading_alone(event)
-        names, worth = _names(functions), self._worth(runner, now)
-        if len(queue) > MANY and now < self._drains_until:
+        names, runs = _names(functions), self._runs(runner)
+        worth = self._worth(runner, runs, now)
+        if runs > MANY and now < self._drains_until:
             computes = True
-        elif len(queue) > MANY and running not in names:  # that it is blocked says nothing of them
+        elif runs > MANY and running not in names:  # that it is blocked says nothing of them
             worth = self._asked_for = min(worth, 2 * self._asked_for or 1)
         load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
         alike = names == [running] and not (event.calling or event.looking)
         places = event.places if alike else None
-        load = Load(len(queue), running, names, worth, computes, event.calling, asking, load_ms, places)
+        load = Load(len(queue), running, names, worth, computes, event.calling, asking, load_ms, places, runs)
         return [Send(NODE, load)]
 
-    def shed(self, places: list[PeerName], now: Millis) -> None:
-        """Tasks go to these executors, which tells whether those before them were quick."""
+    def note_shed(self, places: list[PeerName], now: Millis) -> None:
+        """Tasks go to these executors. A large share is given only to who has run the last one quickly."""
         if max(Counter(places).values(), default=0) >= MANY:
             self._drains_until = now + self._config.drain_ms
 
@@ -198,18 +199,21 @@ class LoadWatch:
             self._asks_since = now
         return self._asks_since is not None and now - self._asks_since >= ASKING_MS
 
-    def _worth(self, runner: Runner, now: Millis) -> int:
+    def _runs(self, runner: Runner) -> int:
+        """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""
+        ahead = list(islice(runner.queue, AHEAD_MAX))
+        batched = Counter(_function_name(task) for task in ahead if task.is_batchable)
+        saved = sum(count - math.ceil(count / runner.moved_batch_max) for count in batched.values())
+        return len(runner.queue) - saved * len(runner.queue) // len(ahead)
+
+    def _worth(self, runner: Runner, runs: int, now: Millis) -> int:
         """How many more executors what waits here is worth: of short calls, one runs many."""
-        waiting = len(runner.queue)
-        ahead = islice(runner.queue, AHEAD_MAX)
-        batched = Counter(_function_name(task) for task in ahead if task.takes_company)
-        runs = waiting - sum(count - math.ceil(count / self._config.batch_max) for count in batched.values())
         if now - runner.since >= self._config.pressure_after_ms:
             return runs
-        return min(runs, math.ceil(waiting * runner.mean_run_ms / self._config.drain_ms))
+        return min(runs, math.ceil(len(runner.queue) * runner.mean_run_ms / self._config.drain_ms))
 
     def _calm(self, runner: Runner, now: Millis) -> Effects:
-        """Nothing waits any more: its tasks went elsewhere, or one of them runs.
+        """It needs no more help: its tasks went elsewhere, one of them runs, or they are soon done here.
 
         If what runs does so for long, this executor is not free, whatever its queue says: the tasks that
         it gave away would come back to it, and go round for ever among executors that all are blocked.

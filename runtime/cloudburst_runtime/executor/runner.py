@@ -43,7 +43,8 @@ class Runner:
     Parameters
     ----------
     config
-        For ``batch_max``, ``row_max``, ``short_run_ms``, ``row_ms`` and ``together_after``.
+        For ``batch_max``, the number of executors, ``row_max``, ``short_run_ms``, ``row_ms`` and
+        ``together_after``.
     load, stealing
         Are told when a task has to wait, and when there is nothing to do.
 
@@ -55,7 +56,7 @@ class Runner:
         When what runs was begun, or what ran last has ended.
     mean_run_ms
         How long a task takes, as a moving average.
-    done
+    ran_count
         How many have run.
     pace
         Which functions are quick.
@@ -63,6 +64,7 @@ class Runner:
 
     def __init__(self, config: Config, load: LoadWatch, stealing: Stealing) -> None:
         self._batch_max = config.batch_max
+        self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
         self._row_after = config.together_after
         self._row_ms = config.row_ms
@@ -73,7 +75,7 @@ class Runner:
         self.running: list[Task] = []
         self.since: Millis = 0.0
         self.mean_run_ms = 0.0
-        self.done = 0
+        self.ran_count = 0
         self.pace = Pace()
         self._function: FunctionSpec | None = None
         self._short_runs = 0
@@ -90,7 +92,7 @@ class Runner:
         return self._waits(now) if self.running else self.run_next(now)
 
     def together(self, steps: Iterator[Effects], now: Millis) -> Effects:
-        """Take steps that may each `add` a task; none of those begins before the last one is there."""
+        """Go through a generator whose steps may each `add` a task: none begins before all are there."""
         self._gathers = True
         effects = [effect for step in steps for effect in step]
         self._gathers = False
@@ -167,16 +169,16 @@ class Runner:
         """Take the other waiting requests that make a batch with this one, up to its limit."""
 
         def fits(task: Task) -> bool:
-            return task.function is first.function and task.takes_company
+            return task.function is first.function and task.is_batchable
 
-        return self.queue.take(self._batch_max - 1, fits) if first.takes_company else []
+        return self.queue.take(self._batch_max - 1, fits) if first.is_batchable else []
 
     def ended(self, tasks: list[Task], now: Millis) -> None:
         """What ran has ended; of a row, perhaps only the first of them."""
         count, took_ms, function = len(tasks), now - self.since, tasks[0].function
         self.running = self.running[count:]
         self.since = now
-        self.done += count
+        self.ran_count += count
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if function is not None and (took_ms >= QUICK_MS or function.name not in self.pace.quick):
             self.pace.note(function.name, took_ms / count, count)
@@ -208,6 +210,12 @@ class Runner:
         self.queue.restore(wanted)
         return self._waits(now)
 
+    @property
+    def moved_batch_max(self) -> int:
+        """How many requests go elsewhere as one batch: no more than an executor's share, for each may take
+        its time (C. Polychronopoulos and D. Kuck, "Guided self-scheduling", IEEE Trans. Computers 1987)."""
+        return max(1, min(self._batch_max, self.queue.count // self._executors_max))
+
     def give_away(self, places_max: int) -> list[list[Task]]:
         """Take up to so many runs out of the queue, to go elsewhere: each a task, or a batch.
 
@@ -222,12 +230,12 @@ class Runner:
         runs: list[list[Task]] = []
         filling: dict[int, list[Task]] = {}  # by function, the batch that has room
         for task in filter(fits, islice(self.queue, among)):
-            run = filling.pop(id(task.function), None) if task.takes_company else None
+            run = filling.pop(id(task.function), None) if task.is_batchable else None
             if run is None and len(runs) < most:
                 runs.append(run := [])
             if run is not None:
                 run.append(task)
-                if task.takes_company and len(run) < self._batch_max:
+                if task.is_batchable and len(run) < self.moved_batch_max:
                     filling[id(task.function)] = run
             elif not filling:
                 break

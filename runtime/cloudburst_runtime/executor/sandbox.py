@@ -363,7 +363,9 @@ class Sandbox:
                         value = self._share(value, task) or _settled(value, task, False)
                 except BaseException as error:
                     value, own = None, _unsendable(error, results[index], task)
-            outcome = Outcome(value, own, started, ended, stdout, stderr, False, decode_ms, shown)
+            assert task.node is not None
+            invalid = own is None and _is_invalid(results[index], task.node.invalid or [])
+            outcome = Outcome(value, own, started, ended, stdout, stderr, invalid, decode_ms, shown)
             outcomes.append(replace(outcome, load_ms=load_ms) if load_ms else outcome)
         return outcomes
 

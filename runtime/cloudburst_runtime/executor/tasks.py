@@ -122,6 +122,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     inputs: list[Trigger] = _NO_ITEMS
     unused: list[Trigger] = _NO_ITEMS
     resolved: dict[int | str, AnyLattice] | None = None
+    resolved_before: dict[int | str, AnyLattice] | None = None
+    """Those of the last try of a MULTIEXEC task: they stand in for keys that have been deleted since."""
     reading: int = 0
     trail: Trail | None = None
     """What led to its outcome, as far as that is known, without ``step``."""
@@ -163,7 +165,7 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
-    def takes_company(self) -> bool:
+    def is_batchable(self) -> bool:
         """Whether it may be one of a batch. What a call at another level than ``lww`` sees is its own."""
         return self.batching and self.session is None
 

@@ -122,7 +122,7 @@ class Waiting:
             task.last_failure = failure
             self._operations.levels.undo_try(task)
         task.state = "waiting"
-        task.resolved = None  # the step that gives that input may have written them
+        task.resolved_before, task.resolved = task.resolved, None  # who gives that may have written them
         return self.advance(task, now)
 
     def _resolve(self, task: Task, now: Millis) -> Effects:
@@ -130,17 +130,21 @@ class Waiting:
         if task.reading:
             return []
         assert task.args is not None
-        refs = task.args.refs
+        refs, before = task.args.refs, task.resolved_before
 
         def resolved(result: Any, later: Millis) -> Effects:
             if isinstance(result, Failure):
                 return self._fail(task, result, later)
             task.resolved = dict(zip(map(_slot, refs), result, strict=True))
+            if before is not None:
+                task.resolved |= {
+                    slot: before[slot] for slot, found in task.resolved.items() if found is None
+                }
             return self.advance(task, later)
 
         keys = list(map(_key, refs))
-        if task.session is not None:
-            effects = self._operations.read(task, keys, resolved, now, wait=True)
+        if _reads_alone(task):
+            effects = self._operations.read(task, keys, resolved, now, wait=before is None)
             return effects + self._ask_later(now) if task.reading else effects
         if self._operations.resolve(task, refs):
             return self.advance(task, now)
@@ -178,7 +182,7 @@ class Waiting:
     def leave(self, task: Task, now: Millis) -> Effects:
         """A task that reads its references is not wanted any more."""
         effects = self._operations.cancel(task.reading)
-        if task.session is not None or task.args is None:
+        if _reads_alone(task) or task.args is None:
             return effects
         return effects + self._go_on(tuple(map(_key, task.args.refs)), now)
 
@@ -241,6 +245,11 @@ class Waiting:
         return [news(task, self._name) for task in joins[:JOINS_TOLD_MAX]]
 
 
+def _reads_alone(task: Task) -> bool:
+    """Whether its references are read for it alone, and not for all that want the same."""
+    return task.session is not None or task.resolved_before is not None
+
+
 def _take_inputs(task: Task, known: Known) -> bool:
     """Put the inputs into the order of the edges, once all have come that the task needs."""
     node = task.id.node
@@ -249,8 +258,7 @@ def _take_inputs(task: Task, known: Known) -> bool:
         return task.started and task.step is None  # a MULTIEXEC source has one try
     if not task.started and task.header.is_fixed(node):
         return False
-    assert task.node is not None
-    if task.node.invalid is not None:
+    if task.is_race:
         return bool(task.unused)
     if len(task.triggers) < len(predecessors):
         return False

@@ -55,9 +55,7 @@ class Placing:
     # ------------------------------------------------------------ where
 
     def of_node(self, node: DagNode, avoiding: bool = True) -> list[PeerName]:
-        """The executors of one node; empty if none is ready.
-
-        ``avoiding``: not those with load, nor those kept for batching functions, if there are others.
+        """The executors of one node; empty if none is ready. ``avoiding``: prefer those without load.
 
         Raises
         ------
@@ -73,12 +71,12 @@ class Placing:
                 seats if avoiding else [seat._replace(avoided=False) for seat in seats],
                 gpu=node.gpu,
                 batching=node.batching,
-                batchers=self._registry.batchers(node.gpu) if avoiding or node.batching else (),
+                batchers=self._registry.batchers(node.gpu),
             )
         return names
 
     def able_to_run(self, name: str) -> list[PeerName]:
-        """The executors of a function as it is registered now, if it is; also those that leases avoid."""
+        """The executors of a function as it is registered now, if it is; whatever was said of their load."""
         if name not in self._registry.functions:
             return []
         return self._places(_node_of(self._registry.latest(name)), avoiding=False)

@@ -68,6 +68,8 @@ class Executor:
     host: str = ""
     gpus: int = 0
     queued: int = 0
+    runs: int = 0
+    """How many runs these tasks take, a batch being one."""
     began: Millis = 0.0
     """When it was started."""
     load_ms: Millis = 0.0
@@ -257,6 +259,7 @@ class Pool:
         executor.queued, executor.waiting = message.queued, dict.fromkeys(message.functions)
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing
+        executor.runs = message.runs or message.queued
         executor.asking = message.asking
         executor.load_ms, executor.places = message.load_ms, message.places
         executor.avoided_until = now + self.config.avoid_busy_ms
@@ -321,9 +324,10 @@ class Pool:
         return best
 
     def _give(self, loaded: Executor, free: Executor, now: Millis) -> int:
-        """Note what goes from one to the other, and return how many tasks that are."""
-        count = min(free.share, loaded.queued)
-        loaded.queued -= count
+        """Note what goes from one to the other, and return how many runs that are."""
+        count = min(free.share, loaded.runs)
+        loaded.queued -= count * loaded.queued // loaded.runs
+        loaded.runs -= count
         free.given_at = now
         if not free.regular:
             free.functions.update(loaded.waiting)
@@ -343,7 +347,7 @@ class Pool:
 
     def _affordable(self, loaded: list[Executor], now: Millis) -> int:
         """How many more executors what waits in these is worth, with time and memory for them."""
-        worths = [(e, min(e.worth, e.queued)) for e in loaded if e.worth and e.queued]
+        worths = [(e, min(e.worth, e.runs)) for e in loaded if e.worth and e.queued]
         load_ms = max((e.load_ms for e, _ in worths), default=0.0)
         slow = sum(worth for e, worth in worths if e.load_ms)
         count = sum(worth for e, worth in worths if not e.load_ms)

@@ -1,9 +1,7 @@
 """Work stealing, the scheduler's side: an executor that is free is sent to the one with the longest backlog.
 
-Law: tasks go only where their functions are placed anyway, or would be if that executor were not kept for a
-batching function; so no lease changes and nobody is started.
-
-Calls do not pass here: who was free a moment ago may be busy now, so that is never remembered, but asked.
+Law: tasks go only where their functions are placed anyway, so no lease changes and nobody is started. Calls
+do not pass here: who was free a moment ago may be busy now, so that is never remembered, but asked.
 
 ::
 

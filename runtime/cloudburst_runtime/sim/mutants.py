@@ -29,11 +29,11 @@ from cloudburst_runtime.executor.tasks import Op, Ran, Reply, TakenBack, Task
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
-    AskOver,
+    AskCallsEnded,
     Calls,
+    CallsEnded,
     Due,
     Entry,
-    Over,
     Results,
     Shed,
     Steal,
@@ -375,8 +375,8 @@ class _Miscounting(ExecutorCore):
 
 class _Dismissing(ClientCore):
     def handle(self, event: Any, now: Millis) -> Any:
-        if type(event) is Received and type(event.message) is AskOver:
-            return [Send(event.peer, Over(self.recovery._name, event.message.numbers))]
+        if type(event) is Received and type(event.message) is AskCallsEnded:
+            return [Send(event.peer, CallsEnded(self.recovery._name, event.message.numbers))]
         return super().handle(event, now)
 
 

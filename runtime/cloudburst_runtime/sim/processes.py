@@ -345,8 +345,7 @@ class ExecutorProcess(Process):
             next(self._turns)
             tasks = [self._walk.member()]
         for task in tasks:
-            multi = task.node is not None and task.node.invalid is not None
-            source = task.inputs[0].source if multi and task.inputs else -1
+            source = task.inputs[0].source if task.is_race and task.inputs else -1
             self.world.executions.append(Execution(self.name, task.id, source))
             self.world.record(self.name, f"runs {task.id}")
         self.code = UserCode(self, tasks)

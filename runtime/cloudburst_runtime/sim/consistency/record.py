@@ -147,15 +147,19 @@ class Record:
 
 
 def _raced(accesses: Iterable[Access], history: History) -> Iterator[Access]:
-    """The accesses; void are those of steps that were outrun, and at ``atomic`` of tries that raised."""
+    """The accesses; void are those of steps that were outrun, and at ``atomic`` the writes of tries that
+    raised. That such a try has read its own writes is left out."""
     needed = [event.spot for event in history.events if event.spot is not None and not event.spot.racing]
     awaited = {spot._replace(node=node).session for spot in needed for node in spot.after}
     raised = {event.spot for event in history.events if event.kind == "raised"}
+    undone: set[tuple[Spot | None, tuple[str, ...]]] = set()
     for access in accesses:
         spot = access.spot
-        if access.level == "atomic" and spot in raised:
-            if access.kind == "write":  # its reads may have shown what is undone
-                yield _void(access)._replace(end=None)
+        if (spot, access.values) in undone:
+            continue
+        if access.level == "atomic" and spot in raised and access.kind == "write":
+            undone.add((spot, access.values))
+            yield _void(access)._replace(end=None)
         elif spot is not None and spot.racing and spot.session not in awaited:
             yield _void(access)
         else:
