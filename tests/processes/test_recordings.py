@@ -14,6 +14,7 @@ import sys
 import textwrap
 import time
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -556,3 +557,16 @@ def test_a_runtime_that_comes_up_later_is_recorded_too(tmp_path: Path) -> None:
     record = read(tmp_path / "r")
     assert [(call.client, call.target) for call in record.calls] == [(0, "increment"), (1, "increment")]
     assert replay_of(record).divergences == []
+
+
+def test_large_values_between_steps_are_recorded_though_their_memory_is_used_again(tmp_path):
+    cb.down()
+    cb.up(executors=(2, 2), policy="round-robin")
+    names = [f"grow{step}" for step in range(8)]
+    for name in names:
+        cb.function(lambda x: np.ones(100_000) + x, name=name)
+    chain = cb.dag("growing", functions=names, edges=list(pairwise(names)))
+    with cb.record(tmp_path / "record"):
+        futures = [chain(number) for number in range(20)]
+        cb.gather(futures, timeout=60)
+    assert [cb.replay(each, node="grow1")[0] for each in futures] == list(range(2, 22))

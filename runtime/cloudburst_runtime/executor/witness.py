@@ -17,6 +17,9 @@ from cloudburst_runtime.messages import Failure, Seen, Witness
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector
 
+COPIED_BYTES_MAX = 256 * 2**20
+"""A larger value between two steps is recorded only if it is still in shared memory when the call ends."""
+
 
 def witness(task: Task, outcome: Outcome, batch: list[Task]) -> Witness:
     """What determined ``outcome``, once ``task`` ran in ``batch``; what was noted is handed over."""
@@ -30,12 +33,19 @@ def witness(task: Task, outcome: Outcome, batch: list[Task]) -> Witness:
         [trigger.source for trigger in task.inputs],
         [task.resolved[ref.slot] for ref in refs] if task.resolved is not None else [],
         seen,
-        outcome.value if task.targets else None,
+        _lasting(outcome.value) if task.targets else None,
         outcome.failure,
         batch.index(task),
         len(batch),
         built,
     )
+
+
+def _lasting(value: Value | None) -> Value | None:
+    """What a step gave: its shared memory is another value's soon after the next step has run."""
+    if value is None or value.shared is None or value.nbytes > COPIED_BYTES_MAX:
+        return value
+    return value.copied()
 
 
 class WitnessLibrary(UserLibrary):
