@@ -54,7 +54,7 @@ def ref(key: str, *, copy: bool = True) -> CloudburstReference:
     >>> square(cb.ref("side")).get()
     81
     """
-    return CloudburstReference(key, copy=copy)
+    return CloudburstReference.of(key, copy)
 
 
 add_store = _bound(Client.add_store)

@@ -14,6 +14,9 @@ class CloudburstReference:
         The key, in the store.
     deserialize
         Part of the original's signature. Values always arrive decoded.
+
+    Attributes
+    ----------
     copy
         See `cloudburst_nb.ref`.
 
@@ -30,13 +33,20 @@ class CloudburstReference:
 
     __slots__ = ("copy", "deserialize", "key")
 
-    def __init__(self, key: str, deserialize: bool = True, *, copy: bool = True) -> None:
+    def __init__(self, key: str, deserialize: bool = True) -> None:
         self.key = check_name(key, "key")
         self.deserialize = deserialize
-        self.copy = bool(copy)
+        self.copy = True
+
+    @classmethod
+    def of(cls, key: str, copy: bool) -> CloudburstReference:
+        """One that may do without a copy; the constructor's signature is the original's."""
+        reference = cls(key)
+        reference.copy = bool(copy)
+        return reference
 
     def __repr__(self) -> str:
-        return f"CloudburstReference({self.key!r}{'' if self.copy else ', copy=False'})"
+        return f"CloudburstReference({self.key!r})" if self.copy else f"ref({self.key!r}, copy=False)"
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, CloudburstReference) and (other.key, other.copy) == (self.key, self.copy)
