@@ -118,7 +118,7 @@ def _waits_for(behind: Task, trigger: Trigger) -> bool:
         behind.id[:3] == (header.client, header.number, header.attempt)
         and behind.known is not None
         and behind.targets == (trigger.target,)
-        and behind.known.plan.nodes[trigger.target].invalid is None
+        and trigger.target not in behind.known.races
         and _is_plain(trigger)
     )
 

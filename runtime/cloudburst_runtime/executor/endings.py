@@ -191,7 +191,7 @@ class Endings:
     def fail(self, task: Task, failure: Failure, now: Millis) -> Effects:
         """A task failed: so does its call, unless what follows can do without this input."""
         known = task.known
-        goes_on = known is not None and all(target in known.races for target in task.targets)
+        goes_on = known is not None and known.races.issuperset(task.targets)
         return self._end(task, None, failure, task.targets if goes_on else (), now)
 
     # ------------------------------------------------------------ the end
@@ -242,10 +242,8 @@ class Endings:
         if not targets:
             return False
         assert task.known is not None
-        nodes = task.known.plan.nodes  # an input of a MULTIEXEC task may have to follow it elsewhere
-        return all(peer == self._name for peer, _ in sent) and all(
-            nodes[each].invalid is None for each in targets
-        )
+        races = task.known.races  # an input of a MULTIEXEC task may have to follow it elsewhere
+        return all(peer == self._name for peer, _ in sent) and races.isdisjoint(targets)
 
     def _takes_much_along(self, task: Task, targets: tuple[int, ...]) -> bool:
         """Whether the writes that go with a task's triggers are too large to be kept for a repetition."""
@@ -268,7 +266,7 @@ def _may_outrun(last: Task) -> bool:
     known = last.known
     if known is None or not known.races:
         return False
-    return known.races != (last.id.node,) or len(last.triggers) < len(known.topology.preds[last.id.node])
+    return known.races != {last.id.node} or len(last.triggers) < len(known.topology.preds[last.id.node])
 
 
 def _is_bare(value: Value | None) -> bool:

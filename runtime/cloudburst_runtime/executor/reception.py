@@ -239,7 +239,7 @@ class Reception:
     def _send_after(self, message: Trigger, task_id: TaskId) -> Effects:
         """A MULTIEXEC node's task goes elsewhere with the inputs that there are: the others follow it."""
         away, known = self._past.moved.get(task_id), self._catalog.plan(message.header.plan)
-        if away is None or known is None or known.plan.nodes[message.target].invalid is None:
+        if away is None or known is None or message.target not in known.races:
             return []
         return [sending(away.place, replace(message, hops=away.hops))] if away.place else []
 

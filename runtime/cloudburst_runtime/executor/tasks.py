@@ -58,7 +58,7 @@ class Known(Record, frozen=True):
     topology: Topology
     single: bool
     links: tuple[bool, ...]
-    races: tuple[int, ...]
+    races: frozenset[int]
 
     @classmethod
     def of(cls, plan: Plan) -> Known:
@@ -70,7 +70,7 @@ class Known(Record, frozen=True):
             and all(len(topology.preds[target]) == 1 and nodes[target].invalid is None for target in after)
             for node, after in zip(nodes, topology.succs, strict=True)
         )
-        races = tuple(index for index, node in enumerate(nodes) if node.invalid is not None)
+        races = frozenset(index for index, node in enumerate(nodes) if node.invalid is not None)
         return cls(plan, topology, len(nodes) == 1 and not races, links, races)
 
 

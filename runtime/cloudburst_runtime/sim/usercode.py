@@ -208,7 +208,7 @@ def spot_of(task: Task, executor: str, runs: list[Execution]) -> Spot:
         race = task.id._replace(node=node)
         return [run.source for run in runs if run.task == race]
 
-    node, sink = task.id.node, topology.order[-1]
+    node, sink = task.id.node, topology.sink
     racing = node != sink and node not in _before(sink, needed)
     return Spot(str(task.id.call), task.id.attempt, node, _before(node, taken), executor, racing)
 
