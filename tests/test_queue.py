@@ -11,46 +11,50 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import TaskId
-from cloudburst_runtime.messages import Header, Trigger
+from cloudburst_runtime.messages import Args, Header, Inline, Trigger
+from cloudburst_runtime.values import encode
 
 HEADER = Header("c1", 1, 0, 1, ["e1"])
 INPUT = Trigger(HEADER, 0, 1, None, {})
+OF_SEQUEL = Args(encode(0), [], [Inline(0, encode(0), sequel=True)])
+BEGUN, SEQUEL, FRESH = LANES = range(3)
 
 
 class Queues(RuleBasedStateMachine):
-    """``ready`` are the tasks of calls that have begun, and the others."""
+    """``ready`` are the tasks of calls that have begun, sequels, and the others."""
 
     def __init__(self) -> None:
         super().__init__()
         self.queue = Queue()
-        self.ready: tuple[list[Task], list[Task]] = ([], [])
+        self.ready: list[list[Task]] = [[] for _ in LANES]
         self.count = 0
 
-    def made(self, begun: bool = False) -> Task:
+    def made(self, lane: int = FRESH) -> Task:
         self.count += 1
         task = Task(TaskId("c1", self.count, 0, 0), HEADER)
-        task.inputs = [INPUT] if begun else []
+        task.inputs = [INPUT] if lane == BEGUN else []
+        task.args = OF_SEQUEL if lane == SEQUEL else None
         return task
 
     @property
     def expected(self) -> list[Task]:
-        return [*self.ready[0], *self.ready[1]]
+        return [task for lane in self.ready for task in lane]
 
     def remove(self, task: Task) -> None:
-        self.ready[task not in self.ready[0]].remove(task)
+        next(lane for lane in self.ready if task in lane).remove(task)
 
-    @rule(begun=st.booleans())
-    def append(self, begun: bool) -> None:
-        task = self.made(begun)
+    @rule(lane=st.sampled_from(LANES))
+    def append(self, lane: int) -> None:
+        task = self.made(lane)
         self.queue.append(task)
-        self.ready[not begun].append(task)
+        self.ready[lane].append(task)
 
     @rule(count=st.integers(0, 5), again=st.booleans())
     def add(self, count: int, again: bool) -> None:
         tasks = [self.made() for _ in range(count)]
         (self.queue.restore if again else self.queue.extend)(tasks)
-        place = 0 if again else len(self.ready[1])
-        self.ready[1][place:place] = tasks
+        place = 0 if again else len(self.ready[FRESH])
+        self.ready[FRESH][place:place] = tasks
 
     @precondition(lambda self: self.expected)
     @rule()

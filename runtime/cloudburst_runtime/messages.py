@@ -77,10 +77,14 @@ class Ref(Wire):
 
 
 class Inline(Wire):
-    """An argument that was encoded elsewhere, such as another call's result: a slot and its value."""
+    """An argument that was encoded elsewhere, such as another call's result: a slot and its value.
+
+    ``sequel``: the call has waited for this one last, and goes before others (`client.sequels`).
+    """
 
     slot: int | str
     value: Value
+    sequel: bool = False
 
 
 class Args(Wire):
@@ -89,6 +93,11 @@ class Args(Wire):
     value: Value
     refs: list[Ref] = []
     inline: list[Inline] = []
+
+    @property
+    def are_of_sequel(self) -> bool:
+        """Whether their call is to go before others."""
+        return bool(self.inline) and self.inline[-1].sequel
 
 
 class Seen(Wire):

@@ -173,6 +173,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     relays
         MULTIEXEC nodes of the present attempt, and the executors that their tasks have left, in this order:
         late inputs still go to the first, and are sent after the task.
+    depth
+        How many calls lead from one that waited for its turn to this one, if that matters (`sequels`).
     """
 
     number: int
@@ -216,6 +218,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     arrived: tuple[Result, ...] = ()
     numbers: Mapping[str, Numbers] = _NOTHING
     legs: Legs | None = None
+    depth: int = 0
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""

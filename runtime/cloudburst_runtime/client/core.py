@@ -24,7 +24,7 @@ import heapq
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.client import relief, silence
+from cloudburst_runtime.client import relief, sequels, silence
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
@@ -388,7 +388,11 @@ class ClientCore:
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header, _involved(call, header))
-        return self._after(effects, message, now) if self.blocked or self.leases.drains else effects
+        if not (self.blocked or self.leases.drains):
+            return effects
+        if waiting := self.blocked.get(call.number):
+            sequels.note(call, message, waiting, self.load)
+        return self._after(effects, message, now)
 
     def _on_leg(self, message: Leg, now: Millis) -> Effects:
         call = self.calls.get(message.number)
@@ -444,7 +448,7 @@ class ClientCore:
                 continue
             assert result.value is not None
             for args, slot in call.depends.pop(result.number):
-                args.inline.append(Inline(slot, result.value))
+                args.inline.append(Inline(slot, result.value, sequels.is_sequel(call)))
             if not call.depends and call.plan is not None:  # else its lease is on the way
                 effects += self._place(call, now)
         return effects

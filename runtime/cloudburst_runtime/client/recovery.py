@@ -17,6 +17,7 @@ from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Observed, OwnedCall
 from cloudburst_runtime.client.dispatch import Dispatcher, again, aim, starts
 from cloudburst_runtime.client.leases import Leases, among
+from cloudburst_runtime.client.sequels import is_sequel
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
@@ -78,14 +79,16 @@ def may_have_begun(had: list[OwnedCall], row_max: int) -> dict[int, None]:
     It begins plain calls in the order in which they were sent, and tells of each, or of each row, before it
     begins the next; so it does with those of a DAG that it has for itself. So what killed it is among the
     first that it has not told of. A DAG, and a call that was made again, runs in no row: if it is the first,
-    it alone has begun.
+    it alone has begun. So it is with the first sequel, which may have passed others, but none that was made
+    again, and which no later call passes.
     """
-    begun = {call.number: None for call in had if not _is_in_order(call)}
-    queue = sorted((call for call in had if _is_in_order(call)), key=lambda call: call.turn)
-    row = queue[:1] + list(
-        takewhile(lambda call: not (_is_alone(queue[0]) or _is_alone(call)), queue[1:row_max])
-    )
-    return begun | {call.number: None for call in row}
+    begun = [call for call in had if not _is_in_order(call)]
+    in_turn = sorted(filter(_is_in_order, had), key=lambda call: call.turn)
+    begun += islice(filter(is_sequel, in_turn), 1)
+    queue = list(takewhile(lambda call: not is_sequel(call), in_turn[:row_max]))
+    begun += queue[:1]
+    begun += takewhile(lambda call: not (_is_alone(queue[0]) or _is_alone(call)), queue[1:])
+    return {call.number: None for call in begun}
 
 
 def _is_alone(call: OwnedCall) -> bool:
@@ -109,7 +112,7 @@ def _may_be_short(call: OwnedCall) -> bool:
 
 
 def _is_in_order(call: OwnedCall) -> bool:
-    """Whether a call waits for nothing but those that were sent before it."""
+    """Whether a call waits for nothing but those that were sent before it, and sequels."""
     return not call.moved and _is_ready(call)
 
 
@@ -187,7 +190,8 @@ class Recovery:
         run rather than the one that was sent in this turn (0: than any)."""
         there = (call for call in self._calls.values() if call.needs(name))
         return any(
-            not call.retries or (turn > 0 and (call.turn < turn or not _is_in_order(call))) for call in there
+            not call.retries or (turn > 0 and (call.turn < turn or is_sequel(call) or not _is_in_order(call)))
+            for call in there
         )
 
     def _lost(self, name: PeerName, reason: str, retired: bool, now: Millis) -> Effects:

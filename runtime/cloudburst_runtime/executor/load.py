@@ -127,7 +127,7 @@ class LoadWatch:
             return self._calm(runner, now)
         self._pressure_armed = True
         period = self._config.pressure_after_ms
-        due = runner.queue.first.ready_at + period
+        due = runner.queue.waiting_since + period
         if now < due:
             return [SetTimer(PRESSURE_TIMER, due)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]

@@ -1,7 +1,8 @@
 """The tasks of an executor that are ready, in the order in which they run.
 
 Law: what a call has begun, or what has waited at another executor, goes before calls that have not begun,
-else in order of readiness; and no operation costs more the more tasks there are.
+and of these sequels go first (`client.sequels`), else in order of readiness; and no operation costs more the
+more tasks there are.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from itertools import chain, filterfalse, islice
 from operator import attrgetter
 
 from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.ids import Millis
 
 _is_cancelled = attrgetter("cancelled")
 
@@ -27,10 +29,11 @@ class Queue:
         Its length, for those who ask with each task: ``len`` is a call more.
     """
 
-    __slots__ = ("_begun", "_cancelled", "_fresh", "count")
+    __slots__ = ("_begun", "_cancelled", "_fresh", "_sequels", "count")
 
     def __init__(self) -> None:
         self._begun: deque[Task] = deque()
+        self._sequels: deque[Task] = deque()
         self._fresh: deque[Task] = deque()
         self._cancelled = self.count = 0
 
@@ -38,20 +41,38 @@ class Queue:
         return self.count
 
     def __iter__(self) -> Iterator[Task]:
-        return filterfalse(_is_cancelled, chain(self._begun, self._fresh))
+        return filterfalse(_is_cancelled, chain(self._begun, self._sequels, self._fresh))
 
     @property
     def first(self) -> Task:
         """The one that is next."""
-        return (self._begun or self._fresh)[0]
+        return (self._begun or (self._lane() if self._sequels else self._fresh))[0]
+
+    @property
+    def has_sequels(self) -> bool:
+        return bool(self._sequels)
+
+    @property
+    def waiting_since(self) -> Millis:
+        """When the one became ready that would be next, if sequels passed nobody."""
+        lanes = (self._begun,) if self._begun else (self._sequels, self._fresh)
+        return min(tasks[0].ready_at for tasks in lanes if tasks)
+
+    def _lane(self) -> deque[Task]:
+        """Sequels pass no call that is made again: should one kill the executor, that would be blamed."""
+        fresh, sequels = self._fresh, self._sequels
+        return fresh if fresh and fresh[0].id.attempt and fresh[0].ready_at < sequels[0].ready_at else sequels
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
-        (self._begun if task.inputs or task.unused or task.hops else self._fresh).append(task)
+        if task.inputs or task.unused or task.hops:
+            self._begun.append(task)
+        else:
+            (self._sequels if task.is_sequel else self._fresh).append(task)
         self.count += 1
 
     def extend(self, tasks: list[Task]) -> None:
-        """These are ready, and begin a call each."""
+        """These are ready, begin a call each, and are no sequels."""
         self._fresh += tasks
         self.count += len(tasks)
 
@@ -62,7 +83,7 @@ class Queue:
 
     def popleft(self) -> Task:
         """Take the one that is next."""
-        task = (self._begun or self._fresh).popleft()
+        task = (self._begun or (self._lane() if self._sequels else self._fresh)).popleft()
         self.count -= 1
         if self._cancelled:
             self._pass_cancelled()
@@ -73,7 +94,7 @@ class Queue:
         taken = list(islice(filter(fits, islice(self, among)), most))
         self.count -= len(taken)
         found = set(map(id, taken))
-        for tasks in (self._begun, self._fresh):
+        for tasks in (self._begun, self._sequels, self._fresh):
             passed = []
             while found and tasks:
                 task = tasks.popleft()
@@ -90,8 +111,9 @@ class Queue:
         """So many tasks of the queue have just been cancelled: all that were since the last time."""
         self._cancelled += count
         self.count -= count
-        if 2 * self._cancelled > len(self._begun) + len(self._fresh):
+        if self._cancelled > self.count:
             self._begun = deque(filterfalse(_is_cancelled, self._begun))
+            self._sequels = deque(filterfalse(_is_cancelled, self._sequels))
             self._fresh = deque(filterfalse(_is_cancelled, self._fresh))
             self._cancelled = 0
         else:
@@ -99,7 +121,7 @@ class Queue:
 
     def _pass_cancelled(self) -> None:
         """Let the first one be one that is to run."""
-        for tasks in (self._begun, self._fresh):
+        for tasks in (self._begun, self._sequels, self._fresh):
             while tasks and tasks[0].cancelled:
                 tasks.popleft()
                 self._cancelled -= 1

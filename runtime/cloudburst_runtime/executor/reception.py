@@ -109,11 +109,14 @@ class Reception:
         effects: Effects = []
         for number, node, args in zip(message.numbers, message.nodes, message.args, strict=True):
             task = None if ready is None else self._begin_plain(first, number, args, ready, now)
-            if task is not None:
+            if task is not None and not (args.inline and task.is_sequel):
                 begun.append(task)
                 continue
             effects += self._runner.add_all(begun, now)
-            effects += self._begin(first.numbered(number), node, args, now)
+            if task is None:
+                effects += self._begin(first.numbered(number), node, args, now)
+            else:
+                effects += self._runner.add(task, now)
             begun = []
         return effects + self._runner.add_all(begun, now)
 

@@ -152,7 +152,7 @@ class Runner:
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""
         row = [first]
-        if first.batching or not first.plain:
+        if first.batching or not first.plain or first.is_sequel or self.queue.has_sequels:
             return row
         function, queue = first.function, self.queue
         most = min(self._row_max, int(self._row_ms * self._short_runs / max(self._spent_ms, 1e-6)))

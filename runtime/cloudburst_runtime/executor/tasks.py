@@ -165,6 +165,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
+    def is_sequel(self) -> bool:
+        """Whether it goes before calls that came earlier. A batching function would have no batches then."""
+        return self.args is not None and self.args.are_of_sequel and not (self.id.attempt or self.batching)
+
+    @property
     def is_batchable(self) -> bool:
         """Whether it may be one of a batch. What a call at another level than ``lww`` sees is its own."""
         return self.batching and self.session is None

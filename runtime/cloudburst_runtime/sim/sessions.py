@@ -54,7 +54,7 @@ def fill_many(session: Session) -> None:
     """Give a session volleys of calls, and the operations of others around them."""
     fill(session)
     for _ in range(VOLLEYS):
-        kind = session.random.choice((_volley, _volley, _loop, _wide, _referring))
+        kind = session.random.choice((_volley, _volley, _loop, _wide, _referring, _pipelines))
         session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
 
 
@@ -123,6 +123,15 @@ def _loop(session: Session) -> None:
     for _ in range(random.randint(3, 12)):
         name = random.choice(("plain", "plain", "plain", "plain", "touch", "slow"))
         session.call(name, {None: [_script(session) if name == "touch" else session.unique()]})
+
+
+def _pipelines(session: Session) -> None:
+    """Several chains of futures at once: their later calls pass the first ones of others."""
+    random = session.random
+    for _ in range(random.randint(4, 10)):
+        op = session.call(random.choice(("slow", "plain")), {None: [session.unique()]})
+        for name in random.choices(("left", "slow"), k=random.randint(1, 2)):
+            op = session.call(name, {None: [Given("future", op)]})
 
 
 def _wide(session: Session) -> None:
