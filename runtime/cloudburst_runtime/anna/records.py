@@ -21,6 +21,7 @@ import msgspec
 from cloudburst_runtime.anna import meetings, past
 from cloudburst_runtime.anna.deletions import Deletions
 from cloudburst_runtime.anna.past import BESIDE, NEVER, Origin, Pasts, origin
+from cloudburst_runtime.anna.prefixes import Prefixes
 from cloudburst_runtime.anna.results import RESULTS_PREFIX, Results
 from cloudburst_runtime.anna.shelf import later
 from cloudburst_runtime.anna.stored import Change, Cold, Stored, type_of
@@ -53,8 +54,8 @@ class Records:
         About how many bytes the keys and their current values have, wherever they are.
     warm_bytes, cold
         How many bytes of values, past ones too, are in memory; how many values are on disk alone.
-    live
-        The records of the keys that exist.
+    live, prefixes
+        The records of the keys that exist; these keys by how they begin.
     deletions, deleted
         What is remembered of the keys that were deleted; by key, their records.
     results
@@ -78,6 +79,7 @@ class Records:
         self.nbytes = 0
         self.warm_bytes = 0
         self.live: dict[str, Stored] = {}
+        self.prefixes = Prefixes(self.live)
         self.deletions = Deletions(config.tombstones_max, name)
         self.deleted = self.deletions.of
         self.results = Results(config)
@@ -315,12 +317,15 @@ class Records:
             self.nbytes -= len(key) + before.nbytes
         if record is not None and record.lattice is not None:
             self.live[key] = record
+            if before is None:
+                self.prefixes.add(key)
             self._account(record, 1)
             self.nbytes += len(key) + record.nbytes
             if key.startswith(RESULTS_PREFIX):
                 self.results.note(key, record.nbytes, record.stamp)
             return
         self.live.pop(key, None)
+        self.prefixes.discard(key)
         if key.startswith(RESULTS_PREFIX):
             self.results.note(key, None)
         if record is not None:

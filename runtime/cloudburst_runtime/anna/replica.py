@@ -507,7 +507,7 @@ class ReplicaCore:
     def _keys(self, peer: PeerName, keys: Keys) -> list[Effect]:
         live = self.records.live
         prefix = keys.prefix
-        found = [key for key in live if key.startswith(prefix)] if prefix else live
+        found = self.records.prefixes.under(prefix) if prefix else live
         if keys.limit:
             names = heapq.nsmallest(keys.limit, [key for key in found if is_shown(key, prefix)])
         else:
