@@ -68,6 +68,18 @@ def test_who_asks_a_store_again_and_again_does_not_wait_for_nothing():
     assert usage.share() > 0.5
 
 
+def test_a_store_without_a_disk_computes_however_late_it_answers():
+    usage = Usage(in_memory=True)
+    began = usage.asks_store()
+    time.sleep(0.3)
+    assert usage.share() > 0.5
+    time.sleep(0.3)
+    usage.asked_store(began)
+    assert usage.share() > 0.5
+    time.sleep(0.5)
+    assert usage.share() < 0.5
+
+
 def test_a_disk_is_waited_for():
     usage = Usage()
     began = now_ms()

@@ -143,7 +143,7 @@ class ExecutorProcess:
         self.counter = Counter()
         self._rests_at: Millis | None = None
         self._shown = ("", "")
-        self._usage = Usage()
+        self._usage = Usage(in_memory=not (config.state_dir or config.listen))
         self._courtesy = Courtesy(self.hub.waits_here)
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
@@ -385,12 +385,14 @@ class ExecutorProcess:
         ):
             task.hits += len(found)
             return found
-        number, began = next(self._numbers), now_ms()
-        self._sentry.pause()
-        self.loop.post(Op(task, number, kind, arguments))
-        self.loop.wait(lambda: number in self._replies or task.cancelled)
-        self._sentry.resume()
-        self._usage.asked_store(began)
+        number, began = next(self._numbers), self._usage.asks_store()
+        try:
+            self._sentry.pause()
+            self.loop.post(Op(task, number, kind, arguments))
+            self.loop.wait(lambda: number in self._replies or task.cancelled)
+            self._sentry.resume()
+        finally:
+            self._usage.asked_store(began)
         self._report_if_due()
         return self._replies.pop(number, CANCELLED)
 

@@ -8,6 +8,7 @@ Nor does it wait for nothing while a store computes for it.
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 from collections.abc import Iterator
 
@@ -15,13 +16,18 @@ from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell.clock import now_ms
 
 STORE_MS = 1.0
-"""A store computes for an answer for less than this; what is longer waits for a disk or a network."""
+"""Where there is a disk or a network, what is longer than this is taken for a wait for them."""
 
 
 class Usage:
-    """Counts from when it is made, from the last `begin` or the last `share`, whichever was latest."""
+    """Counts from when it is made, from the last `begin` or the last `share`, whichever was latest.
 
-    def __init__(self) -> None:
+    ``in_memory``: all stores are on this host and wait for no disk, so one that answers late is busy.
+    """
+
+    def __init__(self, in_memory: bool = False) -> None:
+        self._store_ms = math.inf if in_memory else STORE_MS
+        self._asked_at: Millis = math.inf
         self.begin()
 
     def begin(self) -> None:
@@ -29,9 +35,18 @@ class Usage:
         self._at, self._used, self._threads = now_ms(), _used_ms(), dict(_threads(os.getpid()))
         self._stores = 0.0
 
+    def asks_store(self) -> Millis:
+        """A store is asked now, which may take longer than from one `share` to the next; returns the time."""
+        self._asked_at = now = now_ms()
+        return now
+
     def asked_store(self, since: Millis) -> None:
         """A store has answered what it was asked then. More processes would only have it answer later."""
-        self._stores += min(STORE_MS, now_ms() - since)
+        self._asked_at = math.inf
+        self._stores += self._waited(since)
+
+    def _waited(self, since: Millis) -> Millis:
+        return min(self._store_ms, now_ms() - max(since, self._at))
 
     def share(self) -> float:
         """The share of a processor that was used, or would have been had there been one: 0 to 1 or more.
@@ -40,6 +55,7 @@ class Usage:
         is known of threads that are still there; of others, what they have used.
         """
         at, used, threads, stores = self._at, self._used, self._threads, self._stores
+        stores += max(0.0, self._waited(self._asked_at))
         self.begin()
         busy = sum(now - threads.get(thread, 0.0) for thread, now in self._threads.items())
         return (max(busy, self._used - used) + stores) / max(1.0, self._at - at)
