@@ -222,7 +222,8 @@ class TestFailingStarts:
             world.hello(f"e{number}")
             world.exit(f"e{number}")
         assert len(spawned(world.effects)) < 30
-        assert len(spawned(world.wait(10_000))) == 1
+        assert len(spawned(world.wait(100))) == 1, "but calls do not wait for long"
+        assert not spawned(world.wait(10_000))
 
 
 class TestLoad:

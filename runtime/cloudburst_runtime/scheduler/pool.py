@@ -46,7 +46,9 @@ STARTING, READY, DOUBTED, LEAVING = "starting", "ready", "doubted", "leaving"
 RETRIES_MAX = 5
 RESTARTS_MAX = 20
 WINDOW_MS = 10_000.0
-"""At most so many retries of failed starts, and so many restarts of any kind, within this time."""
+"""At most so many retries of failed starts, and so many restarts at once, within this time."""
+RESTART_MS = 100.0
+"""Further restarts are so far apart: if some inputs of a map end their process, all others wait meanwhile."""
 START_MS = 30_000.0
 """An executor that is not ready after this long is ended."""
 DOUBT_MS = 100.0
@@ -160,8 +162,8 @@ class Pool:
         effects: list[Effect] = []
         while not self.broken(now) and len(self.ready()) + self.starting() < self.minimum:
             self._restarts = [time for time in self._restarts if now - time < WINDOW_MS]
-            if len(self._restarts) >= RESTARTS_MAX + self.minimum:
-                return [*effects, SetTimer("respawn", self._restarts[0] + WINDOW_MS)]
+            if len(self._restarts) >= RESTARTS_MAX + self.minimum and now < self._restarts[-1] + RESTART_MS:
+                return [*effects, SetTimer("respawn", self._restarts[-1] + RESTART_MS)]
             self._restarts.append(now)
             effects += self.spawn(now, regular=True)
         return effects
