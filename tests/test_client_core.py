@@ -641,11 +641,13 @@ def test_who_asks_is_told_of_the_calls_that_have_ended_alone(bench):
     assert messages(bench.tell("e1", AskCallsEnded("e1", [1, 2]))) == [("e1", CallsEnded("c1", [1]))]
 
 
-def test_the_end_of_a_race_is_told_where_it_has_been(bench):
+@pytest.mark.parametrize("cancelled", [False, True])
+def test_the_end_of_a_race_is_told_where_it_has_been(bench, cancelled):
     args = {name: Args(encode(((1,), {}))) for name in "ab"}
     bench.running(1, "race", places=("e1", "e2", "e3"), args=args)
     bench.tell("e3", Moved(1, 0, 2, "e4", 1))
-    assert sorted(peer for peer, _ in messages(bench.result(1), Cancel)) == ["e1", "e2", "e3", "e4"]
+    effects = bench.take(CancelCall(1)) if cancelled else bench.result(1)
+    assert sorted(peer for peer, _ in messages(effects, Cancel)) == ["e1", "e2", "e3", "e4"]
 
 
 def test_a_race_that_moved_needs_the_executor_that_its_late_inputs_still_go_to(bench):
@@ -655,7 +657,7 @@ def test_a_race_that_moved_needs_the_executor_that_its_late_inputs_still_go_to(b
     assert bench.tell("e3", Moved(1, 0, 2, "e4", 1)) == [Dispatched(1, ["e1", "e2", "e4"])]
     assert messages(bench.tell("node", Revoke(8, [], leaving=["e3"]))) == []
     effects = bench.tell("node", ExecutorLost("e3", "killed"))
-    assert [type(message) for _, message in messages(effects)] == [Cancel, Cancel, Cancel, Place]
+    assert [type(message) for _, message in messages(effects)] == [Cancel, Cancel, Cancel, Cancel, Place]
     assert bench.core.calls[1].retries == 1, "what ran there was none of it, and cannot have been its fault"
     assert messages(bench.tell("node", Revoke(9, [], leaving=["e4"]))) == [("node", Revoked(9))]
 

@@ -237,6 +237,14 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         """Whether its result has come, and waits for legs."""
         return self.legs is not None and self.legs.result is not None
 
+    @property
+    def involved(self) -> list[PeerName]:
+        """Who may run or keep something for the present attempt: also its home, and where a race has been."""
+        assert self.header is not None
+        session = self.header.session
+        home = [session.home] if session is not None and session.home else []
+        return [*self.header.schedule, *home, *(executor for _, executor in self.relays)]
+
     def needs(self, executor: PeerName) -> bool:
         """Whether the attempt that is under way cannot do without this executor."""
         if self.header is None:

@@ -62,7 +62,6 @@ from cloudburst_runtime.messages import (
     Failed,
     Failure,
     Gone,
-    Header,
     Inline,
     Kept,
     Leg,
@@ -387,7 +386,7 @@ class ClientCore:
             call.session.came_back(message, str(CallId(header.client, header.number)))
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
-            effects += cancels(header, _involved(call, header))
+            effects += cancels(header, call.involved)
         if not (self.blocked or self.leases.drains):
             return effects
         if waiting := self.blocked.get(call.number):
@@ -606,9 +605,3 @@ class ClientCore:
 
 def _failed(call: OwnedCall, failure: Failure) -> Result:
     return Result(call.number, call.attempt, None, [], failure)
-
-
-def _involved(call: OwnedCall, header: Header) -> list[PeerName]:
-    """Who may still run or keep something for an attempt: also its home, and where a race has been."""
-    home = [header.session.home] if header.session is not None and header.session.home else []
-    return [*header.schedule, *home, *(executor for _, executor in call.relays)]

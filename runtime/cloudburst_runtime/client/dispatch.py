@@ -297,8 +297,9 @@ class Dispatcher:
         if header is None:
             return []
         self.release(header.schedule)
+        effects = cancels(header, call.involved)
         call.header = None
-        return cancels(header) + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
+        return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
 
 
 def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Vector) -> Session | None:
@@ -348,10 +349,10 @@ def each_is_brief(steps: list[Step]) -> bool:
     return max(times_of(steps[:STEPS_MAX]), default=math.inf) <= BRIEF_MS
 
 
-def cancels(header: Header, others: list[PeerName] | None = None) -> Effects:
-    """Tell the executors of an attempt, or ``others``, that it is not wanted any more."""
+def cancels(header: Header, executors: list[PeerName]) -> Effects:
+    """Tell these that an attempt is not wanted any more."""
     cancel = Cancel(header.client, header.number, header.attempt, len(header.schedule))
-    return [Send(peer, cancel) for peer in dict.fromkeys(header.schedule if others is None else others)]
+    return [Send(peer, cancel) for peer in dict.fromkeys(executors)]
 
 
 def starts(call: OwnedCall, header: Header, held: Held) -> Effects:
