@@ -196,7 +196,10 @@ def newest(lattice: AnyLattice | None) -> Micros:
 
 def _key_by_key(mine: Mapping[K, AnyLattice], theirs: Mapping[K, AnyLattice]) -> Mapping[K, AnyLattice]:
     """Both, with the least upper bound under each key that both have."""
-    return updated(mine, {key: lub(mine[key], part) if key in mine else part for key, part in theirs.items()})
+    changes = {
+        key: part if (own := mine.get(key)) is None else lub(own, part) for key, part in theirs.items()
+    }
+    return updated(mine, changes)
 
 
 def _all_below(mine: Mapping[K, AnyLattice], theirs: Mapping[K, AnyLattice]) -> bool:

@@ -117,7 +117,7 @@ class VectorClock(Lattice, tag="clock", frozen=True, array_like=True):
 
 def _exceeds(mine: Number, theirs: Number) -> bool:
     """Whether ``mine`` is the larger; of 1 and 1.0, which are equal and must merge to one, the float is."""
-    return (mine, isinstance(mine, float)) > (theirs, isinstance(theirs, float))
+    return mine > theirs or (mine == theirs and isinstance(mine, float) and not isinstance(theirs, float))
 
 
 def _larger(mine: Number, theirs: Number) -> Number:

@@ -20,6 +20,7 @@ COPIED_MAX = 256
 """To copy so many entries takes no longer than to have a layer more."""
 RATIO = 16
 """Each layer is more than so many times as large as the one on top of it."""
+_ABSENT = object()
 
 
 class Layers(Mapping[K, V]):
@@ -35,7 +36,13 @@ class Layers(Mapping[K, V]):
         return self._length
 
     def __contains__(self, key: object) -> bool:
-        return any(key in layer for layer in self.dicts)
+        return self.get(key, _ABSENT) is not _ABSENT
+
+    def get(self, key: Any, default: Any = None) -> Any:
+        for layer in self.dicts:  # that of `Mapping` raises and catches an error for each new key
+            if key in layer:
+                return layer[key]
+        return default
 
     def __getitem__(self, key: K) -> V:
         for layer in self.dicts:
