@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 import cloudburst_nb as cb
 from cloudburst_runtime.client.recovery import may_have_begun
-from cloudburst_runtime.client.sequels import DEPTH_MAX, LARGE_BYTES, WIDTH_MAX
+from cloudburst_runtime.client.sequels import LARGE_BYTES, SEQUELS_MAX
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.messages import Args, Calls, Header, Inline
@@ -20,10 +20,10 @@ from tests import test_client_core, test_executor_core
 class Pair:
     """The cores of a client and of its only executor, where call 1 runs."""
 
-    def __init__(self):
+    def __init__(self, **options):
         self.client, self.executor = test_client_core.Bench(), test_executor_core.Bench()
         self.count = 1
-        self.send(self.client.running(1))
+        self.send(self.client.running(1, **options))
 
     def send(self, effects):
         for effect in effects:
@@ -90,32 +90,36 @@ def test_what_follows_a_quick_sequel_goes_first_too(pair):
 
 
 def test_many_calls_on_one_result_wait_for_their_turn(pair):
-    for _ in range(WIDTH_MAX + 1):
+    for _ in range(SEQUELS_MAX + 1):
         pair.call(after=1)
     assert pair.order()[:5] == [1, 2, 3, 4, 5]
 
 
 def test_long_chains_starve_nobody(pair):
     ends = [1, 1, 1]
-    for _ in range(5 * DEPTH_MAX):
+    for _ in range(5 * SEQUELS_MAX):
         ends = [pair.call(after=end) for end in ends]
-    assert 3 < pair.order().index(4) <= 3 + 3 * DEPTH_MAX
+    assert 3 < pair.order().index(4) <= 3 + SEQUELS_MAX
 
 
-def test_a_call_that_is_made_again_is_not_passed(pair):
+@pytest.mark.parametrize("options", [{"timeout": 60.0}, {"level": "sk"}])
+def test_calls_that_would_lose_time_or_retries_are_not_passed(options):
+    pair = Pair(**options)
+    pair.call()
+    pair.call()
     pair.call(after=1)
-    pair.again(3)
-    pair.again(4)
-    assert pair.order() == [1, 2, 3, 4, 5]
+    assert pair.order() == [1, 2, 3, 4]
 
 
-def test_a_call_that_is_made_again_behind_a_sequel_is_not_blamed_for_it(pair):
+def test_only_what_runs_is_blamed_and_only_its_cancel_may_end_the_executor(pair):
     pair.call(after=1)
-    pair.end()
-    pair.again(3)
-    pair.again(4)
-    pair.end()
-    assert (pair.running, pair.suspects) == ([5], {5})
+    core = pair.client.core
+    for running, waiting in ((2, 5), (5, 3)):
+        pair.end()
+        assert pair.running == [running]
+        assert list(may_have_begun(list(core.calls.values()), 1)) == [running]
+        assert not core.recovery.is_needed("e1", core.calls[running].turn)
+        assert core.recovery.is_needed("e1", core.calls[waiting].turn)
 
 
 def test_a_sequel_that_is_made_again_waits_for_its_turn(pair):

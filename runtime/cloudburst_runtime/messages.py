@@ -94,11 +94,6 @@ class Args(Wire):
     refs: list[Ref] = []
     inline: list[Inline] = []
 
-    @property
-    def are_of_sequel(self) -> bool:
-        """Whether their call is to go before others."""
-        return bool(self.inline) and self.inline[-1].sequel
-
 
 class Seen(Wire):
     """One thing that user code asked of its library, and what it was told.

@@ -163,7 +163,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     retried, spared
         How often an attempt failed that counts as a retry, and how often one that had probably not begun.
     turn
-        Grows from one call that is sent to the next, also if it is made again.
+        Grows from one call that is sent to the next, also if it is made again; 0: it has begun out of turn.
     came
         Grows from one task that was handed over to the next.
     ahead
@@ -173,8 +173,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     relays
         MULTIEXEC nodes of the present attempt, and the executors that their tasks have left, in this order:
         late inputs still go to the first, and are sent after the task.
-    depth
-        How many calls lead from one that waited for its turn to this one, if that matters (`sequels`).
+    passes
+        How many calls may go before others, of this one and those that wait for it (`sequels`).
     """
 
     number: int
@@ -218,7 +218,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     arrived: tuple[Result, ...] = ()
     numbers: Mapping[str, Numbers] = _NOTHING
     legs: Legs | None = None
-    depth: int = 0
+    passes: int = 0
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""
@@ -236,6 +236,16 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     def awaits_legs(self) -> bool:
         """Whether its result has come, and waits for legs."""
         return self.legs is not None and self.legs.result is not None
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether the present attempt waits for nothing but its turn."""
+        held, header = self.held, self.header
+        assert held is not None
+        assert header is not None
+        if held.multiexec or len(set(header.schedule)) > 1 or any(n.batching for n in held.lease.plan.nodes):
+            return False
+        return self.level == "lww" and not (self.refs or self.output_key)
 
     @property
     def involved(self) -> list[PeerName]:

@@ -78,22 +78,20 @@ def may_have_begun(had: list[OwnedCall], row_max: int) -> dict[int, None]:
 
     It begins plain calls in the order in which they were sent, and tells of each, or of each row, before it
     begins the next; so it does with those of a DAG that it has for itself. So what killed it is among the
-    first that it has not told of. A DAG, and a call that was made again, runs in no row: if it is the first,
-    it alone has begun. So it is with the first sequel, which may have passed others, but none that was made
-    again, and which no later call passes.
+    first that it has not told of. A DAG, a sequel, and a call that was made again, runs in no row: if it is
+    the first, it alone has begun.
     """
-    begun = [call for call in had if not _is_in_order(call)]
-    in_turn = sorted(filter(_is_in_order, had), key=lambda call: call.turn)
-    begun += islice(filter(is_sequel, in_turn), 1)
-    queue = list(takewhile(lambda call: not is_sequel(call), in_turn[:row_max]))
-    begun += queue[:1]
-    begun += takewhile(lambda call: not (_is_alone(queue[0]) or _is_alone(call)), queue[1:])
-    return {call.number: None for call in begun}
+    begun = {call.number: None for call in had if not _is_in_order(call)}
+    queue = sorted((call for call in had if _is_in_order(call)), key=lambda call: call.turn)
+    row = queue[:1] + list(
+        takewhile(lambda call: not (_is_alone(queue[0]) or _is_alone(call)), queue[1:row_max])
+    )
+    return begun | {call.number: None for call in row}
 
 
 def _is_alone(call: OwnedCall) -> bool:
     """Whether a call runs in no row."""
-    return call.attempt > 0 or (call.held is not None and not call.held.simple)
+    return call.attempt > 0 or is_sequel(call) or (call.held is not None and not call.held.simple)
 
 
 def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
@@ -102,7 +100,7 @@ def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
     They run one by one in the order in which they came there, and so, unless several executors handed calls
     over at a time, in that in which their client heard of it.
     """
-    handed = sorted((call for call in had if call.moved and _is_ready(call)), key=lambda call: call.came)
+    handed = sorted((call for call in had if call.moved and call.is_ready), key=lambda call: call.came)
     return {call.number: None for call in handed[1:]}
 
 
@@ -112,18 +110,8 @@ def _may_be_short(call: OwnedCall) -> bool:
 
 
 def _is_in_order(call: OwnedCall) -> bool:
-    """Whether a call waits for nothing but those that were sent before it, and sequels."""
-    return not call.moved and _is_ready(call)
-
-
-def _is_ready(call: OwnedCall) -> bool:
-    """Whether a call waits for nothing but its turn."""
-    held, header = call.held, call.header
-    assert held is not None
-    assert header is not None
-    if held.multiexec or len(set(header.schedule)) > 1 or any(n.batching for n in held.lease.plan.nodes):
-        return False
-    return call.level == "lww" and not (call.refs or call.output_key)
+    """Whether a call waits for nothing but those that were sent before it."""
+    return not call.moved and call.is_ready
 
 
 class Recovery:
@@ -190,8 +178,7 @@ class Recovery:
         run rather than the one that was sent in this turn (0: than any)."""
         there = (call for call in self._calls.values() if call.needs(name))
         return any(
-            not call.retries or (turn > 0 and (call.turn < turn or is_sequel(call) or not _is_in_order(call)))
-            for call in there
+            not call.retries or (turn > 0 and (call.turn < turn or not _is_in_order(call))) for call in there
         )
 
     def _lost(self, name: PeerName, reason: str, retired: bool, now: Millis) -> Effects:
@@ -333,6 +320,8 @@ class Recovery:
         call = self._calls.get(message.number)
         if call is None or message.attempt != call.attempt:
             return self._unwanted(message)
+        if is_sequel(call) and not message.waits:
+            call.turn = 0
         return [Observed(call.number, message)] if message.done or not message.waits else []
 
     def on_kept(self, message: Kept, now: Millis) -> Effects:

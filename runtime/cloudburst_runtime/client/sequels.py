@@ -1,7 +1,7 @@
 """Which calls that have waited for a result go before others at their executor: *sequels*.
 
-Law: this changes the order of calls and nothing else. A call has a bounded number of sequels, so that those
-which they pass have their turn.
+Law: a call has a bounded number of sequels, so that those which they pass have their turn. An executor tells
+the client before it begins one out of turn, so that it is still known there what runs.
 
 Of ``[process(load(i)) for i in …]`` all loads are queued before the first has ended. In order of arrival,
 all that they give would be in memory at once, and nothing would be done until near the end. To go depth first
@@ -21,27 +21,35 @@ SLOW_MS = 1.0
 LARGE_BYTES = 1 << 17
 """Calls that are quicker and give less have no sequels: they are done sooner side by side, in rows."""
 
-DEPTH_MAX = 16
-"""After so many sequels of sequels, the next call waits for its turn."""
-WIDTH_MAX = 16
-"""A result that more calls wait for begins new work, and is in memory but once."""
+SEQUELS_MAX = 16
+"""So many has a call that waited for its turn, with theirs. A result that more calls wait for begins new
+work, and is in memory but once."""
 
 
 def note(ended: OwnedCall, result: Result, waiting: list[OwnedCall], load: Mapping[PeerName, int]) -> None:
     """A call has given what these wait for; ``load``: how many tasks of their client each executor has."""
-    if len(waiting) > WIDTH_MAX or not (ended.depth or _is_weighty(result)):
+    if not (ended.passes or (_is_weighty(result) and _may_be_passed(ended))):
         return
     if max(load.values(), default=0) < 2:  # there is nothing to pass
         return
-    for call in waiting:
-        if call.args.keys() == {None}:  # else a part of a DAG would go ahead, and wait for the rest
-            call.depth = max(call.depth, ended.depth % (DEPTH_MAX + 1) + 1)
+    left = ended.passes - 1 if ended.passes else SEQUELS_MAX
+    for call in filter(_is_single, waiting):
+        call.passes = max(call.passes, left // len(waiting))
 
 
 def is_sequel(call: OwnedCall) -> bool:
-    """Whether it goes before other calls. One that is made again does not: it may kill its executor, and is
-    to be known then."""
-    return 0 < call.depth <= DEPTH_MAX and not call.attempt
+    """Whether it may go before other calls. One that is made again does not: it may kill its executor."""
+    return call.passes > 0 and not call.attempt
+
+
+def _is_single(call: OwnedCall) -> bool:
+    return call.kind == "function" and call.continuation is None
+
+
+def _may_be_passed(call: OwnedCall) -> bool:
+    """Whether calls like this one lose nothing while they wait: neither the time that they have, nor a retry
+    for each sequel that kills its executor, as those do of which nobody knows whether they have begun."""
+    return call.deadline is None and _is_single(call) and call.is_ready
 
 
 def _is_weighty(result: Result) -> bool:

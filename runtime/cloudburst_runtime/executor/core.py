@@ -152,7 +152,7 @@ class ExecutorCore:
         """Whether it is taking them."""
         self.load = LoadWatch(config, self.tasks)
         self.stealing = Stealing(config, self.tasks, self.load, peers)
-        self.runner = Runner(config, self.load, self.stealing)
+        self.runner = Runner(name, config, self.load, self.stealing)
         self.crowding = Crowding(name)
         self.departures = Departures()
         self.operations = Operations(config, name, clock, self.runner, is_amid)

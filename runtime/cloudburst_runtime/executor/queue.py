@@ -46,7 +46,7 @@ class Queue:
     @property
     def first(self) -> Task:
         """The one that is next."""
-        return (self._begun or (self._lane() if self._sequels else self._fresh))[0]
+        return (self._begun or self._sequels or self._fresh)[0]
 
     @property
     def has_sequels(self) -> bool:
@@ -57,11 +57,6 @@ class Queue:
         """When the one became ready that would be next, if sequels passed nobody."""
         lanes = (self._begun,) if self._begun else (self._sequels, self._fresh)
         return min(tasks[0].ready_at for tasks in lanes if tasks)
-
-    def _lane(self) -> deque[Task]:
-        """Sequels pass no call that is made again: should one kill the executor, that would be blamed."""
-        fresh, sequels = self._fresh, self._sequels
-        return fresh if fresh and fresh[0].id.attempt and fresh[0].ready_at < sequels[0].ready_at else sequels
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
@@ -83,7 +78,7 @@ class Queue:
 
     def popleft(self) -> Task:
         """Take the one that is next."""
-        task = (self._begun or (self._lane() if self._sequels else self._fresh)).popleft()
+        task = (self._begun or self._sequels or self._fresh).popleft()
         self.count -= 1
         if self._cancelled:
             self._pass_cancelled()

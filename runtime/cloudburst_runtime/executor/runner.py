@@ -19,11 +19,12 @@ from typing import Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
+from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import QUICK_MS, Pace
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, Task
-from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import FunctionSpec
 
 Effects = list[Any]
@@ -42,6 +43,8 @@ class Runner:
 
     Parameters
     ----------
+    name
+        The executor's name.
     config
         For ``batch_max``, the number of executors, ``row_max``, ``short_run_ms``, ``row_ms`` and
         ``together_after``.
@@ -62,7 +65,8 @@ class Runner:
         Which functions are quick.
     """
 
-    def __init__(self, config: Config, load: LoadWatch, stealing: Stealing) -> None:
+    def __init__(self, name: PeerName, config: Config, load: LoadWatch, stealing: Stealing) -> None:
+        self._name = name
         self._batch_max = config.batch_max
         self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
@@ -145,9 +149,10 @@ class Runner:
             if member.unused and member.is_race:
                 member.inputs = [member.unused.pop(0)]
         self.running = batch
-        if self.queue.count and not self.is_quick(task):
-            return [Execute(batch), *self._stealing.waits(self, now)]
-        return [Execute(batch)]
+        if not self.queue.count:
+            return [Execute(batch)]
+        effects = [news(task, self._name), Execute(batch)] if task.is_sequel else [Execute(batch)]
+        return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
 
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""

@@ -167,7 +167,9 @@ class Task(msgspec.Struct, eq=False, gc=False):
     @property
     def is_sequel(self) -> bool:
         """Whether it goes before calls that came earlier. A batching function would have no batches then."""
-        return self.args is not None and self.args.are_of_sequel and not (self.id.attempt or self.batching)
+        if self.args is None or not self.args.inline:
+            return False
+        return self.args.inline[-1].sequel and not (self.id.attempt or self.batching)
 
     @property
     def is_batchable(self) -> bool:
