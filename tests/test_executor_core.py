@@ -452,6 +452,15 @@ def test_it_is_asked_whether_a_task_that_waits_long_is_still_wanted(bench):
     assert bench.take(Timer("wanted")) == []
 
 
+def test_a_task_does_not_wait_for_ever_for_a_client_that_died_before_it_came(bench):
+    for client in ("c1", "c2"):  # there is no connection with the second, whose end would tell
+        bench.tell("e2", Trigger(Header(client, 1, 0, JOIN, ["e2", "e3", "e1"]), 0, 2, encode("v"), {}))
+    for _ in range(Config().unanswered_max):
+        assert len(bench.core.tasks) == 2
+        bench.take(Timer("wanted"))
+    assert [task.client for task in bench.core.tasks] == ["c1"]
+
+
 # ---------------------------------------------------------------- cancelling and losses
 
 

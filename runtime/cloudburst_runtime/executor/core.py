@@ -141,6 +141,7 @@ class ExecutorCore:
         can_reach: Callable[[PeerName], bool] = lambda peer: True,
     ) -> None:
         self._can_reach = can_reach
+        self._peers = peers
         self.config = config
         self.name = name
         self.clock = clock
@@ -227,7 +228,7 @@ class ExecutorCore:
             load.MEASURE_TIMER: self.load.on_measure,
             load.IDLE_TIMER: self.load.on_idle,
             catalog.TIMER: self.waiting.on_fetch_timer,
-            waiting.TIMER: self.waiting.on_wanted,
+            waiting.TIMER: self._on_waiting_timer,
             waiting.JOINS_TIMER: self.waiting.on_joins,
             recalls.TIMER: snapshots.recalls.on_timer,
             kept.TIMER: self._on_wanted_timer,
@@ -356,6 +357,10 @@ class ExecutorCore:
     def _on_release(self, message: Release, now: Millis) -> Effects:
         snapshots = self.operations.snapshots
         return [effect for attempt in message.attempts for effect in snapshots.release(attempt)]
+
+    def _on_waiting_timer(self, now: Millis) -> Effects:
+        orphans = self.waiting.orphans(list(self._peers()), self.config.unanswered_max)
+        return self._drop(orphans, now) + self.waiting.on_wanted(now)
 
     def _on_wanted_timer(self, now: Millis) -> Effects:
         """What a client wants that never answers is cancelled, as if it had said so itself."""

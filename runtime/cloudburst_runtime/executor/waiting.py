@@ -7,7 +7,7 @@ has come, and hands it to ``ready`` in the end; or to ``fail``, if what it waits
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from operator import attrgetter
 from typing import Any, TypeAlias
 
@@ -78,6 +78,8 @@ class Waiting:
         self._ready_limited = ready_limited
         self._fail = fail
         self._armed = False
+        self._absent: dict[PeerName, int] = {}
+        """Clients of waiting tasks, and how often in a row there was no connection to ask them by."""
         self._joins: dict[TaskId, None] = {}
         self._behind: dict[Keys, deque[TaskId]] = {}
         """By keys that a task reads, those that want the same: each value comes once, not once for each."""
@@ -220,6 +222,15 @@ class Waiting:
             return []
         self._armed = True
         return [SetTimer(TIMER, now + self._wanted_after)]
+
+    def orphans(self, connected: Container[PeerName], times: int) -> list[Task]:
+        """It is time to ask: the tasks whose clients could not be asked so many times.
+
+        Other executors may bring a task after its client has died, when no connection's end will tell.
+        """
+        tasks = [task for task in self._waiting() if task.id.client not in connected]
+        self._absent = {task.id.client: self._absent.get(task.id.client, 0) + 1 for task in tasks}
+        return [task for task in tasks if self._absent[task.id.client] >= times]
 
     def on_wanted(self, now: Millis) -> Effects:
         """Tell the callers of the tasks that wait."""
