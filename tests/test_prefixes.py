@@ -1,5 +1,7 @@
 """The keys under a prefix are those that a scan finds, and are soon found without one."""
 
+import sys
+
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -36,3 +38,10 @@ def test_who_asks_again_and_again_causes_no_more_scans():
     for _ in range(10 * SCANS_MAX):
         assert prefixes.under("77.") == ["77."]
     assert keys.scans == SCANS_MAX + 1
+
+
+def test_a_store_that_cannot_import_any_more_goes_on_scanning(monkeypatch):
+    monkeypatch.setitem(sys.modules, "sortedcontainers", None)
+    prefixes = Prefixes([f"{number}." for number in range(KEYS_MIN)])
+    for _ in range(2 * SCANS_MAX):
+        assert prefixes.under("77.") == ["77."]

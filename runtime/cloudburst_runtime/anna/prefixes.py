@@ -6,6 +6,7 @@ them: that takes a microsecond or two for each new key from then on.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Collection
 from itertools import takewhile
 from typing import Any
@@ -41,11 +42,13 @@ class Prefixes:
 
     def under(self, prefix: str) -> list[str]:
         """The keys that begin so, in any order."""
+        if self._sorted is None and self._scans >= SCANS_MAX:
+            # Few stores need it, and none is to end because it can open no file, or the package is gone.
+            with contextlib.suppress(ImportError, OSError):
+                from sortedcontainers import SortedList
+
+                self._sorted = SortedList(self._keys)
         if self._sorted is None:
             self._scans += len(self._keys) >= KEYS_MIN
-            if self._scans <= SCANS_MAX:
-                return [key for key in self._keys if key.startswith(prefix)]
-            from sortedcontainers import SortedList  # few stores need it
-
-            self._sorted = SortedList(self._keys)
+            return [key for key in self._keys if key.startswith(prefix)]
         return list(takewhile(lambda key: key.startswith(prefix), self._sorted.irange(prefix)))
