@@ -110,7 +110,7 @@ def _may_be_short(call: OwnedCall) -> bool:
 
 
 def _is_in_order(call: OwnedCall) -> bool:
-    """Whether a call waits for nothing but those that were sent before it."""
+    """Whether a call waits for nothing but those that were sent before it, and sequels."""
     return not call.moved and call.is_ready
 
 

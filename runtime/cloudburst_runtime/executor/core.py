@@ -231,7 +231,7 @@ class ExecutorCore:
             waiting.TIMER: self._on_waiting_timer,
             waiting.JOINS_TIMER: self.waiting.on_joins,
             recalls.TIMER: snapshots.recalls.on_timer,
-            kept.TIMER: self._on_wanted_timer,
+            kept.TIMER: self._on_kept_timer,
             agreement.TIMER: snapshots.claims.on_timer,
             runner.TIMER: self.runner.on_timer,
             stealing.TIMER: lambda now: self.stealing.on_timer(self.runner, now),
@@ -362,7 +362,7 @@ class ExecutorCore:
         orphans = self.waiting.orphans(list(self._peers()), self.config.unanswered_max)
         return self._drop(orphans, now) + self.waiting.on_wanted(now)
 
-    def _on_wanted_timer(self, now: Millis) -> Effects:
+    def _on_kept_timer(self, now: Millis) -> Effects:
         """What a client wants that never answers is cancelled, as if it had said so itself."""
         snapshots = self.operations.snapshots
         unwanted = snapshots.keeping.unwanted()
