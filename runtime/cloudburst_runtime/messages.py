@@ -1735,12 +1735,13 @@ class Retire(Wire, tag=86):
 
 class ExecutorLost(Wire, tag=87):
     """Scheduler → all: this executor is gone. ``retired``: it left with nothing to do. ``heir``: the executor
-    that looks after what it may have left in the store."""
+    that looks after what it may have left in the store. ``running``: as of `Exited`."""
 
     name: PeerName
     reason: str = ""
     retired: bool = False
     heir: PeerName = ""
+    running: tuple[TaskId, ...] = ()
 
 
 class Inherit(Wire, tag=93):
@@ -1782,10 +1783,12 @@ class Kill(Wire, tag=101):
 
 
 class Exited(Wire, tag=102):
-    """Supervisor → node: this executor's process ended, and why."""
+    """Supervisor → node: this executor's process ended, and why. ``running``: the task, row or batch that
+    may have killed it; none if that is not known."""
 
     name: PeerName
     reason: str
+    running: tuple[TaskId, ...] = ()
 
 
 class Stop(Wire, tag=103):

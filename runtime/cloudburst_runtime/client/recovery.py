@@ -1,8 +1,8 @@
 """What is done about calls that get no answer: probes, news of where their tasks are, and further attempts.
 
 Law: a lost message delays a call and nothing more, for a probe finds out what was lost; a lost executor
-costs a retry, or the call. A message about an earlier attempt, or about a call that is not owned any more,
-changes nothing here.
+costs what it was running a retry, or the call; where that is not known, all that it may have been running.
+A message about an earlier attempt, or about a call that is not owned any more, changes nothing here.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ AHEAD_MAX = 1_000
 """Among so many calls the first one of an executor is looked for."""
 
 SPARED_MAX = 50
-"""So often a call that had probably not begun is made again for nothing."""
+"""So often a call that is probably not to blame is made again for nothing."""
 
 LOST_TIMER = "lost:"
 """And the name of the executor."""
@@ -161,17 +161,14 @@ class Recovery:
     def on_lost_timer(self, key: str, now: Millis) -> Effects:
         """The scheduler has had time to speak; a task may have been on its way to one that had left."""
         name = key.removeprefix(LOST_TIMER)
-        told = self._told.get(name)
-        if told is not None:
-            return self._lost(name, told.reason, told.retired, now)
-        return self._lost(name, "its connection ended", False, now)
+        return self._lost(self._told.get(name) or ExecutorLost(name, "its connection ended"), now)
 
     def on_executor_lost(self, message: ExecutorLost, now: Millis) -> Effects:
         """The scheduler says that an executor is gone."""
         self._told[message.name] = message
         if len(self._told) > TOLD_MAX:
             del self._told[next(iter(self._told))]
-        return self._lost(message.name, message.reason, message.retired, now)
+        return self._lost(message, now)
 
     def is_needed(self, name: PeerName, turn: int) -> bool:
         """Whether the loss of this executor would cost a call: one that may not be made again, or that it may
@@ -181,26 +178,33 @@ class Recovery:
             not call.retries or (turn > 0 and (call.turn < turn or not _is_in_order(call))) for call in there
         )
 
-    def _lost(self, name: PeerName, reason: str, retired: bool, now: Millis) -> Effects:
+    def _lost(self, word: ExecutorLost, now: Millis) -> Effects:
+        name = word.name
         self._dispatcher.silence.forget(name)
         self._leases.lose_executor(name)
         effects: Effects = []
         lost = [call for call in self._calls.values() if call.needs(name)]
         had = [call for call in lost if call.header is not None and name in call.header.schedule]
-        row_max = self._row_max if any(map(_may_be_short, had)) else 1
-        begun = may_have_begun(had, row_max)  # of others, it only sent inputs on
-        waited = probably_waited(had)
+        suspects, doubtful = self._blame(had, word)  # of others, it only sent inputs on
         for call in lost:
             if call.number not in self._calls:
                 continue
-            if call.number in waited:
+            if call.number in doubtful:
                 spared = may_be_spared(call)
                 call.spared += spared
             else:  # however often: each loss is put down to another call, so there is an end to them
-                spared = call.number not in begun and bool(call.retries or call.retried)
-            why = f"executor {name} was lost ({reason})"
-            effects += self._try_again(call, why, retired or spared, now)
+                spared = call.number not in suspects and bool(call.retries or call.retried)
+            why = f"executor {name} was lost ({word.reason})"
+            effects += self._try_again(call, why, word.retired or spared, now)
         return effects
+
+    def _blame(self, had: list[OwnedCall], word: ExecutorLost) -> tuple[dict[int, None], dict[int, None]]:
+        """Which of its calls may have killed an executor, and which of these probably did not, by number."""
+        running = {task.number for task in word.running if task.client == self._name}
+        if caught := {call.number: None for call in had if call.number in running}:
+            return caught, {}
+        begun = may_have_begun(had, self._row_max if any(map(_may_be_short, had)) else 1)
+        return begun, begun if word.running else probably_waited(had)
 
     def _try_again(self, call: OwnedCall, why: str, free: bool, now: Millis) -> Effects:
         """Run the call as another attempt, or give up. ``free``: this one does not count as a retry."""

@@ -60,6 +60,11 @@ def describe(status: int) -> str:
     return f"exited with status {code}"
 
 
+def is_own_failure(status: int) -> bool:
+    """Whether the runtime's code has ended a child, as for a message that there was no memory for."""
+    return os.waitstatus_to_exitcode(status) in (EXIT_ERROR, EXIT_MEMORY)
+
+
 def become_child(mortal: bool) -> None:
     """Begin as a child: a session of its own, so that no interrupt meant for the notebook arrives.
 

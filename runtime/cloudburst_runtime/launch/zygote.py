@@ -39,6 +39,7 @@ from cloudburst_runtime.launch.children import (
     become_child,
     describe,
     end_adopted,
+    is_own_failure,
     kill_group,
     run_child,
 )
@@ -47,6 +48,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
 from cloudburst_runtime.shell.node import run_node
+from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
 
@@ -98,6 +100,7 @@ class Supervisor:
         self.children: dict[int, str] = {}
         self.pids: dict[str, int] = {}
         self.reasons: dict[str, str] = {}
+        self.slates: dict[str, Slate] = {}
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
         self.wakeup_r, self.wakeup_w = os.pipe()
         os.set_blocking(self.wakeup_w, False)
@@ -242,6 +245,8 @@ class Supervisor:
 
     def _spawn(self, message: Spawn) -> None:
         name = message.name
+        if not is_store(name):
+            self.slates[name] = Slate()
         pid = self._fork(name)
         if pid:
             return
@@ -271,7 +276,7 @@ class Supervisor:
         if self.config.executor_memory_bytes:
             limit = self.config.executor_memory_bytes
             resource.setrlimit(getattr(resource, "RLIMIT_DATA", resource.RLIMIT_AS), (limit, limit))
-        ExecutorProcess(self.directory, name, self.config).run()
+        ExecutorProcess(self.directory, name, self.config, self.slates[name]).run()
 
     def _reap(self) -> None:
         """Report the children that have ended, and end what they left running."""
@@ -294,7 +299,9 @@ class Supervisor:
                 os.unlink(os.path.join(self.directory, name))
             if name != NODE:
                 reason = self.reasons.pop(name, "") or describe(status)
-                self.hub.send(NODE, Exited(name, reason))
+                slate = self.slates.pop(name, None)
+                running = () if slate is None or is_own_failure(status) else slate.read()
+                self.hub.send(NODE, Exited(name, reason, running))
 
     def _end_executor(self, name: str, reason: str) -> None:
         """Kill it, unless it ends by itself: the node notices that by its socket, and only we learn why."""

@@ -28,7 +28,7 @@ from cloudburst_runtime.anna.durable import dag_place, function_place
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.errors import CloudburstError, NoResources
-from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
     Backlog,
     DagSpec,
@@ -90,9 +90,10 @@ RETIRED = "retired"
 
 
 class _Gone(msgspec.Struct):
-    """Why an executor is gone, how often that was told again, and whether somebody was named its heir."""
+    """Why an executor is gone and amid what, how often that was told again, and whether it has an heir."""
 
     reason: str
+    running: tuple[TaskId, ...]
     times: int = 0
     has_heir: bool = False
 
@@ -154,7 +155,7 @@ class SchedulerCore:
         if isinstance(event, Timer):
             return self._timer(event.key, now)
         if isinstance(event, Exited):
-            return self._executor_gone(event.name, event.reason, now)
+            return self._executor_gone(event.name, event.reason, now, event.running)
         if isinstance(event, Unwritten):
             return self._unwritten(event, now)
         if event.peer in self.pool.executors:
@@ -391,7 +392,9 @@ class SchedulerCore:
         again = SetTimer(f"retire {name}", now + 10 * self.config.resend_ms)
         return [Send(name, Retire()), again] if told else [again]
 
-    def _executor_gone(self, name: PeerName, reason: str, now: Millis) -> list[Effect]:
+    def _executor_gone(
+        self, name: PeerName, reason: str, now: Millis, running: tuple[TaskId, ...] = ()
+    ) -> list[Effect]:
         executor = self.pool.executors.get(name)
         if executor is None:
             return []
@@ -402,7 +405,7 @@ class SchedulerCore:
         self.broker.forget(name)
         effects = self.leases.forget(name) + self.pool.remove(name, reason, now)
         if executor.seen:
-            self._retell[name] = _Gone(reason)
+            self._retell[name] = _Gone(reason, running)
             effects += self._tell(name, self._retell[name])
             effects.append(SetTimer("retell", now + self.config.resend_ms))
         return effects + self.grants.refresh(now)
@@ -411,7 +414,7 @@ class SchedulerCore:
         """Tell all; one executor, once, that it is the heir."""
         heir = "" if gone.has_heir else next((executor.name for executor in self.pool.ready()), "")
         gone.has_heir = gone.has_heir or bool(heir)
-        message = ExecutorLost(name, gone.reason, gone.reason == RETIRED, heir)
+        message = ExecutorLost(name, gone.reason, gone.reason == RETIRED, heir, gone.running)
         return [Send(peer, message) for peer in [*self.clients, *self.pool.listening()]]
 
     def _tell_again(self, now: Millis) -> list[Effect]:

@@ -5,14 +5,15 @@ from __future__ import annotations
 from typing import NamedTuple, TypeAlias
 
 from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, SetTimer, Timer, Unwritten
-from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.ids import PeerName, TaskId
 
 
 class Exited(NamedTuple):
-    """The supervisor saw the process of executor ``name`` end, and why."""
+    """The supervisor saw the process of executor ``name`` end, why, and what it was running."""
 
     name: PeerName
     reason: str
+    running: tuple[TaskId, ...] = ()
 
 
 class Spawn(NamedTuple):

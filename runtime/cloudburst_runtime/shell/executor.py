@@ -66,6 +66,7 @@ from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
+from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
 from cloudburst_runtime.values import Value
@@ -111,9 +112,12 @@ class ExecutorProcess:
         This executor's peer name.
     config
         The runtime's configuration.
+    slate
+        Where it notes what runs.
     """
 
-    def __init__(self, directory: str, name: str, config: Config) -> None:
+    def __init__(self, directory: str, name: str, config: Config, slate: Slate) -> None:
+        self._slate = slate
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
@@ -205,16 +209,18 @@ class ExecutorProcess:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
                     self._rest(now_ms())
             self._run_next(todo.popleft())
+            self._slate.wipe()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
             if HOLDING.ended:
                 HOLDING.settle()
 
     def _run_next(self, tasks: list[Task]) -> None:
-        if len(tasks) > 1 and not tasks[0].batching:
+        task = tasks[0]
+        self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [task.id])
+        if len(tasks) > 1 and not task.batching:
             self._run_row(tasks)
             return
-        task = tasks[0]
         if task.function is not None and task.function.name in self._quick:
             outcomes = self.sandbox.run(tasks)
         else:

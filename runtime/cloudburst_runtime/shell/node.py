@@ -54,7 +54,7 @@ class _Supervised:
         if type(event) is Received and event.peer == SUPERVISOR:
             message = event.message
             assert isinstance(message, messages.Exited)
-            return self.core.handle(Exited(message.name, message.reason), now)
+            return self.core.handle(Exited(message.name, message.reason, message.running), now)
         if type(event) is PeerLost:
             if event.peer == SUPERVISOR:
                 self._clear_up()

@@ -19,7 +19,7 @@ from typing import Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received
-from cloudburst_runtime.ids import NODE, Millis, PeerName, is_client, is_store
+from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId, is_client, is_store
 from cloudburst_runtime.messages import Hello, Message, Result
 from cloudburst_runtime.scheduler.events import Exited
 from cloudburst_runtime.sim.abroad import Applicant, FarProcess, Host
@@ -229,7 +229,9 @@ class World:
             del self._links[peer][name]
             self.at(self.network.last(name, peer, self.now), self._lost, self.processes[peer], name)
         self._links[name].clear()
-        if isinstance(process, ExecutorProcess | StoreProcess):
+        if isinstance(process, ExecutorProcess):
+            self._exited(name, reason, tuple(task.id for task in process.core.running))
+        if isinstance(process, StoreProcess):
             self._exited(name, reason)
         if isinstance(process, FarProcess):
             process.part()
@@ -248,8 +250,8 @@ class World:
         self.buffers = Buffers(self.random(f"buffers/{self.lives}"))
         self.lives += 1
 
-    def _exited(self, name: PeerName, reason: str) -> None:
-        self.after(self._luck.uniform(0.2, 40.0), self.node().take, Exited(name, reason))
+    def _exited(self, name: PeerName, reason: str, running: tuple[TaskId, ...] = ()) -> None:
+        self.after(self._luck.uniform(0.2, 40.0), self.node().take, Exited(name, reason, running))
 
     # ------------------------------------------------------------ wires
 

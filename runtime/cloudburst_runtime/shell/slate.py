@@ -1,0 +1,62 @@
+"""What an executor is running, written where the supervisor can read it once the executor is dead.
+
+Law: a slate names tasks from before their user code begins until their outcomes are sent, and else none,
+at whatever moment the process is killed.
+
+A message for each task that begins would cost a system call, and wake somebody.
+"""
+
+from __future__ import annotations
+
+import mmap
+
+import msgspec
+
+from cloudburst_runtime.ids import TaskId
+
+BYTES = 1 << 16
+"""Enough for some thousand tasks; only pages that are written to take memory."""
+
+_LENGTH_BYTES = 8
+
+_pack = msgspec.msgpack.Encoder().encode
+
+
+class Slate:
+    """Memory that a process shares with those that it forks afterwards.
+
+    Examples
+    --------
+    >>> slate = Slate()
+    >>> slate.write([TaskId("c1", 7, 0, 2)])
+    >>> slate.read()
+    (TaskId(client='c1', number=7, attempt=0, node=2),)
+    >>> slate.wipe()
+    >>> slate.read()
+    ()
+    """
+
+    def __init__(self) -> None:
+        self._memory = mmap.mmap(-1, BYTES)
+        self._length = memoryview(self._memory).cast("Q")
+
+    def write(self, tasks: list[TaskId]) -> None:
+        """These begin. The slate is to be clean, and stays so if they are too many."""
+        data = _pack(tasks)
+        end = _LENGTH_BYTES + len(data)
+        if end <= BYTES:
+            self._memory[_LENGTH_BYTES:end] = data
+            self._length[0] = end
+
+    def wipe(self) -> None:
+        """They have ended."""
+        self._length[0] = 0
+
+    def read(self) -> tuple[TaskId, ...]:
+        """What it names."""
+        try:
+            return msgspec.msgpack.decode(
+                self._memory[_LENGTH_BYTES : self._length[0]], type=tuple[TaskId, ...]
+            )
+        except (msgspec.DecodeError, UnicodeError):  # it is clean, or what crashed has scribbled on it
+            return ()

@@ -1,0 +1,93 @@
+"""A lost executor costs a retry to what it was running, and to nothing that waited there."""
+
+import os
+import time
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_runtime.client.recovery import SPARED_MAX
+from cloudburst_runtime.ids import NODE, TaskId
+from cloudburst_runtime.messages import ExecutorLost
+from cloudburst_runtime.shell.slate import BYTES, Slate
+from tests.test_client_core import Bench
+
+
+def three_in_no_order(**options):
+    """Calls at e1, of which the client cannot tell which begins first."""
+    bench = Bench()
+    bench.running(1, level="sk", **options)
+    for number in (2, 3):
+        bench.submit(number, level="sk", **options)
+    return bench
+
+
+def charged(bench, *running):
+    bench.tell(NODE, ExecutorLost("e1", "killed", running=running))
+    return [call.number for call in bench.core.calls.values() if call.retried]
+
+
+@pytest.mark.parametrize(
+    ("running", "expected"),
+    [
+        ([("c1", 2)], [2]),
+        ([("c1", 1), ("c2", 2), ("c1", 3)], [1, 3]),
+        ([("c2", 2)], []),
+        ([("c1", 99)], []),
+        ([], [1, 2, 3]),
+    ],
+    ids=["one", "a batch", "another client's", "one that was cancelled", "not known"],
+)
+def test_who_loses_a_retry(running, expected):
+    bench = three_in_no_order()
+    assert charged(bench, *(TaskId(*call, 0, 0) for call in running)) == expected
+    assert [call.attempt for call in bench.core.calls.values()] == [1, 1, 1]
+
+
+@pytest.mark.parametrize(("client", "expected"), [("c1", [2]), ("c2", [1])])
+def test_a_call_is_spared_without_end_only_while_another_is_seen_to_pay(client, expected):
+    bench = three_in_no_order()
+    bench.core.calls[1].spared = SPARED_MAX
+    assert charged(bench, TaskId(client, 2, 0, 0)) == expected
+
+
+def test_a_call_without_retries_is_never_made_again():
+    bench = three_in_no_order(retries=0)
+    charged(bench, TaskId("c1", 2, 0, 0))
+    assert not bench.core.calls
+
+
+def test_a_slate_names_all_or_nothing():
+    slate = Slate()
+    slate.write([TaskId("c1", number, 0, 0) for number in range(BYTES)])
+    assert slate.read() == ()
+
+
+@pytest.mark.parametrize("kind", ["reference", "level", "branches"])
+def test_calls_that_kill_take_no_others_with_them(kind):
+    fatal = (3, 4, 11, 20)
+    with cb.up(executors=(4, 4), policy="round-robin"):
+
+        @cb.function
+        def work(i):
+            time.sleep(0.003)
+            return os._exit(1) if i in fatal else i
+
+        numbers = range(40)
+        if kind == "reference":
+            for i in numbers:
+                cb.put(f"k{i}", i)
+            futures = [work(cb.ref(f"k{i}")) for i in numbers]
+        elif kind == "branches":
+            first, beside, last = (cb.function(lambda *given: given[0], name=name) for name in "abc")
+            dag = cb.dag("diamond", first >> [work, beside] >> last)
+            futures = [dag(i) for i in numbers]
+        else:
+            with cb.session("dsc"):
+                futures = [work(i) for i in numbers]
+        for i, future in enumerate(futures):
+            if i in fatal:
+                with pytest.raises(cb.errors.ExecutorLost):
+                    future.get(timeout=60)
+            else:
+                assert future.get(timeout=60) == i
