@@ -64,7 +64,9 @@ def _pack_future(
         future._subscribe(partial(_arrive, call))
     else:
         assert result.value is not None
-        packed.inline.append(Inline(slot, result.value))
+        shell = client._shell
+        value = result.value if shell.loop.amid() else shell.passed_on(result.value)
+        packed.inline.append(Inline(slot, value))
 
 
 def plain_arguments(

@@ -33,6 +33,7 @@ from cloudburst_runtime.shell.client import ClientShell
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.threads import queue_for_threading
 from cloudburst_runtime.shell.ticket import Ticket
+from cloudburst_runtime.values import Value
 
 if TYPE_CHECKING:
     from cloudburst_nb.client import Client
@@ -281,6 +282,10 @@ class WatchedShell:
         for call, future in zip(calls, futures, strict=True):
             self._watch(call, future)
         self._shell.submit_all(calls, futures)
+
+    def passed_on(self, result: Value) -> Value:
+        """As it is: what is recorded is not to depend on how many calls were under way."""
+        return result
 
     def _watch(self, call: OwnedCall, future: CloudburstFuture) -> None:
         self._shell.check()

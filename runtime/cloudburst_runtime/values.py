@@ -162,6 +162,18 @@ def _long(pieces: list[Any], buffers: list[memoryview]) -> Value:
     return Value(streams.stream(len(pieces), len(buffers)), [memoryview(piece) for piece in pieces] + buffers)
 
 
+def in_buffers(value: Value) -> Value:
+    """The same value, which is not in shared memory, with its pickle among its buffers.
+
+    Examples
+    --------
+    >>> value = in_buffers(encode("text"))
+    >>> decode(value), len(value.buffers), in_buffers(value) is value
+    ('text', 1, True)
+    """
+    return value if streams.pieces_in(value.data) else _long([value.data], value.buffers)
+
+
 def encode_numbers(args: tuple[Any, ...]) -> Value:
     """``encode((args, {}))`` in half the time, if all of them are `NUMBERS`.
 

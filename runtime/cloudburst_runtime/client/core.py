@@ -78,7 +78,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.trails import legs_of, nodes_of, steps_of, trail_of
 from cloudburst_runtime.unanswered import at_rest
-from cloudburst_runtime.values import is_lost
+from cloudburst_runtime.values import Value, is_lost
 from cloudburst_runtime.vectors import Vector, joined
 
 Effects = list[Any]
@@ -105,6 +105,8 @@ class ClientCore:
         Whether something is just under way to or from a peer.
     shortage
         What to tell the user if this process can open no file now; else nothing.
+    passed_on
+        What a call has given, in the form in which another is to get it.
     """
 
     def __init__(
@@ -117,7 +119,9 @@ class ClientCore:
         has_read: Callable[[PeerName], bool | None] = lambda peer: True,
         is_amid: Callable[[PeerName], bool] = at_rest,
         shortage: Callable[[], str] = lambda: "",
+        passed_on: Callable[[Value], Value] = lambda value: value,
     ) -> None:
+        self._passed_on = passed_on
         self._shortage = shortage
         self.config = config
         self._address = address
@@ -446,8 +450,9 @@ class ClientCore:
             if call.number not in self.calls:
                 continue
             assert result.value is not None
+            value = result.value if call.record else self._passed_on(result.value)  # records are compared
             for args, slot in call.depends.pop(result.number):
-                args.inline.append(Inline(slot, result.value, sequels.is_sequel(call)))
+                args.inline.append(Inline(slot, value, sequels.is_sequel(call)))
             if not call.depends and call.plan is not None:  # else its lease is on the way
                 effects += self._place(call, now)
         return effects

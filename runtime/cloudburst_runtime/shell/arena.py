@@ -17,7 +17,6 @@ import fcntl
 import mmap
 import os
 import time
-import weakref
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from functools import partial
@@ -32,10 +31,14 @@ from cloudburst_runtime.shell.backing import Backing, mapped
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
+from cloudburst_runtime.shell.repeats import Repeats
 from cloudburst_runtime.values import Value
 
 TRAVELLING_BYTES_MIN = 1 << 17
 """What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
+
+REPEATED_BYTES_MIN, REPEATS_MIN = 1 << 14, 4
+"""Unless so many calls that wait together get it: each of their messages would have a copy."""
 
 RECLAIM_SECONDS = 1.0
 """How often a full arena looks for memory in the others."""
@@ -46,12 +49,6 @@ SPARE_SECONDS = 0.05
 USED_COPIES = 2
 """So often a value must fit into what is left: who uses it has one of his own, and so has the store while it
 writes it to disk."""
-
-SAME_BYTES_MIN = 1 << 21
-"""What is smaller is written again rather than compared."""
-LATELY_MAX = 8
-COMPARED_BYTES = 1 << 16
-"""Compared at a stretch: for so little the C library asks the system for no memory."""
 
 Section = Callable[[], AbstractContextManager[object]]
 
@@ -112,8 +109,7 @@ class Arena:
         self._reclaimed_at = 0.0
         self._spare = 0
         self._spare_until = 0.0
-        self._lately: dict[tuple[int, ...], weakref.ref[Shared]] = {}
-        """By the lengths of its buffers: what a call got or gave last, as long as somebody here holds it."""
+        self._repeats = Repeats()
 
     def moved(self, lattice: AnyLattice, soon: Callable[[], None] = lambda: None) -> AnyLattice:
         """The same element without a view of the writer's memory: in shared memory, if it is a large
@@ -133,16 +129,23 @@ class Arena:
     def _moved(self, value: Value, soon: Callable[[], None]) -> Value:
         return self._written(value, soon, SHARED_BYTES_MIN) or copied(value)
 
-    def shared(self, value: Value, soon: Callable[[], None] = lambda: None) -> Value | None:
+    def shared(
+        self, value: Value, soon: Callable[[], None] = lambda: None, crowded: bool = False
+    ) -> Value | None:
         """The same value, which a call is to get or has given, with its buffers in shared memory; None if
-        they are small, or there is no room."""
-        shared = self._same(value.buffers)
+        they are small, or there is no room. ``crowded``: many calls wait, and may have got it, too."""
+        size = sum(map(len, value.buffers))
+        if size < (REPEATED_BYTES_MIN if crowded else TRAVELLING_BYTES_MIN) or not self._usable:
+            return None
+        with self._section():
+            seen = self._repeats.like(value.buffers)
+        shared = seen.find(value.buffers)
         if shared is not None:
             soon()
             return Value(value.data, [], shared)
-        written = self._written(value, soon, TRAVELLING_BYTES_MIN)
-        if written is not None:
-            self._remember(written.shared)
+        written = self._written(value, soon, TRAVELLING_BYTES_MIN if seen.times < REPEATS_MIN else 0)
+        if written is not None and written.shared is not None:
+            seen.written(written.shared)
         return written
 
     def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
@@ -162,24 +165,6 @@ class Arena:
     def disown(self) -> None:
         """In a forked child: the arena is the parent's."""
         self._usable = False
-
-    # ------------------------------------------------------------ what is here already
-
-    def _same(self, buffers: list[memoryview]) -> Shared | None:
-        """What a call got last with buffers of these lengths, if they are the same still."""
-        found = self._lately.get(tuple(buffer.nbytes for buffer in buffers)) if self._lately else None
-        shared = None if found is None else found()
-        if shared is None or shared.held is None or not self._usable:
-            return None
-        return shared if all(map(_are_equal, buffers, shared.views())) else None
-
-    def _remember(self, shared: Shared | None) -> None:
-        if shared is not None and sum(shared.lengths) >= SAME_BYTES_MIN:
-            with self._section():
-                self._lately.pop(tuple(shared.lengths), None)
-                self._lately[tuple(shared.lengths)] = weakref.ref(shared)
-                if len(self._lately) > LATELY_MAX:
-                    del self._lately[next(iter(self._lately))]
 
     # ------------------------------------------------------------ writing
 
@@ -316,14 +301,6 @@ def copied(value: Value) -> Value:
     """
     check(value.nbytes)
     return value.copied()
-
-
-def _are_equal(one: memoryview, other: memoryview) -> bool:
-    """Whether two buffers of one length have the same bytes. (Memoryviews compare these one by one.)"""
-    return all(
-        bytes(one[at : at + COMPARED_BYTES]) == bytes(other[at : at + COMPARED_BYTES])
-        for at in range(0, one.nbytes, COMPARED_BYTES)
-    )
 
 
 def reclaim(arena: str, segments: list[int] | None = None) -> list[int]:

@@ -49,7 +49,7 @@ from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding
-from cloudburst_runtime.shell.arena import Arena, copied
+from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
 from cloudburst_runtime.shell.clock import hybrid_clock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.interrupts import Interrupts
@@ -59,7 +59,7 @@ from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import reach
 from cloudburst_runtime.shell.ticket import Ticket
-from cloudburst_runtime.values import Value
+from cloudburst_runtime.values import Value, in_buffers
 from cloudburst_runtime.wire import check_readable
 
 if TYPE_CHECKING:
@@ -68,6 +68,9 @@ if TYPE_CHECKING:
 
 LOOK_MS = 5.0
 """How often a thread that submits call after call looks for results."""
+CROWD_MIN = 4
+"""With so many calls under way, it is worth finding out whether they get the same."""
+
 POLL_MS = 0.05
 """How often one does that asks again and again whether calls are done."""
 TURN_MS = 1.0
@@ -139,7 +142,9 @@ class ClientShell:
             importlib.import_module("cloudburst_runtime.anna.ring")
         self.hub.tells_unreached = True
         uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid, descriptors.shortage)
-        self.core = ClientCore(config, self.name, hybrid_clock(), uniform, self.address, *known)
+        self.core = ClientCore(
+            config, self.name, hybrid_clock(), uniform, self.address, *known, self.passed_on
+        )
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,
             Answered: self._answer,
@@ -206,7 +211,14 @@ class ClientShell:
 
     def settled(self, value: Value) -> Value:
         """The same value, whatever its owner does to his arrays from now on; or a MemoryError."""
-        return (None if self.loop.amid() else self.arena.shared(value)) or copied(value)
+        crowded = len(self._sinks) >= CROWD_MIN
+        return (None if self.loop.amid() else self.arena.shared(value, crowded=crowded)) or copied(value)
+
+    def passed_on(self, result: Value) -> Value:
+        """What a call has given, as another is to get it: in shared memory, if many that wait do."""
+        if len(self._sinks) < CROWD_MIN or result.shared is not None or result.nbytes < REPEATED_BYTES_MIN:
+            return result
+        return self.arena.shared(in_buffers(result), crowded=True) or result
 
     def submit(self, call: OwnedCall, sink: Sink) -> None:
         """Start a call; ``sink`` gets its outcome."""

@@ -1,0 +1,82 @@
+"""Values that many calls get: each lies in shared memory once, however many of these calls wait.
+
+Law: what is found has the very same bytes, for its owner may have changed an array between two calls; and
+nothing is held by being known here.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections import OrderedDict
+
+from cloudburst_runtime.shared import Shared
+
+KNOWN_MAX = 1_024
+"""So many values are remembered: a call may get hundreds of parts, and the next one the same."""
+
+SAMPLES = 32
+"""So many bytes of each buffer tell most values apart."""
+
+COMPARED_BYTES = 1 << 16
+"""Compared at a stretch: for so little the C library asks the system for no memory."""
+
+
+class Seen:
+    """What is known of values that look alike.
+
+    Attributes
+    ----------
+    times
+        How many there were since one was written.
+    """
+
+    __slots__ = ("_written", "times")
+
+    def __init__(self) -> None:
+        self.times = 0
+        self._written: weakref.ref[Shared] | None = None
+
+    def find(self, buffers: list[memoryview]) -> Shared | None:
+        """Where these buffers lie, if they were written last, and somebody still holds them."""
+        shared = None if self._written is None else self._written()
+        if shared is None or shared.held is None:
+            self.times += 1
+            return None
+        is_alike = shared.lengths == list(map(len, buffers))
+        return shared if is_alike and all(map(_are_equal, buffers, shared.views())) else None
+
+    def written(self, shared: Shared) -> None:
+        """One of them lies there now."""
+        self.times, self._written = 0, weakref.ref(shared)
+
+
+class Repeats:
+    """The values that calls got or gave lately; it is not thread-safe.
+
+    Examples
+    --------
+    >>> repeats = Repeats()
+    >>> first, other, again = (repeats.like([memoryview(data)]) for data in (b"ab", b"ac", b"ab"))
+    >>> first is other, first is again
+    (False, True)
+    """
+
+    def __init__(self) -> None:
+        self._known: OrderedDict[int, Seen] = OrderedDict()
+
+    def like(self, buffers: list[memoryview]) -> Seen:
+        """Those that look as these buffers do."""
+        # an odd stride meets each byte of a number in turn
+        look = hash(tuple([(len(each), bytes(each[:: len(each) // SAMPLES | 1])) for each in buffers]))
+        seen = self._known[look] = self._known.pop(look, Seen())
+        if len(self._known) > KNOWN_MAX:
+            self._known.popitem(last=False)
+        return seen
+
+
+def _are_equal(one: memoryview, other: memoryview) -> bool:
+    """Whether two buffers of one length have the same bytes. (Memoryviews compare these one by one.)"""
+    return all(
+        bytes(one[at : at + COMPARED_BYTES]).startswith(other[at : at + COMPARED_BYTES])
+        for at in range(0, one.nbytes, COMPARED_BYTES)
+    )

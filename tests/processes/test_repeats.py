@@ -1,0 +1,87 @@
+"""What many waiting calls get takes its memory once, and each of them gets what it was given."""
+
+import contextlib
+import os
+import time
+
+import numpy as np
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_runtime.shell.arena import REPEATS_MIN
+from cloudburst_runtime.shell.client import CROWD_MIN
+
+CALLS = 60
+COPIES_MAX = CROWD_MIN + REPEATS_MIN
+
+
+@pytest.fixture(scope="module")
+def alone():
+    with cb.up(executors=(1, 1)) as client:
+        yield client
+
+
+@pytest.fixture
+def gate(tmp_path):
+    yield tmp_path / "open"
+    (tmp_path / "open").touch()
+
+
+@pytest.fixture
+def echo(alone):
+    @alone.function
+    def echo(gate, value, other=None):
+        while not os.path.exists(gate):
+            time.sleep(0.005)
+        if isinstance(value, np.ndarray):
+            value += 1
+        return value
+
+    return echo
+
+
+def copies(client):
+    """How many there are of the largest argument of the calls under way."""
+    with client._shell.loop.lock:
+        given = [call.args[None] for call in client._shell.core.calls.values()]
+        values = [args.inline[0].value if args.inline else args.value for args in given]
+    return len({id(value.shared) if value.shared else -at for at, value in enumerate(values)})
+
+
+@pytest.mark.parametrize("size", [2_500, 50_000])
+def test_arrays_that_take_turns_are_there_once_each(alone, echo, gate, size):
+    arrays = [np.random.default_rng(seed).random(size) for seed in range(2)]
+    futures = [echo(gate, arrays[i % 2], i) for i in range(CALLS)]
+    futures[-1].done()
+    assert 2 <= copies(alone) <= 2 * COPIES_MAX
+    gate.touch()
+    for i, result in enumerate(cb.gather(futures, timeout=60)):
+        assert (result == arrays[i % 2] + 1).all()
+
+
+@pytest.mark.parametrize("size", [20_000, 400_000])
+def test_a_change_of_one_byte_between_two_calls_is_seen(echo, gate, size):
+    array, futures = np.zeros(size, np.uint8), []
+    for i in range(CALLS):
+        array[-2] = i // 20
+        futures.append(echo(gate, array))
+    gate.touch()
+    assert [result[-2] for result in cb.gather(futures, timeout=60)] == [i // 20 + 1 for i in range(CALLS)]
+
+
+@pytest.mark.parametrize("is_done", [False, True])
+@pytest.mark.parametrize("is_recorded", [False, True])
+def test_the_result_of_a_future_is_there_once_unless_it_is_recorded(
+    alone, echo, gate, tmp_path, is_done, is_recorded
+):
+    with cb.record(tmp_path / "record") if is_recorded else contextlib.nullcontext():
+        first = echo(tmp_path / "first", ["x" * 30_000, np.arange(1_000)])
+        futures = [] if is_done else [echo(gate, first) for _ in range(CALLS)]
+        (tmp_path / "first").touch()
+        first.get(timeout=60)
+        futures = futures or [echo(gate, first) for _ in range(CALLS)]
+        found = copies(alone)
+        gate.touch()
+    assert found == CALLS if is_recorded else found <= COPIES_MAX
+    for text, array in cb.gather(futures, timeout=60):
+        assert (text, array.tolist()) == ("x" * 30_000, list(range(1_000)))
