@@ -102,13 +102,15 @@ def test_long_chains_starve_nobody(pair):
     assert 3 < pair.order().index(4) <= 3 + SEQUELS_MAX
 
 
-@pytest.mark.parametrize("options", [{"timeout": 60.0}, {"level": "sk"}])
-def test_calls_that_would_lose_time_or_retries_are_not_passed(options):
+@pytest.mark.parametrize(
+    ("options", "order"), [({"timeout": 60.0}, [1, 2, 3, 4]), ({"level": "sk"}, [1, 2, 4, 3])]
+)
+def test_calls_are_passed_unless_their_time_runs(options, order):
     pair = Pair(**options)
     pair.call()
     pair.call()
     pair.call(after=1)
-    assert pair.order() == [1, 2, 3, 4]
+    assert pair.order() == order
 
 
 def test_only_what_runs_is_blamed_and_only_its_cancel_may_end_the_executor(pair):
@@ -160,11 +162,12 @@ def test_the_client_knows_what_may_be_running(steps):
         assert set(pair.running) <= pair.suspects
 
 
-def test_a_pipeline_of_futures_goes_depth_first_and_outlives_a_call_that_kills():
+@pytest.mark.parametrize("kind", ["plain", "reference", "dag"])
+def test_a_pipeline_of_futures_goes_depth_first_and_outlives_a_call_that_kills(kind):
     with cb.up(executors=(1, 1)):
 
         @cb.function
-        def load(i):
+        def load(i, table):
             time.sleep(0.01)
             return i, time.monotonic()
 
@@ -172,8 +175,12 @@ def test_a_pipeline_of_futures_goes_depth_first_and_outlives_a_call_that_kills()
         def process(loaded):
             return os._exit(1) if loaded[0] == 90 else (loaded[1], time.monotonic())
 
-        process(load(0)).get(timeout=60)
-        futures = [process(load(i)) for i in range(100)]
+        cb.put("table", 1)
+        table = cb.ref("table") if kind == "reference" else 1
+        if kind == "dag":
+            load = cb.dag("loading", load >> cb.function(lambda *loaded: loaded, name="check"))
+        process(load(0, table)).get(timeout=60)
+        futures = [process(load(i, table)) for i in range(100)]
         with pytest.raises(cb.errors.ExecutorLost):
             futures.pop(90).get(timeout=60)
         loaded, processed = zip(*cb.gather(futures, timeout=60), strict=True)

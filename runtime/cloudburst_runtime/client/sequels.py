@@ -28,7 +28,8 @@ work, and is in memory but once."""
 
 def note(ended: OwnedCall, result: Result, waiting: list[OwnedCall], load: Mapping[PeerName, int]) -> None:
     """A call has given what these wait for; ``load``: how many tasks of their client each executor has."""
-    if not (ended.passes or (_is_weighty(result) and _may_be_passed(ended))):
+    may_be_passed = ended.deadline is None  # else the time of those like it would run out meanwhile
+    if not (ended.passes or (may_be_passed and _is_weighty(result))):
         return
     if max(load.values(), default=0) < 2:  # there is nothing to pass
         return
@@ -44,12 +45,6 @@ def is_sequel(call: OwnedCall) -> bool:
 
 def _is_single(call: OwnedCall) -> bool:
     return call.kind == "function" and call.continuation is None
-
-
-def _may_be_passed(call: OwnedCall) -> bool:
-    """Whether calls like this one lose nothing while they wait: neither the time that they have, nor a retry
-    for each sequel that kills its executor, as those do of which nobody knows whether they have begun."""
-    return call.deadline is None and _is_single(call) and call.is_ready
 
 
 def _is_weighty(result: Result) -> bool:
