@@ -735,13 +735,17 @@ def test_a_call_that_never_arrived_is_sent_again(bench):
     assert (peer, call.header.attempt) == ("e1", 0)
 
 
-def test_a_task_that_moved_is_asked_for_where_it_went(bench):
+@pytest.mark.parametrize("news", [Moved(1, 0, 0, "e4", 1, arrived=True), ExecutorLost("e1")])
+def test_a_task_that_moved_is_asked_for_by_way_of_its_sender_until_it_is_there(bench, news):
     bench.running(1)
     effects = bench.tell("e1", Moved(1, 0, 0, "e4", 1))
     assert effects == [Dispatched(1, ["e4"])]
     assert bench.core.load == {"e1": 0, "e4": 1}
     assert bench.tell("e1", Moved(1, 0, 0, "e3", 1)) == []
     peer, probe = one(bench.tick(), Probe)
+    assert (peer, probe.hops) == ("e1", 1)
+    bench.tell("e4", news)
+    peer, probe = one(bench.tick(2.0), Probe)
     assert (peer, probe.hops) == ("e4", 1)
 
 

@@ -642,7 +642,8 @@ def test_a_handover_back_that_was_lost_is_noticed_by_a_probe(bench):
     bench.call(1)
     bench.call(2)
     shed(bench, "e2")
-    assert messages(bench.probe(2, hops=1)) == [("c1", Moved(2, 0, 0, "e2", 1))]
+    assert messages(bench.probe(2, hops=0)) == [("c1", Moved(2, 0, 0, "e2", 1))]
+    assert [(peer, type(sent)) for peer, sent in messages(bench.probe(2, hops=1))] == [("e2", Probe)]
     assert messages(bench.probe(2, hops=2)) == [("c1", Unknown(2, 0, 0))]
 
 

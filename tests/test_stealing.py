@@ -179,7 +179,7 @@ def test_a_thief_tells_the_client_what_it_has_and_which_of_it_runs():
     bench, args = Bench(), Args(encode(((), {})))
     for number in (1, 2):
         effects = bench.tell("e2", Handover(Header("c1", number, 0, SINGLE, ["e2"]), 0, args, [], {}))
-        assert effects[0] == Send("c1", Moved(number, 0, 0, "e1", 1, runs=number == 1))
+        assert effects[0] == Send("c1", Moved(number, 0, 0, "e1", 1, runs=number == 1, arrived=True))
 
 
 def test_a_thief_is_not_free_while_it_fetches_what_its_task_refers_to():

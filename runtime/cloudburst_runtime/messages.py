@@ -1351,7 +1351,7 @@ class Moved(Wire, tag=64):
     """Executor → client: a waiting task went to another executor, by its handover number ``hops``.
 
     Both executors say so: C code may take the interpreter from the first between its two messages. The second
-    knows whether the task ``runs`` at once.
+    says that the task has ``arrived``, and whether it ``runs`` at once.
     """
 
     number: int
@@ -1360,6 +1360,7 @@ class Moved(Wire, tag=64):
     executor: PeerName
     hops: int = 1
     runs: bool = False
+    arrived: bool = False
 
 
 class Crowded(Wire, tag=154):
@@ -1424,7 +1425,8 @@ class Handovers(Wire, tag=159):
 class Probe(Wire, tag=69):
     """Client → executor: how is this task? Finished: its outcome is sent again, or `Gone` if it is no
     longer kept. Not heard of: `Unknown`. Alive: no answer. ``hops`` counts the handovers that the client
-    knows of: a later one than the executor knows has not arrived.
+    knows of: a later one than the executor knows has not arrived. Who has made that very handover sends the
+    question behind it.
 
     ``asked``: the number of the question. The client's first one is 2; 1 stands for a message that came twice
     though nobody had asked. A task answers each question once, however many paths lead to it.
@@ -1575,7 +1577,7 @@ class Kept(Wire, tag=75):
 
 
 class AskCallsEnded(Wire, tag=160):
-    """Executor → client: the records of these atomic calls take much room. Which of them have ended?"""
+    """Executor → client: what is kept for these calls takes much room. Which of them have ended?"""
 
     executor: PeerName
     numbers: list[int]

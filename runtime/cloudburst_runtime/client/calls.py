@@ -138,6 +138,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Whether its steps report what determined their outcomes.
     moved
         The nodes of the present attempt that were handed over, and how often.
+    senders
+        Of those that are not known to have arrived, who has sent them.
     due
         What keys are to be read at least at, because earlier attempts went astray where they were not.
     watched
@@ -219,6 +221,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     numbers: Mapping[str, Numbers] = _NOTHING
     legs: Legs | None = None
     passes: int = 0
+    senders: Mapping[int, PeerName] = _NOTHING
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""

@@ -183,6 +183,9 @@ class Recovery:
         self._dispatcher.silence.forget(name)
         self._leases.lose_executor(name)
         effects: Effects = []
+        for call in self._calls.values():
+            if call.senders:
+                call.senders = {node: sender for node, sender in call.senders.items() if sender != name}
         lost = [call for call in self._calls.values() if call.needs(name)]
         had = [call for call in lost if call.header is not None and name in call.header.schedule]
         suspects, doubtful = self._blame(had, word)  # of others, it only sent inputs on
@@ -223,6 +226,7 @@ class Recovery:
         effects = self._dispatcher.give_up(call, now, begun)
         call.attempt += 1
         call.moved, call.relays, call.ahead, call.runs, call.legs = {}, (), 0, False, None
+        call.senders = {}
         if call.plan is None:
             assert call.held is not None
             call.plan = call.held.lease.plan
@@ -268,7 +272,12 @@ class Recovery:
             return self._unwanted(message)
         call, header = found
         call.runs = call.runs or message.runs
-        if message.hops <= call.moved.get(message.node, 0):
+        hops = call.moved.get(message.node, 0)
+        if message.hops == hops + 1 and not message.arrived:
+            call.senders = {**call.senders, message.node: header.schedule[message.node]}
+        elif message.hops > hops or (message.hops == hops and message.arrived):
+            call.senders = {node: name for node, name in call.senders.items() if node != message.node}
+        if message.hops <= hops:
             return []
         assert call.held is not None
         if call.held.multiexec and call.held.lease.plan.nodes[message.node].invalid is not None:
@@ -336,7 +345,7 @@ class Recovery:
         return [Send(message.executor, UnderWay(self._name, message.number, message.attempt))]
 
     def on_ask_ended(self, message: AskCallsEnded, now: Millis) -> Effects:
-        """An executor would delete what only another attempt of these calls could need."""
+        """An executor would forget what is needed only while these calls are under way."""
         ended = [number for number in message.numbers if number not in self._calls]
         return [Send(message.executor, CallsEnded(self._name, ended))]
 
@@ -392,6 +401,9 @@ def _probes_of(call: OwnedCall, header: Header) -> Effects:
 
     The pinned inputs are simply sent again: whoever has them takes no notice. Once the result is there, only
     the legs that it lacks are asked for.
+
+    A task that is on its way is asked for by way of its sender: it may be behind seconds of others, and a
+    question that overtook it would find it lost.
     """
     if call.awaits_legs:
         assert call.legs is not None
@@ -400,6 +412,8 @@ def _probes_of(call: OwnedCall, header: Header) -> Effects:
             Send(header.place(node), AskLeg(*attempt, node, moved.get(node, 0))) for node in call.legs.awaited
         ]
     assert call.held is not None
+    if call.senders:
+        header = replace(header, schedule=[call.senders.get(*place) for place in enumerate(header.schedule)])
     if call.pinned:
         sends = _starts_again(call, header)
         pinned = [again(send, call.asked) for send in sends if type(send.message) is Trigger]

@@ -211,7 +211,7 @@ class ExecutorCore:
             Claimed: snapshots.claims.on_claimed,
             Release: self._on_release,
             UnderWay: snapshots.keeping.on_under_way,
-            CallsEnded: self.operations.publishing.on_ended,
+            CallsEnded: self._on_calls_ended,
             Pin: self.waiting.on_pin,
             Unpin: self.catalog.on_unpin,
             ExecutorLost: self._on_executor_lost,
@@ -342,7 +342,11 @@ class ExecutorCore:
             for task in run:
                 del self.tasks[task.id]
                 told.append(Send(task.id.client, self.past.move(task.id, Away(place, task.hops + 1))))
-        return handed + told
+        return handed + told + [Send(*question) for question in self.past.ask_ended(self.name)]
+
+    def _on_calls_ended(self, message: CallsEnded, now: Millis) -> Effects:
+        self.past.on_ended(message)
+        return self.operations.publishing.on_ended(message, now)
 
     def _on_cancel(self, message: Cancel, now: Millis) -> Effects:
         self.past.cancel(message)

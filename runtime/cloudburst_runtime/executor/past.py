@@ -2,12 +2,14 @@
 
 Law: a message about such a task is a repetition, and `reply` says what to answer; nothing here makes a
 task, or runs one twice. All of it is bounded: of outcomes and moves that were dropped to make room, only
-the latest call of each client is remembered, so that a task before it *may be* done.
+the latest call of each client is remembered, so that a task before it *may be* done. A task that has
+moved may not be done at all; so that is forgotten only when its client says that the call has ended.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from itertools import islice
 from typing import TypeAlias
 
 import msgspec
@@ -16,7 +18,18 @@ from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.outgoing import Outputs
 from cloudburst_runtime.executor.tasks import Attempt, Away, Finished
 from cloudburst_runtime.ids import PeerName, TaskId
-from cloudburst_runtime.messages import Cancel, Gone, Leg, Message, Moved, Result, Trail, Trigger
+from cloudburst_runtime.messages import (
+    AskCallsEnded,
+    CallsEnded,
+    Cancel,
+    Gone,
+    Leg,
+    Message,
+    Moved,
+    Result,
+    Trail,
+    Trigger,
+)
 from cloudburst_runtime.wire import pack, unpack
 
 Kept: TypeAlias = Finished | Result | bytes
@@ -24,6 +37,9 @@ Kept: TypeAlias = Finished | Result | bytes
 
 DROPPED = Finished(None)
 """Of a task whose outputs are not kept."""
+
+MOVES_MAX = 1 << 18
+"""So many moves are kept at most, should clients not answer."""
 
 
 class Past:
@@ -47,7 +63,9 @@ class Past:
 
     def __init__(self, entries_min: int) -> None:
         self.finished: BoundedDict[TaskId, Kept] = BoundedDict(entries_min, self._forgotten)
-        self.moved: BoundedDict[TaskId, Away] = BoundedDict(entries_min, self._forgotten)
+        self.moved: BoundedDict[TaskId, Away] = BoundedDict(MOVES_MAX, self._forgotten)
+        self._moves_min = entries_min
+        self._asks_at = 2 * entries_min
         self.legs: BoundedDict[TaskId, Trail] = BoundedDict(entries_min)
         """What tasks have sent their clients of the steps up to them."""
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
@@ -131,6 +149,30 @@ class Past:
         self.moved[task_id] = away
         return _moved(task_id, away)
 
+    def ask_ended(self, executor: PeerName) -> Outputs:
+        """Each time that twice as many moves are kept, ask the clients about all but the latest."""
+        if len(self.moved) < self._asks_at:
+            return []
+        self._asks_at = 2 * len(self.moved)
+        numbers: dict[PeerName, dict[int, None]] = {}
+        for task_id in self._old_moves():
+            numbers.setdefault(task_id.client, {})[task_id.number] = None
+        return [(client, AskCallsEnded(executor, list(some))) for client, some in numbers.items()]
+
+    def on_ended(self, message: CallsEnded) -> None:
+        """Nobody will ask where the tasks of these calls are."""
+        ended = {(message.client, number) for number in message.numbers}
+        self._forget_moves([task_id for task_id in self._old_moves() if task_id[:2] in ended])
+
+    def _old_moves(self) -> Iterator[TaskId]:
+        return islice(self.moved, max(0, len(self.moved) - self._moves_min))
+
+    def _forget_moves(self, tasks: list[TaskId]) -> None:
+        for task_id in tasks:
+            self.moved.pop(task_id)
+        self._forgotten(tasks)
+        self._asks_at = min(self._asks_at, 2 * max(self._moves_min, len(self.moved)))
+
     def come_back(self, task_id: TaskId, hops: int) -> None:
         """The handover of this number has come: unless it is a repetition, the task is away no more."""
         if self.is_due_back(task_id, hops):
@@ -143,6 +185,7 @@ class Past:
     def lose_peer(self, peer: PeerName) -> None:
         """A client, which wants nothing any more, or an executor, is gone."""
         self.lose_executor(peer)
+        self._forget_moves([task_id for task_id in self.moved if task_id.client == peer])
         self._gone[peer] = True
 
     def lose_executor(self, name: PeerName) -> None:

@@ -280,7 +280,7 @@ class Reception:
             self._go_on_from(task, message.header)
         self._load.helps()
         effects = self._waiting.advance(task, now)
-        moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running")
+        moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running", arrived=True)
         return [Send(task_id.client, moved), *effects]
 
     def on_handovers(self, message: Handovers, now: Millis) -> Effects:
@@ -320,6 +320,9 @@ class Reception:
         task_id = header.task(node)
         task = self._tasks.get(task_id)
         if task is None:
+            away = self._past.moved.get(task_id)
+            if away is not None and away.place and away.hops == message.hops:
+                return [Send(away.place, message)]
             if not self._past.is_due_back(task_id, message.hops):
                 answer = self._answer(task_id, header, message.asked, now)
                 if answer is not None:

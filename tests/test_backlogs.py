@@ -1,0 +1,123 @@
+"""Many calls of one DAG, whose tasks are handed about over connections that are slow and lose nothing."""
+
+import random
+from collections import Counter, defaultdict, deque
+
+import pytest
+
+from cloudburst_runtime.client.calls import Resolve
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.executor import reception
+from cloudburst_runtime.executor.core import ExecutorCore
+from cloudburst_runtime.executor.tasks import Outcome, Ran
+from cloudburst_runtime.ids import NODE, HybridClock
+from cloudburst_runtime.messages import FunctionSpec, Pin, Shed
+from cloudburst_runtime.values import encode
+from cloudburst_runtime.wire import pack, unpack
+from tests.executors import ARGS, NAMES
+from tests.test_client_core import PLANS, Bench
+
+KEPT = 2
+
+
+class Cluster:
+    """The cores of a client and of executors that remember little; calls are sent to ``places``."""
+
+    def __init__(self, target, places=NAMES[:2], **options):
+        self.target, self.places, self.options = target, places, options
+        self.client, config = Bench(), Config(outputs_kept_max=KEPT)
+        self.cores = {name: ExecutorCore(config, name, HybridClock(0)) for name in NAMES}
+        self.wires = defaultdict(deque)
+        self.results, self.runs, self.count = [], [], 0
+        functions = [FunctionSpec(node.function, 1, b"") for node in PLANS[target].nodes]
+        for name in NAMES:
+            self.take(name, Received(NODE, Pin(functions, [PLANS[target]])))
+
+    def call(self, count=1):
+        for _ in range(count):
+            self.count += 1
+            effects = self.client.submit(self.count, self.target, **self.options)
+            self.carry("c1", effects if self.count > 1 else self.client.place(effects, self.places))
+
+    def carry(self, name, effects):
+        for effect in effects:
+            if isinstance(effect, Send) and effect.peer != NODE:
+                self.wires[name, effect.peer].append(pack(effect.message))
+            elif isinstance(effect, Resolve):
+                self.results.append(effect.result)
+
+    def take(self, name, event):
+        core = self.cores.get(name, self.client.core)
+        self.carry(name, core.handle(event, self.client.now))
+
+    def read(self, wire, most):
+        for _ in range(min(most, len(self.wires[wire]))):
+            self.take(wire[1], Received(wire[0], unpack(self.wires[wire].popleft())))
+
+    def read_all(self):
+        while any(self.wires.values()):
+            for wire in list(self.wires):
+                self.read(wire, 1)
+
+    def end(self, name, **outcome):
+        if tasks := list(self.cores[name].running):
+            self.runs += [(name, task.id.number, task.id.node) for task in tasks]
+            self.take(name, Ran(tasks, [Outcome(encode(0), None, 0.0, 5.0, **outcome)] * len(tasks)))
+
+    def finish(self):
+        self.read_all()
+        while any(core.running for core in self.cores.values()):
+            for name in NAMES:
+                self.end(name)
+            self.read_all()
+
+    def shed(self, name, other, count):
+        self.take(name, Received(NODE, Shed([other] * count)))
+
+    def stir(self, luck):
+        """Anything may happen next; some connections are far slower than others."""
+        name, other = luck.sample(NAMES, 2)
+        pick = luck.random()
+        if pick < 0.65:
+            self.read(luck.choice(list(self.wires)), luck.choice((1, 1, 3, 30)))
+        elif pick < 0.85:
+            self.end(name)
+        elif pick < 0.95:
+            self.shed(name, other, luck.choice((1, 3, 12)))
+        else:
+            self.carry("c1", self.client.tick(60.0))
+            self.take(name, Timer(reception.TIMER))
+
+
+SHAPES = [
+    ("f", {}),
+    ("p", {}),
+    ("wide", {}),
+    ("wide", {"args": {"a": ARGS, "c": ARGS}}),
+    ("wide", {"pinned": {"c": encode(0)}}),
+    ("two", {"args": {"a": ARGS}}),
+]
+
+
+@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize(("target", "options"), SHAPES)
+def test_no_call_is_made_again_however_its_tasks_move(target, options, seed):
+    cluster, luck = Cluster(target, **options), random.Random(seed)
+    cluster.call(30)
+    for _ in range(700):
+        cluster.stir(luck)
+    cluster.finish()
+    assert [(result.attempt, result.failure) for result in cluster.results] == [(0, None)] * 30
+    assert set(Counter(run[1:] for run in cluster.runs).values()) == {1}
+    assert not any(cluster.client.core.load.values())
+
+
+def test_moves_are_forgotten_once_their_calls_have_ended():
+    cluster = Cluster("f", ["e1"])
+    for _ in range(30):
+        cluster.call(3)
+        cluster.read_all()
+        cluster.shed("e1", "e2", 2)
+        cluster.finish()
+    assert KEPT <= len(cluster.cores["e1"].past.moved) <= 2 * KEPT
