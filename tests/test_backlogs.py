@@ -12,7 +12,7 @@ from cloudburst_runtime.executor import reception
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.ids import NODE, HybridClock
-from cloudburst_runtime.messages import FunctionSpec, Pin, Shed
+from cloudburst_runtime.messages import Call, FunctionSpec, Header, Pin, Probe, Shed
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.executors import ARGS, NAMES
@@ -121,3 +121,65 @@ def test_moves_are_forgotten_once_their_calls_have_ended():
         cluster.shed("e1", "e2", 2)
         cluster.finish()
     assert KEPT <= len(cluster.cores["e1"].past.moved) <= 2 * KEPT
+
+
+def test_a_question_overtakes_no_input_that_waits_for_company():
+    cluster = Cluster("wide")
+    header = Header("c1", 1, 0, PLANS["wide"].number, ["e1"] * 4 + ["e2"])
+    cluster.take("e1", Received("c1", Call(header, 0, ARGS)))
+    for _ in range(2):
+        cluster.end("e1")
+    assert not cluster.wires["e1", "e2"]
+    cluster.take("e1", Received("c1", Probe(header, 0, 0, 2)))
+    assert [unpack(sent).asked for sent in cluster.wires["e1", "e2"]] == [0, 2]
+
+
+# ---------------------------------------------------------------- what goes along
+
+
+def helped(cluster):
+    """What e3 runs, as (call, node), when it is given two of three calls."""
+    cluster.call(3)
+    cluster.read_all()
+    cluster.shed("e1", "e3", 2)
+    cluster.finish()
+    return [(number, node) for name, number, node in cluster.runs if name == "e3"]
+
+
+@pytest.mark.parametrize(
+    ("options", "nodes"),
+    [
+        ({}, [0, 1, 2, 3, 4]),
+        ({"args": {"a": ARGS, "c": ARGS}}, [0, 1, 3]),
+        ({"pinned": {"c": encode(0)}}, [0]),
+    ],
+)
+def test_what_only_a_source_leads_to_goes_along_and_runs_before_the_next_source(options, nodes):
+    cluster = Cluster("wide", ["e1"], **options)
+    cluster.call()
+    cluster.finish()
+    assert helped(cluster) == [(number, node) for number in (3, 4) for node in nodes]
+
+
+def test_a_function_that_has_not_run_yet_stays():
+    assert helped(Cluster("p", ["e1"])) == [(2, 0), (3, 0)]
+
+
+def test_a_function_that_took_long_to_load_stays():
+    cluster = Cluster("p", ["e1"])
+    cluster.call()
+    cluster.read_all()
+    cluster.end("e1")
+    cluster.end("e1", load_ms=2_000.0)
+    assert helped(cluster) == [(3, 0), (4, 0)]
+
+
+@pytest.mark.parametrize(("is_fusible", "executors"), [(True, 1), (False, 2)])
+def test_branches_stay_together_where_all_are_busy_unless_they_may_talk(monkeypatch, is_fusible, executors):
+    monkeypatch.setattr(PLANS["wide"], "fusible", is_fusible)
+    cluster = Cluster("wide")
+    cluster.call()
+    cluster.client.core.load.update(e1=50, e2=50)
+    cluster.call()
+    spread = [len(set(call.header.schedule)) for call in cluster.client.core.calls.values()]
+    assert spread == [2, executors]

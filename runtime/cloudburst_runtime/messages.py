@@ -308,6 +308,14 @@ WAITS = (False, None, True)
 """What writes wait for, the least first: not for the disk; as the runtime says; for the disk."""
 
 
+class Along(Wire):
+    """The ``nodes`` of a DAG that have gone with a ``source``, which was handed over ``hops`` times."""
+
+    source: int
+    hops: int
+    nodes: list[int]
+
+
 class Header(Wire):
     """What travels with every step of a call.
 
@@ -321,7 +329,8 @@ class Header(Wire):
         Executor of each node of the plan; with ``places``, each executor once.
     fixed
         Nodes with fixed arguments that are not sources: they wait for a `Call` besides their triggers. A bit
-        for each (`as_bits`), since a list would be decoded at every step.
+        for each (`as_bits`), since a list would be decoded at every step. Sources are among them if
+        the client sends pinned inputs to later nodes: then nothing goes `Along`.
     clock, floor
         The caller's session: the latest stamp it has seen, and the changes of the stores that its
         reads must include. A result carries them back, so a caller reads what its calls wrote.
@@ -336,6 +345,8 @@ class Header(Wire):
     places
         For a large plan, a byte for each node: its executor's place in the ``schedule``. The header travels
         with every step, and names would make it long.
+    along
+        How the ``schedule`` was changed on the way, if it was.
     """
 
     client: PeerName
@@ -351,6 +362,7 @@ class Header(Wire):
     watched: bool = False
     session: Session | None = None
     places: bytes | None = None
+    along: Along | None = None
 
     @property
     def call(self) -> CallId:
@@ -1351,7 +1363,7 @@ class Moved(Wire, tag=64):
     """Executor → client: a waiting task went to another executor, by its handover number ``hops``.
 
     Both executors say so: C code may take the interpreter from the first between its two messages. The second
-    says that the task has ``arrived``, and whether it ``runs`` at once.
+    says that the task has ``arrived``, and whether it ``runs`` at once. The nodes ``along`` went with it.
     """
 
     number: int
@@ -1361,6 +1373,7 @@ class Moved(Wire, tag=64):
     hops: int = 1
     runs: bool = False
     arrived: bool = False
+    along: list[int] = []
 
 
 class Crowded(Wire, tag=154):

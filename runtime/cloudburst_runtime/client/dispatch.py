@@ -45,6 +45,9 @@ STEPS_MAX = 32
 """So many steps of a call tell what its functions are like."""
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
+BUSY_CALLS = 2
+"""Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
+and one executor would begin calls faster than the other ends them."""
 
 
 class Dispatcher:
@@ -207,12 +210,17 @@ class Dispatcher:
         return None
 
     def _schedule(self, held: Held) -> list[PeerName]:
-        """The executor of each node. Under locality that depends on how the loads differ, and only that."""
+        """The executor of each node. Under locality that depends on how the loads differ; but where all are
+        busy, branches that do not wait for each other stay together."""
         if held.simple or held.lease.policy != "locality":
             return assign(held.lease, held.topology, self.load, self._uniform, self._turn)
         loads = [self.load.get(name, 0) for name in held.executors]
-        least = min(loads)
-        differences = [load - least for load in loads] if least else loads
+        lowest = min(loads)
+        if lowest >= BUSY_CALLS * len(held.lease.placement) and held.fusing is not None:
+            places = held.fusing.fused.executors
+            if len(places) == len(loads):
+                return [least(places, self.load)] * len(held.lease.placement)
+        differences = [load - lowest for load in loads] if lowest else loads
         if held.differences != differences:
             held.differences = differences
             held.schedule = assign(held.lease, held.topology, self.load, self._uniform, self._turn)
@@ -267,14 +275,15 @@ class Dispatcher:
         if held.brief < BRIEF_MIN:
             self._occupied[peer] = None
 
-    def move(self, call: OwnedCall, node: int, executor: PeerName) -> list[PeerName]:
-        """A task of the call went to another executor; returns the new schedule."""
+    def move(self, call: OwnedCall, nodes: list[int], executor: PeerName) -> list[PeerName]:
+        """Tasks of the call went to another executor; returns the new schedule."""
         assert call.header is not None
         schedule = list(call.header.schedule)
-        self.release([schedule[node]])
-        self.load[executor] = self.load.get(executor, 0) + 1
+        self.release([schedule[node] for node in nodes])
+        self.load[executor] = self.load.get(executor, 0) + len(nodes)
         self._occupied[executor] = None
-        schedule[node] = executor
+        for node in nodes:
+            schedule[node] = executor
         call.header = msgspec.structs.replace(call.header, schedule=schedule)
         return schedule
 
@@ -381,7 +390,7 @@ def _starts_behind(call: OwnedCall, header: Header, held: Held, by_node: dict[in
     runs = _needed(held.topology, pinned)
     sources = [node for node in topology.sources if node in runs]
     fixed = [node for node in by_node if node in runs and topology.preds[node]]
-    header.fixed = as_bits(fixed)
+    header.fixed = as_bits([*sources, *fixed])
     brief, trail = header.brief(), call.behind or {}
     triggers = [
         Send(brief.place(node), Trigger(brief, source, node, pinned[source], trail))

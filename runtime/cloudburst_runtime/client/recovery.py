@@ -273,10 +273,11 @@ class Recovery:
         call, header = found
         call.runs = call.runs or message.runs
         hops = call.moved.get(message.node, 0)
+        nodes = dict.fromkeys([message.node, *(node for node in message.along if node not in call.moved)])
         if message.hops == hops + 1 and not message.arrived:
-            call.senders = {**call.senders, message.node: header.schedule[message.node]}
+            call.senders = {**call.senders, **dict.fromkeys(nodes, header.schedule[message.node])}
         elif message.hops > hops or (message.hops == hops and message.arrived):
-            call.senders = {node: name for node, name in call.senders.items() if node != message.node}
+            call.senders = {node: name for node, name in call.senders.items() if node not in nodes}
         if message.hops <= hops:
             return []
         assert call.held is not None
@@ -287,7 +288,7 @@ class Recovery:
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
         if len(header.schedule) == 1:  # else others may have begun what it is a part of
             call.ahead = self._first_at(message.executor)
-        return [Dispatched(call.number, self._dispatcher.move(call, message.node, message.executor))]
+        return [Dispatched(call.number, self._dispatcher.move(call, list(nodes), message.executor))]
 
     def _first_at(self, executor: PeerName) -> int:
         """The first call that an executor has; 0 if it has none, or that would take long to find out."""

@@ -28,6 +28,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
 from cloudburst_runtime.executor import (
     agreement,
+    along,
     atomic,
     catalog,
     kept,
@@ -78,6 +79,7 @@ from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.executor.witness import witness
 from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName, TaskId, is_store
 from cloudburst_runtime.messages import (
+    Along,
     AskLeg,
     Call,
     Calls,
@@ -191,7 +193,7 @@ class ExecutorCore:
             self.load,
             self.waiting,
             self.runner,
-            deliver=self._deliver,
+            deliver=self._deliver_again,
         )
         snapshots = self.operations.snapshots
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
@@ -337,12 +339,23 @@ class ExecutorCore:
         """Each run goes to its place. Messages to one peer follow each other, and so leave in one piece."""
         handed, told = [], []
         for run, place in zip(runs, places, strict=False):
+            for task in run:
+                hops, nodes = task.hops + 1, along.chosen(task, self._is_light)
+                away = Away(place, hops, Along(task.id.node, hops, nodes) if nodes else None)
+                task.header = along.moved(task.header, away.along, place)
+                del self.tasks[task.id]
+                reports = along.reports(task.header, self.past.move(task.id, away))
+                told += [Send(task.id.client, each) for each in reports]
             given = [handover(task, self.clock.last, self.cache.floor) for task in run]
             handed.append(sending(place, given[0] if len(given) == 1 else Handovers(given)))
-            for task in run:
-                del self.tasks[task.id]
-                told.append(Send(task.id.client, self.past.move(task.id, Away(place, task.hops + 1))))
         return handed + told + [Send(*question) for question in self.past.ask_ended(self.name)]
+
+    def _is_light(self, name: str, version: int) -> bool:
+        """A function that has yet to run here may be a model, which each helper would load."""
+        function = self.catalog.functions.get((name, version))
+        if function is None or function.gpu or function.batching:
+            return False
+        return self.runner.pace.knows(name) and not self.load.was_slow_to_load(name)
 
     def _on_calls_ended(self, message: CallsEnded, now: Millis) -> Effects:
         self.past.on_ended(message)
@@ -455,6 +468,10 @@ class ExecutorCore:
             return self.endings.fail(task, outcome.failure, now)
         assert outcome.value is not None
         return self.endings.succeed(task, outcome.value, now)
+
+    def _deliver_again(self, sent: Outputs, now: Millis) -> Effects:
+        """A repetition that overtook an input which waits to leave would find its task missing."""
+        return self.departures.release() + self._deliver(sent, now)
 
     def _deliver(self, sent: Outputs, now: Millis) -> Effects:
         """Send what is for others, and take what is for this executor, one by one: each may lead to the next,

@@ -52,7 +52,7 @@ class Departures:
             return effects
         if effects and type(effects[0]) is Send and self._joins(effects[0].message):
             effects = effects[1:]
-        return [*self._release(), *effects]
+        return [*self.release(), *effects]
 
     def _joins(self, message: Any) -> bool:
         """Let an input go with those that waited, if it can."""
@@ -63,12 +63,12 @@ class Departures:
 
     def _put_beside(self, peer: PeerName, trigger: Trigger) -> Effects:
         """Let an input wait, with those for the same task; what waits for anything else leaves."""
-        leaving = self._release() if self._inputs and not _goes_with(self._inputs[0], trigger) else []
+        leaving = self.release() if self._inputs and not _goes_with(self._inputs[0], trigger) else []
         self._inputs.append(trigger)
         self._inputs_for = peer
         return leaving
 
-    def _release(self) -> Effects:
+    def release(self) -> Effects:
         """Let all go that waits."""
         inputs, self._inputs = self._inputs, []
         return [Send(self._inputs_for, _in_one(inputs))] if inputs else []

@@ -179,6 +179,7 @@ def _onward(header: Header, clock: Micros, floor: Vector, session: Session | Non
         header.watched,
         session,
         header.places,
+        header.along,
     )
 
 

@@ -221,4 +221,5 @@ def _repeated(output: Message, asked: int) -> Message:
 
 
 def _moved(task_id: TaskId, away: Away) -> Moved:
-    return Moved(task_id.number, task_id.attempt, task_id.node, away.place, away.hops)
+    along = [] if away.along is None else away.along.nodes
+    return Moved(task_id.number, task_id.attempt, task_id.node, away.place, away.hops, along=along)

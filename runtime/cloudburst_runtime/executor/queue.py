@@ -1,8 +1,8 @@
 """The tasks of an executor that are ready, in the order in which they run.
 
 Law: what a call has begun, or what has waited at another executor, goes before calls that have not begun,
-and of these sequels go first (`client.sequels`), else in order of readiness; and no operation costs more the
-more tasks there are.
+and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited elsewhere; else in
+order of readiness. No operation costs more the more tasks there are.
 """
 
 from __future__ import annotations
@@ -60,7 +60,9 @@ class Queue:
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
-        if task.inputs or task.unused or task.hops:
+        if task.hops and task.opens:  # what the one before it gives is to be used up first
+            self._sequels.append(task)
+        elif task.inputs or task.unused or task.hops:
             self._begun.append(task)
         else:
             (self._sequels if task.is_sequel else self._fresh).append(task)

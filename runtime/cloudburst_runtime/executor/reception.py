@@ -12,6 +12,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.catalog import Catalog, Ready
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.operations import Operations
@@ -281,7 +282,7 @@ class Reception:
         self._load.helps()
         effects = self._waiting.advance(task, now)
         moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running", arrived=True)
-        return [Send(task_id.client, moved), *effects]
+        return [*(Send(task_id.client, each) for each in along.reports(task.header, moved)), *effects]
 
     def on_handovers(self, message: Handovers, now: Millis) -> Effects:
         """The same of a batch."""
@@ -322,7 +323,9 @@ class Reception:
         if task is None:
             away = self._past.moved.get(task_id)
             if away is not None and away.place and away.hops == message.hops:
-                return [Send(away.place, message)]
+                return [
+                    Send(away.place, replace(message, header=along.moved(header, away.along, away.place)))
+                ]
             if not self._past.is_due_back(task_id, message.hops):
                 answer = self._answer(task_id, header, message.asked, now)
                 if answer is not None:

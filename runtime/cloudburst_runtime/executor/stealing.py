@@ -91,7 +91,7 @@ class Stealing:
         return self._tell(backlog, now) if backlog.functions else []
 
     def on_steal(self, message: Steal, runner: Runner, now: Millis) -> tuple[list[Task], Effects]:
-        """Take a thief's share out of the queue: half, and all quick ones. And tell what is left."""
+        """Take a thief's share out of the queue: half, and all that are soon done. And tell what is left."""
         if now > self._holds_until:
             return [], self._tell(self._backlog(runner, now), now)
         allowed = set(message.functions)
@@ -100,7 +100,7 @@ class Stealing:
             for task in self._movable(runner, now)
             if task.id.client in message.clients and allowed.issuperset(function_names([task]))
         ]
-        kept = [task for task in tasks if not runner.is_quick(task)][1::2]
+        kept = [task for task in tasks if task.opens or not runner.is_quick(task)][1::2]
         share = set(map(id, tasks)).difference(map(id, kept))
         stolen = runner.queue.take(len(share), lambda task: id(task) in share)
         left = self._backlog(runner, now)

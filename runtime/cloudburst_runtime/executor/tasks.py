@@ -11,6 +11,7 @@ from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.messages import (
+    Along,
     Args,
     DagNode,
     Entry,
@@ -165,6 +166,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
+    def opens(self) -> bool:
+        """Whether this one, which is ready, is a source that other steps follow."""
+        return not (self.plain or self.triggers) and bool(self.targets)
+
+    @property
     def is_sequel(self) -> bool:
         """Whether it goes before calls that came earlier. A batching function would have no batches then."""
         if self.args is None or not self.args.inline:
@@ -243,10 +249,11 @@ class Finished(Record, frozen=True):
 
 
 class Away(NamedTuple):
-    """Where a task went (empty: to an executor that is gone), and how many handovers that made."""
+    """Where a task went (empty: to an executor that is gone), how many handovers that made, and with what."""
 
     place: PeerName
     hops: int
+    along: Along | None = None
 
 
 # ---------------------------------------------------------------- events of the executor core
