@@ -60,7 +60,7 @@ class Keeper:
             return self._value(value, value.buffers)
         if value.shared.held is None:
             return LOST
-        place = (value.data, value.shared.arena, value.shared.segment, value.shared.generation)
+        place = (value.data, value.shared.places)
         known = self._by_place.get(place)
         if known is None:
             known = self._by_place[place] = self._value(value, value.shared.views())

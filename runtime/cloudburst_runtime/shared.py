@@ -61,6 +61,8 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         Which part of it, and how often that part has been given out.
     offset, lengths
         Where the first buffer begins, and how many bytes each buffer has.
+    parts
+        Where the buffers lie instead, if that is in several segments; only so for the arguments of calls.
 
     Examples
     --------
@@ -73,10 +75,15 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
     generation: int
     offset: int
     lengths: list[int]
+    parts: tuple[Shared, ...] = ()
 
     def __post_init__(self) -> None:
         memory = Installed.memory
-        self.__dict__["_held"] = None if memory is None else memory.hold(self)
+        if self.parts:
+            holds = [part.held for part in self.parts]
+            self.__dict__["_held"] = None if None in holds else holds[0]
+        else:
+            self.__dict__["_held"] = None if memory is None else memory.hold(self)
 
     @property
     def held(self) -> Held | None:
@@ -87,7 +94,17 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
     @property
     def nbytes(self) -> int:
         """Size of the buffers, in bytes."""
-        return sum(self.lengths)
+        return sum(part.nbytes for part in self.parts) if self.parts else sum(self.lengths)
+
+    @classmethod
+    def joined(cls, parts: list[Shared]) -> Shared:
+        """One that has the buffers of all these, and keeps them alive."""
+        return cls("", 0, 0, 0, [], tuple(parts))
+
+    @property
+    def places(self) -> tuple[tuple[str, int, int], ...]:
+        """What no other contents have: arena, segment and generation of each part."""
+        return tuple((part.arena, part.segment, part.generation) for part in self.parts or (self,))
 
     def views(self) -> list[memoryview]:
         """Read-only views of the buffers; the same ones each time, unless they are copies.
@@ -97,6 +114,8 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         RuntimeUnavailable
             If the value is lost.
         """
+        if self.parts:
+            return [view for part in self.parts for view in part.views()]
         views: list[memoryview] | None = self.__dict__.get("_views")
         if views is None:
             if self.held is None:

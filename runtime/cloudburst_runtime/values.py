@@ -37,6 +37,8 @@ Numbers = tuple[float | None, ...]
 """Arguments that are `NUMBERS`: nobody can change them."""
 REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
 """What pickle itself raises; all else comes from code that it calls, or that is called amid it."""
+END_BYTES = 4_096
+"""So much of a long pickle counts as one of its ends."""
 _NO_BUFFERS: list[memoryview] = []
 """Of the many values that have none: one list, which nobody changes."""
 _NONE, _NO_ARGUMENTS = pickle.dumps(None, 5), pickle.dumps(((), {}), 5)
@@ -172,6 +174,25 @@ def in_buffers(value: Value) -> Value:
     ('text', 1, True)
     """
     return value if streams.pieces_in(value.data) else _long([value.data], value.buffers)
+
+
+def with_ends_apart(value: Value, bytes_min: int) -> Value:
+    """The same value, with a pickle that is one piece and has so much between its ends cut in three: small
+    arguments stand before or behind a large one.
+
+    Examples
+    --------
+    >>> value = with_ends_apart(encode(list(range(99_999))), 1_000)
+    >>> len(value.buffers), decode(value)[-1]
+    (3, 99998)
+    """
+    if streams.pieces_in(value.data) != 1:
+        return value
+    whole, *others = value.buffers
+    end = (len(whole) // END_BYTES - 1) * END_BYTES
+    if end - END_BYTES < bytes_min:
+        return value
+    return _long([whole[:END_BYTES], whole[END_BYTES:end], whole[end:]], others)
 
 
 def encode_numbers(args: tuple[Any, ...]) -> Value:

@@ -8,6 +8,8 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.records.record import read
+from cloudburst_nb.records.replaying import args_of
 from cloudburst_runtime.shell.arena import REPEATS_MIN
 from cloudburst_runtime.shell.client import CROWD_MIN
 
@@ -85,3 +87,29 @@ def test_the_result_of_a_future_is_there_once_unless_it_is_recorded(
     assert found == CALLS if is_recorded else found <= COPIES_MAX
     for text, array in cb.gather(futures, timeout=60):
         assert (text, array.tolist()) == ("x" * 30_000, list(range(1_000)))
+
+
+def shared_bytes(client):
+    """How much shared memory the arguments of the calls under way take."""
+    with client._shell.loop.lock:
+        given = [call.args[None].value.shared for call in client._shell.core.calls.values()]
+    return sum({part.places: part.nbytes for each in given for part in each.parts or [each]}.values())
+
+
+@pytest.mark.parametrize("kind", ["array", "texts"])
+def test_a_large_argument_is_not_copied_again_for_those_that_change_beside_it(alone, gate, tmp_path, kind):
+    @alone.function
+    def pick(gate, number, data, fold, again):
+        while not os.path.exists(gate):
+            time.sleep(0.005)
+        return number, data[fold[0]], again[0] is data
+
+    data = np.arange(250_000) if kind == "array" else [f"{i:100}" for i in range(20_000)]
+    with cb.record(tmp_path / "record"):
+        futures = [pick(gate, i % 2, data, np.full(1_000, i), [data]) for i in range(12)]
+        futures[-1].done()
+        taken = shared_bytes(alone)
+        gate.touch()
+    assert taken < 5_000_000
+    assert cb.gather(futures, timeout=60) == [(i % 2, data[i], True) for i in range(12)]
+    assert len({args_of(call, 0).value.digest for call in read(tmp_path / "record").calls}) == 12

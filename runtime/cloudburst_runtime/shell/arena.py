@@ -31,8 +31,8 @@ from cloudburst_runtime.shell.backing import Backing, mapped
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
-from cloudburst_runtime.shell.repeats import Repeats
-from cloudburst_runtime.values import Value
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, runs_of
+from cloudburst_runtime.values import Value, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
 """What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
@@ -137,13 +137,31 @@ class Arena:
         size = sum(map(len, value.buffers))
         if size < (REPEATED_BYTES_MIN if crowded else TRAVELLING_BYTES_MIN) or not self._usable:
             return None
+        return self._once(value, soon, TRAVELLING_BYTES_MIN)
+
+    def apart(self, value: Value) -> Value | None:
+        """The same of arguments of which other calls may get only some: each large buffer lies by itself.
+        None if there is nothing to part, or no room."""
+        value = with_ends_apart(value, APART_BYTES_MIN)
+        runs = runs_of(value.buffers) if self._usable else []
+        if not 1 < len(runs) <= PARTS_MAX:
+            return None
+        parts = []
+        for buffers in runs:
+            part = self._once(Value(b"", buffers), lambda: None, 0)
+            if part is None or part.shared is None:
+                return None
+            parts.append(part.shared)
+        return Value(value.data, [], Shared.joined(parts))
+
+    def _once(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         with self._section():
             seen = self._repeats.like(value.buffers)
         shared = seen.find(value.buffers)
         if shared is not None:
             soon()
             return Value(value.data, [], shared)
-        written = self._written(value, soon, TRAVELLING_BYTES_MIN if seen.times < REPEATS_MIN else 0)
+        written = self._written(value, soon, bytes_min if seen.times < REPEATS_MIN else 0)
         if written is not None and written.shared is not None:
             seen.written(written.shared)
         return written

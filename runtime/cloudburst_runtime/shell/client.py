@@ -211,8 +211,11 @@ class ClientShell:
 
     def settled(self, value: Value) -> Value:
         """The same value, whatever its owner does to his arrays from now on; or a MemoryError."""
-        crowded = len(self._sinks) >= CROWD_MIN
-        return (None if self.loop.amid() else self.arena.shared(value, crowded=crowded)) or copied(value)
+        if self.loop.amid():
+            return copied(value)
+        arena, under_way = self.arena, len(self._sinks)
+        apart = arena.apart(value) if under_way else None
+        return apart or arena.shared(value, crowded=under_way >= CROWD_MIN) or copied(value)
 
     def passed_on(self, result: Value) -> Value:
         """What a call has given, as another is to get it: in shared memory, if many that wait do."""

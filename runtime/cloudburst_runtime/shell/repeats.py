@@ -20,6 +20,28 @@ SAMPLES = 32
 COMPARED_BYTES = 1 << 16
 """Compared at a stretch: for so little the C library asks the system for no memory."""
 
+APART_BYTES_MIN = 1 << 19
+"""A buffer of this size is worth a segment of its own, which takes as long as to copy it."""
+PARTS_MAX = 16
+
+
+def runs_of(buffers: list[memoryview]) -> list[list[memoryview]]:
+    """Each large buffer by itself, and those between them together.
+
+    Examples
+    --------
+    >>> small, large = memoryview(b"a"), memoryview(bytes(APART_BYTES_MIN))
+    >>> [len(run) for run in runs_of([small, large, large, small, small])]
+    [1, 1, 1, 2]
+    """
+    runs: list[list[memoryview]] = []
+    for buffer in buffers:
+        if runs and max(len(runs[-1][-1]), len(buffer)) < APART_BYTES_MIN:
+            runs[-1].append(buffer)
+        else:
+            runs.append([buffer])
+    return runs
+
 
 class Seen:
     """What is known of values that look alike.
