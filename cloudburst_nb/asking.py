@@ -13,6 +13,7 @@ from numbers import Integral
 from typing import NamedTuple, TypeGuard
 
 from cloudburst_runtime.config import STORES_MAX
+from cloudburst_runtime.shell.cgroups import cores
 
 EXECUTORS_MAX = 32
 """How many executors there may be if nobody says."""
@@ -57,7 +58,7 @@ def directory(state_dir: str | os.PathLike[str]) -> str:
 def executor_range(executors: int | tuple[int, int] | None) -> tuple[int, int]:
     """With how many executors a runtime begins, and how many there may be."""
     if executors is None:
-        return max(2, os.cpu_count() or 1), EXECUTORS_MAX
+        executors = min(max(2, cores()), 1000)
     both = executors if isinstance(executors, tuple | list) else (executors, executors)
     if len(both) != 2 or not all(map(is_whole, both)):
         raise TypeError(f"executors is a whole number, or (min, max); not {executors!r:.80}")

@@ -18,6 +18,7 @@ from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import POLICIES, SPIN_US, STORES_MAX, Config, waits_for_disk
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import descriptors
+from cloudburst_runtime.shell.cgroups import cores
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.ticket import split_address
 
@@ -74,8 +75,9 @@ def up(
     ----------
     executors
         How many processes run functions: a number to start with, or ``(min, max)``, as ``(2, 2)`` for two and
-        never more; by default from the number of cores up to 32. More are forked when calls wait: up to the
-        cores behind functions that compute, up to the maximum behind those that wait for something.
+        never more; by default from the number of cores, of a container those that it may use, up to 32.
+        More are forked when calls wait: up to the cores behind functions that compute, up to the maximum
+        behind those that wait for something.
     listen
         Let clients on other hosts in, and stores (``cloudburst-nb store``), as ``"tcp://HOST:PORT"`` (port 0
         picks one, host ``*`` is every interface): encrypted, and only with the file at ``client.key_file``.
@@ -184,7 +186,7 @@ def up(
         executors_max=high,
         policy=policy,
         listen=listen or "",
-        cores=os.cpu_count() or 1,
+        cores=cores(),
         gpus=asking.count_gpus() if gpus is None else gpus,
         threads=threads,
         preload=modules,

@@ -7,7 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from cloudburst_runtime.shell import memory
+from cloudburst_nb.asking import executor_range
+from cloudburst_runtime.shell import cgroups, memory
 from cloudburst_runtime.shell.arena import copied
 from cloudburst_runtime.values import encode
 
@@ -35,8 +36,8 @@ class System:
 @pytest.fixture
 def system(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> System:
     made = System(tmp_path)
-    monkeypatch.setattr(memory, "GROUPS", str(tmp_path))
-    monkeypatch.setattr(memory, "_read", made.read)
+    monkeypatch.setattr(cgroups, "ROOT", str(tmp_path))
+    monkeypatch.setattr(cgroups, "read", made.read)
     return made
 
 
@@ -67,6 +68,25 @@ def test_from_inside_of_a_container_its_group_is_the_root(system: System) -> Non
     files = {"memory_limit_in_bytes": 4 * MIB, "memory_usage_in_bytes": 4 * MIB, "memory_stat": stat}
     system.group("memory", **files)
     assert (memory.total(), memory.available()) == (4 * MIB, MIB)
+
+
+@pytest.mark.parametrize(
+    ("line", "path", "files", "expected"),
+    [
+        ("0::/pod/own", "pod", {"cpu_max": "250000 100000"}, (3, 32)),
+        ("0::/", "", {"cpu_max": "50000 100000"}, (2, 32)),
+        ("0::/", "", {"cpu_max": "max 100000"}, (48, 48)),
+        ("3:cpu,cpuacct:/docker/1", "cpu", {"cpu_cfs_quota_us": 4000, "cpu_cfs_period_us": 1000}, (4, 32)),
+        ("3:cpu:/", "cpu", {"cpu_cfs_quota_us": -1, "cpu_cfs_period_us": 1000}, (48, 48)),
+    ],
+)
+def test_a_runtime_begins_with_an_executor_for_each_core_that_it_may_use(
+    system, monkeypatch, line, path, files, expected
+):
+    monkeypatch.setattr("os.sched_getaffinity", lambda pid: set(range(48)), raising=False)
+    system.files["/proc/self/cgroup"] = line
+    system.group(path, **files)
+    assert executor_range(None) == expected
 
 
 def test_what_does_not_fit_is_an_error_that_says_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:

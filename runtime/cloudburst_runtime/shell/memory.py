@@ -3,20 +3,18 @@
 Law: this file measures, and refuses what would not fit. Where the system does not tell, there is no limit.
 
 A container that takes more than its control group may have is killed: no call fails before. What the group
-keeps of files does not count as taken, for the system drops it first. Groups lie in one another, and each
-limits all that is in it. From inside of a container its own may be seen as the root; so each directory that
-there is on the way to the process's own is looked at.
+keeps of files does not count as taken, for the system drops it first.
 """
 
 from __future__ import annotations
 
-import contextlib
 import mmap
 import os
 from collections.abc import Iterator
 from typing import NamedTuple
 
-GROUPS = "/sys/fs/cgroup"
+from cloudburst_runtime.shell import cgroups
+
 UNLIMITED = 1 << 62
 
 SPARED_SHARE = 1 / 8
@@ -38,10 +36,8 @@ class _Names(NamedTuple):
 
 
 _NAMES = {
-    "": _Names("memory.max", "memory.current", ("active_file", "inactive_file")),
-    "memory": _Names(
-        "memory.limit_in_bytes", "memory.usage_in_bytes", ("total_active_file", "total_inactive_file")
-    ),
+    2: _Names("memory.max", "memory.current", ("active_file", "inactive_file")),
+    1: _Names("memory.limit_in_bytes", "memory.usage_in_bytes", ("total_active_file", "total_inactive_file")),
 }
 
 
@@ -80,12 +76,12 @@ def check(nbytes: int) -> None:
 
 def places() -> int:
     """How many more processes such as this one there is memory for."""
-    _, resident, shared, *_ = map(int, (_read("/proc/self/statm") or "1 1 0").split())
+    _, resident, shared, *_ = map(int, (cgroups.read("/proc/self/statm") or "1 1 0").split())
     return spare() // (max(1, resident - shared) * mmap.PAGESIZE)
 
 
 def _machine(name: str, unknown: int = UNLIMITED) -> int:
-    kilobytes = _entry(_read("/proc/meminfo"), f"{name}:")
+    kilobytes = _entry(cgroups.read("/proc/meminfo"), f"{name}:")
     return unknown if kilobytes is None else kilobytes * 1024
 
 
@@ -93,7 +89,7 @@ def _left(group: str, names: _Names) -> int:
     limit = _number(group, names.limit)
     if limit >= UNLIMITED:
         return UNLIMITED
-    table = _read(os.path.join(group, "memory.stat"))
+    table = cgroups.read(os.path.join(group, "memory.stat"))
     return limit - _number(group, names.used) + sum(_entry(table, name) or 0 for name in names.files)
 
 
@@ -105,26 +101,12 @@ def _entry(table: str, name: str) -> int | None:
 
 def _groups() -> Iterator[tuple[str, _Names]]:
     """The control groups that limit the memory of this process, the innermost first."""
-    for line in _read("/proc/self/cgroup").splitlines():
-        _, controllers, path = line.split(":", 2)
-        if controllers in _NAMES:
-            names, path = _NAMES[controllers], path.strip("/")
-            while True:
-                group = os.path.join(GROUPS, controllers, path)
-                if os.path.exists(os.path.join(group, names.limit)):
-                    yield group, names
-                if not path:
-                    break
-                path = os.path.dirname(path)
+    for group, version in cgroups.directories("memory"):
+        if os.path.exists(os.path.join(group, _NAMES[version].limit)):
+            yield group, _NAMES[version]
 
 
 def _number(group: str, name: str) -> int:
     """What stands in a file; ``max``, or nothing, is no limit."""
-    text = _read(os.path.join(group, name)).strip()
+    text = cgroups.read(os.path.join(group, name)).strip()
     return min(int(text), UNLIMITED) if text.isdecimal() else UNLIMITED
-
-
-def _read(path: str) -> str:
-    with contextlib.suppress(OSError), open(path) as file:
-        return file.read()
-    return ""
