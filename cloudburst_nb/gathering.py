@@ -194,12 +194,21 @@ class Futures(Caller):
         >>> len(done), len(not_done)
         (3, 0)
         """
+        succeeded = 0
+
+        def has_failed_or_ended() -> bool:
+            nonlocal succeeded
+            at = succeeded  # another thread may ask as well, on behalf of this one
+            while at < len(arrived):
+                if (result := arrived[at]._result) is not None and result.failure is not None:
+                    return True
+                succeeded = at = at + 1
+            return at >= len(wanted)
+
         enough: dict[str, Callable[[], bool]] = {
             "ALL_COMPLETED": lambda: len(arrived) >= len(wanted),
             "FIRST_COMPLETED": lambda: bool(arrived),
-            "FIRST_EXCEPTION": lambda: (
-                len(arrived) >= len(wanted) or any(f._result.failure for f in arrived.copy() if f._result)
-            ),
+            "FIRST_EXCEPTION": has_failed_or_ended,
         }
         if return_when not in enough:
             raise ValueError(f"return_when must be one of {', '.join(enough)}, not {return_when!r}")

@@ -50,6 +50,14 @@ def test_as_completed_and_wait_tell_the_quick_from_the_slow():
         cb.wait([slow], return_when="NEVER")
 
 
+def test_a_wait_for_the_first_exception_passes_over_what_succeeds():
+    invert = cb.function(lambda x: 1 / x, name="invert")
+    good, waits = invert.map([1, 2, 3]), invert(cb.ref("calls/no divisor"))
+    assert cb.wait(good, None, "FIRST_EXCEPTION").done == set(good)
+    assert cb.wait([*good, waits, invert(0)], None, "FIRST_EXCEPTION").not_done == {waits}
+    waits.cancel()
+
+
 def test_a_call_that_goes_on_does_not_keep_those_that_were_done_before_it():
     waits = cb.function(lambda gate: gate, name="waits")(cb.ref("calls/never"))
     ends = cb.function(lambda: 1, name="ends")
