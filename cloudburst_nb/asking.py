@@ -16,7 +16,9 @@ from cloudburst_runtime.config import STORES_MAX
 from cloudburst_runtime.shell.cgroups import cores
 
 EXECUTORS_MAX = 32
-"""How many executors there may be if nobody says."""
+"""How many executors there may be if nobody says, unless it begins with more."""
+EXECUTORS_LIMIT = 1000
+"""How many may be asked for."""
 
 
 class Number(NamedTuple):
@@ -58,15 +60,17 @@ def directory(state_dir: str | os.PathLike[str]) -> str:
 def executor_range(executors: int | tuple[int, int] | None) -> tuple[int, int]:
     """With how many executors a runtime begins, and how many there may be."""
     if executors is None:
-        executors = min(max(2, cores()), 1000)
+        executors = min(max(2, cores()), EXECUTORS_LIMIT)
     both = executors if isinstance(executors, tuple | list) else (executors, executors)
     if len(both) != 2 or not all(map(is_whole, both)):
         raise TypeError(f"executors is a whole number, or (min, max); not {executors!r:.80}")
     low, high = both
     if both is not executors:
         high = max(high, EXECUTORS_MAX)
-    if not 1 <= low <= high <= 1000:
-        raise ValueError(f"executors must be from 1 to 1000, min not above max; not {executors!r}")
+    if not 1 <= low <= high <= EXECUTORS_LIMIT:
+        raise ValueError(
+            f"executors must be from 1 to {EXECUTORS_LIMIT}, min not above max; not {executors!r}"
+        )
     return low, high
 
 

@@ -139,7 +139,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
         A reference or a future among the arguments becomes the value of its key. A call whose executor
         is lost is run again ``retries`` times: at least once, so what it writes may be written twice.
-        Unless ``retries`` is 0, the times that an executor dies amid another call do not count.
+        Unless ``retries`` is 0, it may run more often if executors die amid other calls.
 
         Parameters
         ----------

@@ -75,7 +75,7 @@ def up(
     ----------
     executors
         How many processes run functions: a number to start with, or ``(min, max)``, as ``(2, 2)`` for two and
-        never more; by default from the number of cores, of a container those that it may use, up to 32.
+        never more; by default one for each core that this process may use, and room for 32 at least.
         More are forked when calls wait: up to the cores behind functions that compute, up to the maximum
         behind those that wait for something.
     listen

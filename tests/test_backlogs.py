@@ -50,6 +50,7 @@ class Cluster:
     def take(self, name, event):
         core = self.cores.get(name, self.client.core)
         self.carry(name, core.handle(event, self.client.now))
+        core.validate()
 
     def read(self, wire, most):
         for _ in range(min(most, len(self.wires[wire]))):
@@ -115,6 +116,8 @@ def test_no_call_is_made_again_however_its_tasks_move(target, options, seed):
 
 def test_moves_are_forgotten_once_their_calls_have_ended():
     cluster = Cluster("f", ["e1"])
+    publishing = cluster.cores["e1"].operations.publishing
+    publishing.on_ended = lambda *_: pytest.fail("a record may be all that there is of a write")
     for _ in range(30):
         cluster.call(3)
         cluster.read_all()
@@ -163,6 +166,16 @@ def test_what_only_a_source_leads_to_goes_along_and_runs_before_the_next_source(
 
 def test_a_function_that_has_not_run_yet_stays():
     assert helped(Cluster("p", ["e1"])) == [(2, 0), (3, 0)]
+
+
+def test_so_does_a_new_version_of_one_that_has(monkeypatch):
+    cluster = Cluster("p", ["e1"])
+    cluster.call()
+    cluster.finish()
+    monkeypatch.setattr(PLANS["p"], "versions", [1, 2])
+    for name in NAMES:
+        cluster.take(name, Received(NODE, Pin([FunctionSpec("b", 2, b"")], [PLANS["p"]])))
+    assert helped(cluster) == [(3, 0), (4, 0)]
 
 
 def test_a_function_that_took_long_to_load_stays():

@@ -328,7 +328,7 @@ class Header(Wire):
     schedule
         Executor of each node of the plan; with ``places``, each executor once.
     fixed
-        Nodes with fixed arguments that are not sources: they wait for a `Call` besides their triggers. A bit
+        Later nodes with fixed arguments: they wait for a `Call` besides their triggers. A bit
         for each (`as_bits`), since a list would be decoded at every step. Sources are among them if
         the client sends pinned inputs to later nodes: then nothing goes `Along`.
     clock, floor
@@ -411,6 +411,7 @@ class Header(Wire):
             self.watched,
             self.session,
             self.places,
+            self.along,
         )
 
 
@@ -1590,10 +1591,14 @@ class Kept(Wire, tag=75):
 
 
 class AskCallsEnded(Wire, tag=160):
-    """Executor → client: what is kept for these calls takes much room. Which of them have ended?"""
+    """Executor → client: what is kept for these calls takes much room. Which of them have ended?
+
+    ``moves``: it is where their tasks went, and not the records of atomic calls; the answer says the same.
+    """
 
     executor: PeerName
     numbers: list[int]
+    moves: bool = False
 
 
 class CallsEnded(Wire, tag=161):
@@ -1601,6 +1606,7 @@ class CallsEnded(Wire, tag=161):
 
     client: PeerName
     numbers: list[int]
+    moves: bool = False
 
 
 class UnderWay(Wire, tag=141):

@@ -62,11 +62,12 @@ def test_arrays_that_take_turns_are_there_once_each(alone, echo, gate, size):
 
 
 @pytest.mark.parametrize("size", [20_000, 400_000])
-def test_a_change_of_one_byte_between_two_calls_is_seen(echo, gate, size):
+def test_a_change_of_one_byte_between_two_calls_is_seen(alone, echo, gate, size):
     array, futures = np.zeros(size, np.uint8), []
     for i in range(CALLS):
         array[-2] = i // 20
         futures.append(echo(gate, array))
+    assert copies(alone) <= 3 * COPIES_MAX
     gate.touch()
     assert [result[-2] for result in cb.gather(futures, timeout=60)] == [i // 20 + 1 for i in range(CALLS)]
 

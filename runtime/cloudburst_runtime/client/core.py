@@ -446,11 +446,13 @@ class ClientCore:
         if result.failure is not None:
             return self._fail_blocked(result, now)
         effects: Effects = []
+        value = result.value
         for call in self.blocked.pop(result.number, []):
             if call.number not in self.calls:
                 continue
-            assert result.value is not None
-            value = result.value if call.record else self._passed_on(result.value)  # records are compared
+            assert value is not None
+            if not call.record:  # what is recorded is not to depend on how many calls wait
+                value = self._passed_on(value)
             for args, slot in call.depends.pop(result.number):
                 args.inline.append(Inline(slot, value, sequels.is_sequel(call)))
             if not call.depends and call.plan is not None:  # else its lease is on the way

@@ -348,7 +348,7 @@ class Recovery:
     def on_ask_ended(self, message: AskCallsEnded, now: Millis) -> Effects:
         """An executor would forget what is needed only while these calls are under way."""
         ended = [number for number in message.numbers if number not in self._calls]
-        return [Send(message.executor, CallsEnded(self._name, ended))]
+        return [Send(message.executor, CallsEnded(self._name, ended, message.moves))]
 
     def on_astray(self, message: Astray, now: Millis) -> Effects:
         """An attempt cannot see what its level promises: begin another one."""

@@ -24,7 +24,9 @@ def chosen(task: Task, is_light: Callable[[str, int], bool]) -> list[int]:
     ``is_light``: whether that version of a function is known to be quickly loaded, and to need nothing more.
     """
     header, known, source = task.header, task.known, task.id.node
-    if known is None or not task.opens or known.races or header.is_fixed(source):
+    if known is None or not task.opens or known.races:
+        return []
+    if header.is_fixed(source):  # pinned inputs have gone to later nodes
         return []
     if task.hops:
         return [] if header.along is None else header.along.nodes

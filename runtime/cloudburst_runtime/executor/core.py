@@ -355,10 +355,12 @@ class ExecutorCore:
         function = self.catalog.functions.get((name, version))
         if function is None or function.gpu or function.batching:
             return False
-        return self.runner.pace.knows(name) and not self.load.was_slow_to_load(name)
+        return self.runner.versions.get(name) == version and not self.load.was_slow_to_load(name, version)
 
     def _on_calls_ended(self, message: CallsEnded, now: Millis) -> Effects:
-        self.past.on_ended(message)
+        if message.moves:
+            self.past.on_ended(message)
+            return []
         return self.operations.publishing.on_ended(message, now)
 
     def _on_cancel(self, message: Cancel, now: Millis) -> Effects:

@@ -186,9 +186,9 @@ class LoadWatch:
         """Whether none of its functions has taken long to load."""
         return not self._load_ms or self._load_ms.keys().isdisjoint(_functions(task))
 
-    def was_slow_to_load(self, function: str) -> bool:
-        """Whether some version of it has taken long to load."""
-        return any(name == function for name, _ in self._load_ms)
+    def was_slow_to_load(self, function: str, version: int) -> bool:
+        """Whether this one has taken long to load."""
+        return (function, version) in self._load_ms
 
     def _is_done_sooner(self, functions: Iterable[tuple[str, int]], runner: Runner, now: Millis) -> bool:
         """Whether all that waits is done here before another executor has loaded these functions."""

@@ -42,10 +42,6 @@ class Pace:
         self.quick: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
         self._owed: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
 
-    def knows(self, function: str) -> bool:
-        """Whether it has run here."""
-        return function in self.quick or function in self._owed
-
     def note(self, function: str, each_ms: Millis, runs: int) -> None:
         """A function has run so often, for so long each time."""
         if each_ms >= QUICK_MS:

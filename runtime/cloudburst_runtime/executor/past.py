@@ -157,7 +157,7 @@ class Past:
         numbers: dict[PeerName, dict[int, None]] = {}
         for task_id in self._old_moves():
             numbers.setdefault(task_id.client, {})[task_id.number] = None
-        return [(client, AskCallsEnded(executor, list(some))) for client, some in numbers.items()]
+        return [(client, AskCallsEnded(executor, list(some), True)) for client, some in numbers.items()]
 
     def on_ended(self, message: CallsEnded) -> None:
         """Nobody will ask where the tasks of these calls are."""

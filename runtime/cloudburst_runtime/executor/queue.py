@@ -29,11 +29,11 @@ class Queue:
         Its length, for those who ask with each task: ``len`` is a call more.
     """
 
-    __slots__ = ("_begun", "_cancelled", "_fresh", "_sequels", "count")
+    __slots__ = ("_begun", "_cancelled", "_fresh", "_preferred", "count")
 
     def __init__(self) -> None:
         self._begun: deque[Task] = deque()
-        self._sequels: deque[Task] = deque()
+        self._preferred: deque[Task] = deque()
         self._fresh: deque[Task] = deque()
         self._cancelled = self.count = 0
 
@@ -41,31 +41,31 @@ class Queue:
         return self.count
 
     def __iter__(self) -> Iterator[Task]:
-        return filterfalse(_is_cancelled, chain(self._begun, self._sequels, self._fresh))
+        return filterfalse(_is_cancelled, chain(self._begun, self._preferred, self._fresh))
 
     @property
     def first(self) -> Task:
         """The one that is next."""
-        return (self._begun or self._sequels or self._fresh)[0]
+        return (self._begun or self._preferred or self._fresh)[0]
 
     @property
-    def has_sequels(self) -> bool:
-        return bool(self._sequels)
+    def has_preferred(self) -> bool:
+        return bool(self._preferred)
 
     @property
     def waiting_since(self) -> Millis:
         """When the one became ready that would be next, if sequels passed nobody."""
-        lanes = (self._begun,) if self._begun else (self._sequels, self._fresh)
+        lanes = (self._begun,) if self._begun else (self._preferred, self._fresh)
         return min(tasks[0].ready_at for tasks in lanes if tasks)
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
         if task.hops and task.opens:  # what the one before it gives is to be used up first
-            self._sequels.append(task)
+            self._preferred.append(task)
         elif task.inputs or task.unused or task.hops:
             self._begun.append(task)
         else:
-            (self._sequels if task.is_sequel else self._fresh).append(task)
+            (self._preferred if task.is_sequel else self._fresh).append(task)
         self.count += 1
 
     def extend(self, tasks: list[Task]) -> None:
@@ -80,7 +80,7 @@ class Queue:
 
     def popleft(self) -> Task:
         """Take the one that is next."""
-        task = (self._begun or self._sequels or self._fresh).popleft()
+        task = (self._begun or self._preferred or self._fresh).popleft()
         self.count -= 1
         if self._cancelled:
             self._pass_cancelled()
@@ -91,7 +91,7 @@ class Queue:
         taken = list(islice(filter(fits, islice(self, among)), most))
         self.count -= len(taken)
         found = set(map(id, taken))
-        for tasks in (self._begun, self._sequels, self._fresh):
+        for tasks in (self._begun, self._preferred, self._fresh):
             passed = []
             while found and tasks:
                 task = tasks.popleft()
@@ -110,7 +110,7 @@ class Queue:
         self.count -= count
         if self._cancelled > self.count:
             self._begun = deque(filterfalse(_is_cancelled, self._begun))
-            self._sequels = deque(filterfalse(_is_cancelled, self._sequels))
+            self._preferred = deque(filterfalse(_is_cancelled, self._preferred))
             self._fresh = deque(filterfalse(_is_cancelled, self._fresh))
             self._cancelled = 0
         else:
@@ -118,7 +118,7 @@ class Queue:
 
     def _pass_cancelled(self) -> None:
         """Let the first one be one that is to run."""
-        for tasks in (self._begun, self._sequels, self._fresh):
+        for tasks in (self._begun, self._preferred, self._fresh):
             while tasks and tasks[0].cancelled:
                 tasks.popleft()
                 self._cancelled -= 1

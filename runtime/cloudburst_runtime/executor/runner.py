@@ -18,9 +18,10 @@ from typing import Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
-from cloudburst_runtime.executor.pace import QUICK_MS, Pace
+from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, Task
@@ -63,6 +64,8 @@ class Runner:
         How many have run.
     pace
         Which functions are quick.
+    versions
+        Of each function that has run, the version that did so last.
     """
 
     def __init__(self, name: PeerName, config: Config, load: LoadWatch, stealing: Stealing) -> None:
@@ -81,6 +84,7 @@ class Runner:
         self.mean_run_ms = 0.0
         self.ran_count = 0
         self.pace = Pace()
+        self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
         self._function: FunctionSpec | None = None
         self._short_runs = 0
         self._spent_ms: Millis = 0.0
@@ -157,7 +161,7 @@ class Runner:
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""
         row = [first]
-        if first.batching or not first.plain or first.is_sequel or self.queue.has_sequels:
+        if first.batching or not first.plain or first.is_sequel or self.queue.has_preferred:
             return row
         function, queue = first.function, self.queue
         most = min(self._row_max, int(self._row_ms * self._short_runs / max(self._spent_ms, 1e-6)))
@@ -190,6 +194,8 @@ class Runner:
         short = took_ms < self._short_ms * count
         if not short or function is not self._function:
             self._function, self._short_runs, self._spent_ms = function, 0, 0.0
+            if function is not None and self.versions.get(function.name) != function.version:
+                self.versions[function.name] = function.version
         if short:
             self._short_runs += count
             self._spent_ms += took_ms

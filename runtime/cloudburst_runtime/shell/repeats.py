@@ -23,6 +23,7 @@ COMPARED_BYTES = 1 << 16
 APART_BYTES_MIN = 1 << 19
 """A buffer of this size is worth a segment of its own, which takes as long as to copy it."""
 PARTS_MAX = 16
+"""Arguments that would take more segments lie in one: an arena has only so many."""
 
 
 def runs_of(buffers: list[memoryview]) -> list[list[memoryview]]:
@@ -49,7 +50,7 @@ class Seen:
     Attributes
     ----------
     times
-        How many there were since one was written.
+        How many were not found since one was written.
     """
 
     __slots__ = ("_written", "times")
@@ -61,11 +62,14 @@ class Seen:
     def find(self, buffers: list[memoryview]) -> Shared | None:
         """Where these buffers lie, if they were written last, and somebody still holds them."""
         shared = None if self._written is None else self._written()
-        if shared is None or shared.held is None:
-            self.times += 1
-            return None
-        is_alike = shared.lengths == list(map(len, buffers))
-        return shared if is_alike and all(map(_are_equal, buffers, shared.views())) else None
+        if (
+            shared is not None
+            and shared.lengths == list(map(len, buffers))
+            and all(map(_are_equal, buffers, shared.views()))
+        ):
+            return shared
+        self.times += 1
+        return None
 
     def written(self, shared: Shared) -> None:
         """One of them lies there now."""
