@@ -20,7 +20,7 @@ from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.__main__ import main
 from cloudburst_runtime.sim.mutants import MUTANTS
-from cloudburst_runtime.sim.run import ALONE, BLOCKS, FILLING, MANY, SILENT, VERSIONS, run
+from cloudburst_runtime.sim.run import ALONE, BACKLOGS, BLOCKS, FILLING, MANY, SILENT, VERSIONS, run
 
 ROOT = Path(__file__).resolve().parent.parent
 SEEDS = 120
@@ -46,6 +46,7 @@ SHOWN_BY = {
     "atomic-twice": 11,
     "block-late": 10,
     "cache-overlooks-gap": 2,
+    "client-overlooks-along": 36,
     "client-reads-the-old": 38,
     "gossip-on-any-base": 341,
     "repair-skips-a-part": 21,
@@ -268,6 +269,11 @@ def test_the_versions_of_keys_go_from_store_to_store():
 def test_what_travels_together_is_right_under_every_kind_of_fault(first):
     for seed in range(first, first + 8):
         check(seed, MANY)
+
+
+@pytest.mark.parametrize("seed", range(32, 40))
+def test_steps_that_go_along_are_right_under_every_kind_of_fault(seed):
+    check(seed, BACKLOGS)
 
 
 @pytest.mark.parametrize("first", range(0, SILENT_SEEDS, 8))

@@ -34,6 +34,7 @@ from cloudburst_runtime.messages import (
     CallsEnded,
     Due,
     Entry,
+    Moved,
     Results,
     Shed,
     Steal,
@@ -312,6 +313,12 @@ class _Giving(ClientCore):
         self.recovery._try_again = lambda call, why, free, now: []  # type: ignore[method-assign]
 
 
+class _LeftBehind(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._handlers[Moved] = lambda message, now: self.recovery.on_moved(replace(message, along=[]), now)
+
+
 class _Dropping(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -526,6 +533,11 @@ MUTANTS: dict[str, Mutant] = {
     "client-never-retries": Mutant("a client does not run lost calls again", client=_Giving),
     "client-drops-calls": Mutant(
         "what is taken back from a silent executor is not made again", client=_Dropping, scenario="silent"
+    ),
+    "client-overlooks-along": Mutant(
+        "a client looks for steps where they were before they went along",
+        client=_LeftBehind,
+        scenario="backlogs",
     ),
     "client-keeps-leases": Mutant("a client goes on using a revoked lease", client=_Clinging),
     "scheduler-rushes": Mutant("a registration is answered before leases are void", node=_Rushing),

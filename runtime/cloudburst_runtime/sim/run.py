@@ -55,6 +55,9 @@ VERSIONS = "versions"
 MANY = "many"
 """The scenario of many calls, which travel together."""
 
+BACKLOGS = "backlogs"
+"""The scenario of many calls of one DAG, whose steps go along with their sources."""
+
 SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
@@ -66,6 +69,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + STORES: calls.drive_several,
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
+    BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
     ALONE: calls.drive_alone,
     BLOCKS: executions.drive_blocks,

@@ -58,6 +58,22 @@ def fill_many(session: Session) -> None:
         session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
 
 
+def fill_backlogs(session: Session) -> None:
+    """Give a session so many calls of one DAG at a time that they are handed over before they begin."""
+    fill(session)
+    for _ in range(2):
+        session.to_do.insert(session.random.randrange(len(session.to_do)), partial(_backlog, session))
+
+
+def _backlog(session: Session) -> None:
+    random = session.random
+    name = random.choice(("chain", "diamond"))
+    session.call("slow", {None: [session.unique()]})
+    for _ in range(random.randint(8, 24)):
+        cancel = random.uniform(0.1, 200.0) if random.random() < 0.1 else None
+        session.call(name, {None: [session.unique()]}, dag=True, cancel_after=cancel)
+
+
 def fill_alone(session: Session) -> None:
     """Give a session keys that it writes again and again, here or in one function, before others look."""
     kinds = {_row: 12, _own: 4, _store: 1, _function: 1, _hot_swap: 1}
