@@ -238,3 +238,11 @@ def test_whatever_happens_nothing_is_given_out_that_is_held(seed: int) -> None:
                 world.held.discard(random.choice(sorted(world.held)))
         assert not world.held & world.locked
     assert world.locked == {segment.number for segment in writing}
+
+
+def test_a_flood_of_small_values_leaves_segments_for_other_sizes(pool: Pool, world: World) -> None:
+    world.room = lambda nbytes: True  # type: ignore[method-assign]
+    for nbytes in (8_000, 600_000):
+        while put(pool, world, nbytes):
+            pass
+    assert None not in [put(pool, world, 32_000_000) for _ in range(100)]

@@ -20,13 +20,15 @@ goes on in further files: among 12,000 in one, a put took seven times as long.
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from typing import Protocol
 
 SHARED_BYTES_MIN = 65_536
 """A value whose buffers are smaller than this together travels in the message: that is as fast."""
 
 SEGMENTS_MAX = 16_383
+RESERVED, FEW = 2_048, 512
+"""So many are for sizes that have few: a segment keeps its size, and a flood of one would take all."""
 FILE_SEGMENTS_MAX = 1_024
 """Fewer would be quicker to lock; but each file takes two descriptors of whoever reads in it."""
 LOOKS_MAX = 4
@@ -119,6 +121,7 @@ class Pool:
         """Where in its file the last segment ends."""
         self._start = start
         self.count = 0
+        self._counts: Counter[int] = Counter()  # by size
         self._owner = owner
         self._young: dict[int, deque[Segment]] = {}
         self._old: dict[int, deque[Segment]] = {}
@@ -129,7 +132,7 @@ class Pool:
         """A segment for a value of that size, locked for us; None if there is no room."""
         size = size_class(nbytes)
         segment = self._recycled(size)
-        if segment is None and self.count >= SEGMENTS_MAX and not self._hollow.get(size):
+        if segment is None and self._is_used_up(size) and not self._hollow.get(size):
             return None
         more = -(-nbytes // PAGE_BYTES) * PAGE_BYTES - (0 if segment is None else segment.resident)
         if more > 0 and not self._owner.room(more) and not self._make_room(more):
@@ -183,8 +186,12 @@ class Pool:
             return None
         return hollow.pop()
 
+    def _is_used_up(self, size: int) -> bool:
+        """Whether there are to be no more segments of this size."""
+        return self.count >= SEGMENTS_MAX - (RESERVED if self._counts[size] >= FEW else 0)
+
     def _new(self, size: int) -> Segment | None:
-        if self.count >= SEGMENTS_MAX:
+        if self._is_used_up(size):
             return None
         step = min(size, HUGE_BYTES)
         after = self.end if self.count % FILE_SEGMENTS_MAX else self._start
@@ -192,6 +199,7 @@ class Pool:
         if not self._owner.recycle(segment):
             return None
         self.count += 1
+        self._counts[size] += 1
         self.end = segment.offset + size
         return segment
 

@@ -13,7 +13,7 @@ from cloudburst_nb.records.replaying import args_of
 from cloudburst_runtime.shell.arena import REPEATS_MIN
 from cloudburst_runtime.shell.client import CROWD_MIN
 
-CALLS = 60
+CALLS = 120
 COPIES_MAX = CROWD_MIN + REPEATS_MIN
 
 
@@ -65,11 +65,11 @@ def test_arrays_that_take_turns_are_there_once_each(alone, echo, gate, size):
 def test_a_change_of_one_byte_between_two_calls_is_seen(alone, echo, gate, size):
     array, futures = np.zeros(size, np.uint8), []
     for i in range(CALLS):
-        array[-2] = i // 20
+        array[-2] = i // 40
         futures.append(echo(gate, array))
     assert copies(alone) <= 3 * COPIES_MAX
     gate.touch()
-    assert [result[-2] for result in cb.gather(futures, timeout=60)] == [i // 20 + 1 for i in range(CALLS)]
+    assert [result[-2] for result in cb.gather(futures, timeout=60)] == [i // 40 + 1 for i in range(CALLS)]
 
 
 @pytest.mark.parametrize("is_done", [False, True])

@@ -37,7 +37,7 @@ from cloudburst_runtime.values import Value, with_ends_apart
 TRAVELLING_BYTES_MIN = 1 << 17
 """What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
 
-REPEATED_BYTES_MIN, REPEATS_MIN = 1 << 14, 4
+REPEATED_BYTES_MIN, REPEATS_MIN = 1 << 14, 12
 """Unless so many calls that wait together get it: each of their messages would have a copy."""
 
 RECLAIM_SECONDS = 1.0
