@@ -12,7 +12,7 @@ from cloudburst_runtime.executor import reception
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.ids import NODE, HybridClock
-from cloudburst_runtime.messages import Call, FunctionSpec, Header, Pin, Probe, Shed
+from cloudburst_runtime.messages import Call, FunctionSpec, Header, Pin, Probe, Shed, Trigger
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.executors import ARGS, NAMES
@@ -124,6 +124,20 @@ def test_moves_are_forgotten_once_their_calls_have_ended():
         cluster.shed("e1", "e2", 2)
         cluster.finish()
     assert KEPT <= len(cluster.cores["e1"].past.moved) <= 2 * KEPT
+
+
+def test_a_late_input_does_not_begin_a_race_again_that_was_won_many_tasks_ago():
+    cluster = Cluster("race")
+
+    def feed(number, source):
+        header = Header("c1", number, 0, PLANS["race"].number, ["e2", "e2", "e1"])
+        cluster.take("e1", Received("e2", Trigger(header, source, 2, encode(0), {})))
+        cluster.end("e1")
+
+    for number in range(1, 10 * KEPT):
+        feed(number, 0)
+    feed(1, 1)
+    assert cluster.runs.count(("e1", 1, 2)) == 1
 
 
 def test_a_question_overtakes_no_input_that_waits_for_company():

@@ -213,6 +213,9 @@ class Endings:
         )
         self._past.finish(task.id, sent if is_kept else None)
         effects = self._deliver(sent, now) + leg
+        if task.is_race and _lacks_inputs(task):
+            self._past.outran(task.id, task.hops)
+            effects += [Send(*question) for question in self._past.ask_ended(self._name)]
         kept_by = [] if targets or _may_outrun(task) else keepers(task)
         if kept_by:  # nothing is to be kept for the attempt any more, here and elsewhere
             effects += self._releases.add(task.id[:3], kept_by, now)
@@ -266,7 +269,12 @@ def _may_outrun(last: Task) -> bool:
     known = last.known
     if known is None or not known.races:
         return False
-    return known.races != {last.id.node} or len(last.triggers) < len(known.topology.preds[last.id.node])
+    return known.races != {last.id.node} or _lacks_inputs(last)
+
+
+def _lacks_inputs(task: Task) -> bool:
+    assert task.known is not None
+    return len(task.triggers) < len(task.known.topology.preds[task.id.node])
 
 
 def _is_bare(value: Value | None) -> bool:

@@ -149,6 +149,11 @@ class Past:
         self.moved[task_id] = away
         return _moved(task_id, away)
 
+    def outran(self, task_id: TaskId, hops: int) -> None:
+        """A MULTIEXEC task has ended before all its inputs came. That is kept as long as a move is: a late
+        input is no repetition, and would begin it again."""
+        self.moved[task_id] = Away("", hops)
+
     def ask_ended(self, executor: PeerName) -> Outputs:
         """Each time that twice as many moves are kept, ask the clients about all but the latest."""
         if len(self.moved) < self._asks_at:

@@ -249,7 +249,7 @@ class Finished(Record, frozen=True):
 
 
 class Away(NamedTuple):
-    """Where a task went (empty: to an executor that is gone), how many handovers that made, and with what."""
+    """Where a task went (empty: nowhere that can be asked), how many handovers that made, and with what."""
 
     place: PeerName
     hops: int
