@@ -114,3 +114,11 @@ def test_a_large_argument_is_not_copied_again_for_those_that_change_beside_it(al
     assert taken < 5_000_000
     assert cb.gather(futures, timeout=60) == [(i % 2, data[i], True) for i in range(12)]
     assert len({args_of(call, 0).value.digest for call in read(tmp_path / "record").calls}) == 12
+
+
+def test_arrays_that_the_first_call_got_together_are_not_copied_again_apart(alone, echo, gate):
+    data, labels = np.arange(300_000), np.arange(100_000)
+    futures = [echo(gate, seed, (data, labels)) for seed in range(5)]
+    assert shared_bytes(alone) == data.nbytes + labels.nbytes
+    gate.touch()
+    assert cb.gather(futures, timeout=60) == list(range(5))

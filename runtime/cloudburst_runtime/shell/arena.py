@@ -31,7 +31,7 @@ from cloudburst_runtime.shell.backing import Backing, mapped
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
-from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, runs_of
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, Seen, runs_of
 from cloudburst_runtime.values import Value, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
@@ -142,21 +142,27 @@ class Arena:
     def apart(self, value: Value) -> Value | None:
         """The same of arguments of which other calls may get only some: each large buffer lies by itself.
         None if there is nothing to part, or no room."""
-        value = with_ends_apart(value, APART_BYTES_MIN)
-        runs = runs_of(value.buffers) if self._usable else []
+        cut = with_ends_apart(value, APART_BYTES_MIN)
+        runs = runs_of(cut.buffers) if self._usable else []
         if not 1 < len(runs) <= PARTS_MAX:
             return None
+        whole = self._seen(value).find(value.buffers)  # the first of many calls got them in one segment
+        if whole is not None:
+            return Value(value.data, [], whole)
         parts = []
         for buffers in runs:
             part = self._once(Value(b"", buffers), lambda: None, 0)
             if part is None or part.shared is None:
                 return None
             parts.append(part.shared)
-        return Value(value.data, [], Shared.joined(parts))
+        return Value(cut.data, [], Shared.joined(parts))
+
+    def _seen(self, value: Value) -> Seen:
+        with self._section():
+            return self._repeats.like(value.buffers)
 
     def _once(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
-        with self._section():
-            seen = self._repeats.like(value.buffers)
+        seen = self._seen(value)
         shared = seen.find(value.buffers)
         if shared is not None:
             soon()
