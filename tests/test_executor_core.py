@@ -50,8 +50,8 @@ from cloudburst_runtime.messages import (
     PutReply,
     Ref,
     Result,
-    Results,
     Retire,
+    Returns,
     Running,
     Shed,
     Trigger,
@@ -333,7 +333,7 @@ def test_waiting_requests_of_a_batching_function_run_together():
         bench.call(number, BATCH)
     assert executed(bench.ran()) == [["c1.2.0.0", "c1.3.0.0", "c1.4.0.0"]]
     effects = bench.ran()
-    assert [result.number for result in one(effects, Results)[1].results] == [2, 3, 4]
+    assert one(effects, Returns)[1].numbers == [2, 3, 4]
     assert executed(effects) == [["c1.5.0.0"]]
 
 

@@ -4,7 +4,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cloudburst_runtime.client.calls import CancelCall, Held, OwnedCall, Resolve, SendNow, Submit, SubmitAll
+from cloudburst_runtime.client.calls import (
+    CancelCall,
+    Held,
+    OwnedCall,
+    Resolve,
+    ResolveAll,
+    SendNow,
+    Submit,
+    SubmitAll,
+)
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.dispatch import REMINDER_MS
 from cloudburst_runtime.client.gathering import TOGETHER_BYTES_MAX
@@ -34,6 +43,7 @@ from cloudburst_runtime.messages import (
     Probe,
     Result,
     Results,
+    Returns,
     Shed,
     Trigger,
     Triggers,
@@ -69,11 +79,21 @@ def shapes(effects):
 
 
 def numbers(message):
-    if isinstance(message, Calls):
+    if isinstance(message, Calls | Returns):
         return message.numbers
     if isinstance(message, Results):
         return [result.number for result in message.results]
     return [message.header.number if isinstance(message, Call) else message.number]
+
+
+def resolved(effects):
+    """The results that calls end with."""
+    some = [
+        e.results if type(e) is ResolveAll else [e.result]
+        for e in effects
+        if type(e) in (Resolve, ResolveAll)
+    ]
+    return [result for results in some for result in results]
 
 
 def own(number, argument=None, target="f"):
@@ -135,12 +155,12 @@ class Executor:
     def ran(self, run_ms=0.01, value="v", failure=None):
         """All that runs has ended, each call after so long."""
         tasks = list(self.core.running)
-        self.now += run_ms * len(tasks)
-        return self.take(Ran(tasks, [self.outcome(value, failure)] * len(tasks)))
+        return self.take(Ran(tasks, [self.outcome(value, failure, run_ms) for _ in tasks]))
 
-    def outcome(self, value="v", failure=None):
+    def outcome(self, value="v", failure=None, run_ms=0.0):
         given = None if failure else value if isinstance(value, Value) else encode(value)
-        return Outcome(given, failure, self.now, self.now)
+        self.now += run_ms
+        return Outcome(given, failure, self.now - run_ms, self.now)
 
     def settled(self, count=100):
         """So many calls wait behind a row that runs."""
@@ -281,7 +301,7 @@ def test_calls_run_in_rows_once_several_short_runs_make_it_likely_that_the_next_
     at_once = [shapes(executor.ran()) for _ in range(8)]
     assert at_once == [[("c1", "Result", [number])] for number in range(1, 9)]
     assert executor.row() == [9, 10, 11]
-    assert shapes(executor.ran()) == [("c1", "Results", [9, 10, 11])]
+    assert shapes(executor.ran()) == [("c1", "Returns", [9, 10, 11])]
 
 
 def test_a_row_is_as_long_as_its_results_may_wait():
@@ -328,7 +348,7 @@ def test_a_row_that_takes_long_ends_with_the_call_that_runs():
     assert executor.take(Timer(TIMER)) == [again, TakeBack()]
     executor.now += 2.0
     effects = executor.take(row.take_back())
-    assert shapes(effects) == [("c1", "Results", [9, 10])]
+    assert shapes(effects) == [("c1", "Returns", [9, 10])]
     assert (executor.row(), executor.queue()[:2]) == ([11], [12, 13])
     assert executor.take(Timer(TIMER)) == []
     assert next(running, None) is None
@@ -493,10 +513,9 @@ class World:
         for effect in self.client.take(event):
             if isinstance(effect, Send):
                 self.on_the_way.append(("c1", effect.peer, pack(effect.message)))
-            elif isinstance(effect, Resolve):
-                assert effect.number not in self.outcomes
-                result = effect.result
-                self.outcomes[effect.number] = result.failure.kind if result.failure else decode(result.value)
+            for result in resolved([effect]):
+                assert result.number not in self.outcomes
+                self.outcomes[result.number] = result.failure.kind if result.failure else decode(result.value)
 
     def executor_does(self, name, effects):
         for effect in effects:
@@ -518,10 +537,9 @@ class World:
             if place == slow:
                 self.executor_does(name, executor.take(row.take_back()))
             self.runs.append(task.id)
-            executor.now += run_ms
             (argument,), _ = decode(task.args.value)
             failure = Failure("user", "odd") if isinstance(argument, int) and argument % 5 == 4 else None
-            row.done((task, executor.outcome([task.id.number, argument], failure)))
+            row.done((task, executor.outcome([task.id.number, argument], failure, run_ms)))
         ran = row.ran()
         if ran is not None:
             self.executor_does(name, executor.take(ran))

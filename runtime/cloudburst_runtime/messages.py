@@ -7,7 +7,7 @@ small integer, and decoded by one decoder (`wire`). Add fields at the end, with 
 
     client ──Register, DefineDag, Place, List…──► node (scheduler) ──Registered, Placed, Revoke…──► client
     client, executor ──Put, Get, Delete, Keys──► node (Anna) ──PutReply, GetReply, Update…──► them
-    client ──Call, Calls──► executor ──Trigger, Triggers──► executor ──Result, Results──► client
+    client ──Call, Calls──► executor ──Trigger, Triggers──► executor ──Result, Results, Returns──► client
     node ──Pin, Shed, Retire──► executor ──Fetch, Load, Idle, Doing──► node ──ExecutorLost──► all
 
 Each call carries its `Header` from step to step. Each request has a number ``req``, chosen by the sender
@@ -1348,6 +1348,22 @@ class Results(Wire, tag=78):
     results: list[Result]
 
 
+class Returns(Wire, tag=95):
+    """Executor → client: the same in columns (`columns`), of first attempts of one function that have
+    returned a short pickle each, and have printed and shown nothing. The times are those of a `Step`."""
+
+    executor: PeerName
+    version: int
+    clock: Micros
+    floor: Vector
+    numbers: list[int]
+    pickles: list[bytes]
+    ready: list[float]
+    started: list[float]
+    ended: list[float]
+    intakes: list[Intake | None]
+
+
 class Cancel(Wire, tag=63):
     """Client → executors of a schedule: drop this attempt, interrupt it if it runs.
 
@@ -1878,6 +1894,7 @@ Message: TypeAlias = (
     | Triggers
     | Result
     | Results
+    | Returns
     | Cancel
     | Moved
     | Crowded

@@ -39,7 +39,7 @@ REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
 """What pickle itself raises; all else comes from code that it calls, or that is called amid it."""
 END_BYTES = 4_096
 """So much of a long pickle counts as one of its ends."""
-_NO_BUFFERS: list[memoryview] = []
+NO_BUFFERS: list[memoryview] = []
 """Of the many values that have none: one list, which nobody changes."""
 _NONE, _NO_ARGUMENTS = pickle.dumps(None, 5), pickle.dumps(((), {}), 5)
 """What many functions return, and what many are given."""
@@ -108,7 +108,7 @@ def encode(value: object) -> Value:
     {'x': [1, 2]}
     """
     if type(value) in NUMBERS:
-        return Value(_NONE if value is None else pickle.dumps(value, 5), _NO_BUFFERS)
+        return Value(_NONE if value is None else pickle.dumps(value, 5), NO_BUFFERS)
     if not KINDS and "numpy" in sys.modules:
         learn()
     is_notable = stands_out(value, KINDS, "__main__")
@@ -145,7 +145,7 @@ def encode(value: object) -> Value:
 
 def _whole(data: bytes, buffers: list[memoryview]) -> Value:
     """The value of a pickle that is in one piece."""
-    return Value(data, buffers or _NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers)
+    return Value(data, buffers or NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers)
 
 
 def _dumps(value: object, buffers: list[memoryview]) -> bytes:
@@ -203,7 +203,7 @@ def encode_numbers(args: tuple[Any, ...]) -> Value:
     >>> decode(encode_numbers((1, 2.5)))
     ((1, 2.5), {})
     """
-    return Value(pickle.dumps((args, {}), 5) if args else _NO_ARGUMENTS, _NO_BUFFERS)
+    return Value(pickle.dumps((args, {}), 5) if args else _NO_ARGUMENTS, NO_BUFFERS)
 
 
 def encode_by_value(value: object) -> Value:

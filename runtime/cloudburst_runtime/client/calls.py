@@ -352,6 +352,12 @@ class Resolve(Record, frozen=True):
     result: Result
 
 
+class ResolveAll(Record, frozen=True):
+    """The same of several calls, each of which its result names."""
+
+    results: list[Result]
+
+
 class Answered(Record, frozen=True):
     """The answer to `Ask` or `Store`: a message, a list of lattices, or a `Failure`."""
 

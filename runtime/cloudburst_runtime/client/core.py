@@ -15,7 +15,7 @@ a lost message delays it and nothing more.
 
 This file routes events and ends calls; `leases` are what calls are placed with, `dispatch` sends them,
 `recovery` looks after those that are not answered, and `requests` are all else that is asked of the node
-and the store. Each submitted call gets exactly one `Resolve`.
+and the store. Each submitted call gets exactly one `Resolve`, or is in one `ResolveAll`.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ from cloudburst_runtime.client.calls import (
     Observed,
     OwnedCall,
     Resolve,
+    ResolveAll,
     SendNow,
     Store,
     Stuck,
@@ -48,6 +49,7 @@ from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
+from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
@@ -71,6 +73,7 @@ from cloudburst_runtime.messages import (
     Register,
     Result,
     Results,
+    Returns,
     Revoke,
     Running,
     Standstill,
@@ -147,7 +150,8 @@ class ClientCore:
         self._changes: list[Register | DefineDag | DeleteDag] = []
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
             Result: self._on_result,
-            Results: self._on_results,
+            Results: lambda message, now: self._on_results(message.results, now),
+            Returns: self._on_returns,
             Placed: self._on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
@@ -426,8 +430,32 @@ class ClientCore:
         call.behind = trail_of(message.steps)
         return self.recovery.begin_again(call, now)
 
-    def _on_results(self, message: Results, now: Millis) -> Effects:
-        return [effect for result in message.results for effect in self._on_result(result, now)]
+    def _on_results(self, results: list[Result], now: Millis) -> Effects:
+        return [effect for result in results for effect in self._on_result(result, now)]
+
+    def _on_returns(self, message: Returns, now: Millis) -> Effects:
+        """What there is to learn from calls that are all alike, the last one tells."""
+        results = results_of(message)
+        if not self._are_alike(message.numbers, message.executor):
+            return self._on_results(results, now)
+        last = results.pop()
+        for result in results:
+            del self.calls[result.number]
+        self.dispatcher.release([message.executor], len(results))
+        return [ResolveAll(results), *self._on_result(last, now)]
+
+    def _are_alike(self, numbers: list[int], executor: PeerName) -> bool:
+        """Whether these are plain first attempts on one lease, there, that no other call waits for."""
+        last, schedule = self.calls.get(numbers[-1]), [executor]
+        held = None if last is None else last.held
+        if held is None or held.warmth is not None or not self.blocked.keys().isdisjoint(numbers):
+            return False
+        for call in map(self.calls.get, numbers):
+            if call is None or call.attempt or not call.plain or call.held is not held:
+                return False
+            if call.header is None or call.header.schedule != schedule:
+                return False
+        return True
 
     def _on_produced(self, message: Produced, now: Millis) -> Effects:
         """A task of a watched call is done; that is news even if the call is, too."""

@@ -287,13 +287,13 @@ class Dispatcher:
         call.header = msgspec.structs.replace(call.header, schedule=schedule)
         return schedule
 
-    def release(self, peers: list[PeerName]) -> None:
-        """These have a task less, each as often as it is named: an attempt has ended."""
+    def release(self, peers: list[PeerName], tasks: int = 1) -> None:
+        """These have so many tasks less, each as often as it is named: attempts have ended."""
         load = self.load
         for peer in peers:
             count = load.get(peer)
             if count:  # an executor that is lost has none
-                load[peer] = count - 1
+                load[peer] = count - tasks if count > tasks else 0
             if self._occupied and not load.get(peer):
                 self._occupied.pop(peer, None)
 

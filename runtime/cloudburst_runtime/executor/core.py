@@ -283,6 +283,7 @@ class ExecutorCore:
             handler = self._handlers.get(type(event.message))
             return self._to_cache(event, now) if handler is None else handler(event.message, now)
         if kind is Gave:
+            self.runner.gave_at = now
             return self.endings.give(event.task, event.outcome)
         if kind is Ran:
             return self._on_ran(event, now)
@@ -438,7 +439,7 @@ class ExecutorCore:
         if outcomes[0].load_ms:
             self.load.loaded(tasks[0], outcomes[0].load_ms)
             self.runner.since += outcomes[0].load_ms  # which the next run will not take
-        self.runner.ended(tasks, now)
+        self.runner.ended(tasks, outcomes[0], now)
         effects: Effects = []
         if tasks[0].given is not None:
             self.endings.after_giving(tasks[0], outcomes[0])

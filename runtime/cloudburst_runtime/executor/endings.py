@@ -13,6 +13,7 @@ A failure ends the whole call, unless each of the steps that follow can do witho
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import attrgetter
 from typing import Any
 
 from cloudburst_runtime.anna import sessions
@@ -27,6 +28,7 @@ from cloudburst_runtime.executor.outgoing import (
     link_trigger,
     outputs,
     plain_result,
+    returns,
     sending,
     step_of,
 )
@@ -46,6 +48,8 @@ Effects = list[Any]
 
 PACKED_BYTES_MAX = 4_096
 """A message with a larger value is kept as it is: to copy that takes longer than packing saves."""
+
+_id = attrgetter("id")
 
 
 class Endings:
@@ -127,6 +131,13 @@ class Endings:
         """The common case, without detours: plain tasks give their client a result."""
         name, clock, seen = self._name, self._clock.last, self._operations.cache.floor
         limit = self._output_kept_bytes_max
+        row = returns(tasks, outcomes, name, clock, seen) if len(tasks) > 1 else None
+        if row is not None and max(map(len, row.pickles)) <= limit:
+            ended = dict.fromkeys(map(_id, tasks), row)
+            for task_id in ended:
+                del self._tasks[task_id]
+            self._past.give(ended)
+            return [Send(tasks[0].id.client, row)]
         effects: Effects = []
         kept: dict[TaskId, Result | Finished] = {}
         for task, outcome in zip(tasks, outcomes, strict=True):

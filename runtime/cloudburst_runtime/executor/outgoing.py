@@ -10,6 +10,7 @@ from typing import TypeAlias
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.effects import Hand, Send
+from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.levels import REPEATABLE
@@ -25,6 +26,7 @@ from cloudburst_runtime.messages import (
     Probe,
     Produced,
     Result,
+    Returns,
     Running,
     Session,
     Step,
@@ -113,6 +115,34 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
         0, executor, task.ready_at, started, ended, printed, errors, None, intake, task.stamps, version, shown
     )
     return Result(number, 0, outcome.value, [step], outcome.failure, clock, floor)
+
+
+def returns(
+    tasks: list[Task], outcomes: list[Outcome], executor: PeerName, clock: Micros, floor: Vector
+) -> Returns | None:
+    """What comes of a row of `Task.plain` tasks, if that is the same for all but for values and times."""
+    first = tasks[0]
+    client, function, known = first.id.client, first.function, None
+    assert function is not None
+    row = Returns(executor, function.version, clock, floor, [], [], [], [], [], [])
+    for task, outcome in zip(tasks, outcomes, strict=True):
+        value = outcome.value
+        if value is None or value.buffers or value.shared is not None or len(value.data) > OUTCOME_BYTES_MAX:
+            return None
+        if outcome.stdout or outcome.stderr or outcome.figures or outcome.steps or outcome.load_ms:
+            return None
+        if task.cancelled or task.id.client != client:
+            return None
+        if task.floor is not known:
+            known = task.floor
+            row.floor = joined(known, row.floor)
+        row.numbers.append(task.id.number)
+        row.pickles.append(value.data)
+        row.ready.append(task.ready_at)
+        row.started.append(outcome.started)
+        row.ended.append(outcome.ended)
+        row.intakes.append(_intake(task, outcome) if task.hits or task.misses else None)
+    return row
 
 
 def link_trigger(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Trigger:

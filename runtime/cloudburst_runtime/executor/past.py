@@ -14,6 +14,7 @@ from typing import TypeAlias
 
 import msgspec
 
+from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.outgoing import Outputs
 from cloudburst_runtime.executor.tasks import Attempt, Away, Finished
@@ -27,12 +28,13 @@ from cloudburst_runtime.messages import (
     Message,
     Moved,
     Result,
+    Returns,
     Trail,
     Trigger,
 )
 from cloudburst_runtime.wire import pack, unpack
 
-Kept: TypeAlias = Finished | Result | bytes
+Kept: TypeAlias = Finished | Result | Returns | bytes
 """What a task has sent. A single message says itself whom it is for, and may be packed."""
 
 DROPPED = Finished(None)
@@ -139,7 +141,7 @@ class Past:
         """
         self.finished[task_id] = pack(sent)
 
-    def give(self, results: Mapping[TaskId, Result | Finished]) -> None:
+    def give(self, results: Mapping[TaskId, Kept]) -> None:
         """Tasks ended that gave their client a result each, and nobody else anything; `DROPPED` stands for
         one that is too large. They are not packed: the results of a row have yet to be sent."""
         self.finished.update(results)
@@ -216,6 +218,9 @@ def _again(task_id: TaskId, done: Kept, asked: int) -> Outputs:
         return [(peer, _repeated(sent, asked))]
     if isinstance(done, Result):
         return [(task_id.client, done)]
+    if isinstance(done, Returns):
+        place = done.numbers.index(task_id.number)
+        return [(task_id.client, result) for result in results_of(done, place, place + 1)]
     if done.outputs is None:
         return [(task_id.client, Gone(task_id.number, task_id.attempt, task_id.node))]
     return [(peer, _repeated(output, asked)) for peer, output in done.outputs]

@@ -24,7 +24,7 @@ from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
-from cloudburst_runtime.executor.tasks import Execute, TakeBack, Task
+from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import FunctionSpec
 
@@ -58,6 +58,8 @@ class Runner:
         Tasks that are ready, and those that run: one, a batch, a row, or none.
     since
         When what runs was begun, or what ran last has ended.
+    gave_at
+        When a task last had its outcome that was sent at once (`Gave`).
     mean_run_ms
         How long a task takes, as a moving average.
     ran_count
@@ -81,6 +83,7 @@ class Runner:
         self.queue = Queue()
         self.running: list[Task] = []
         self.since: Millis = 0.0
+        self.gave_at: Millis = 0.0
         self.mean_run_ms = 0.0
         self.ran_count = 0
         self.pace = Pace()
@@ -182,8 +185,8 @@ class Runner:
 
         return self.queue.take(self._batch_max - 1, fits) if first.is_batchable else []
 
-    def ended(self, tasks: list[Task], now: Millis) -> None:
-        """What ran has ended; of a row, perhaps only the first of them."""
+    def ended(self, tasks: list[Task], first: Outcome, now: Millis) -> None:
+        """What ran has ended, the first of it with this outcome; of a row, perhaps only some."""
         count, took_ms, function = len(tasks), now - self.since, tasks[0].function
         self.running = self.running[count:]
         self.since = now
@@ -191,14 +194,16 @@ class Runner:
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if function is not None and (took_ms >= QUICK_MS or function.name not in self.pace.quick):
             self.pace.note(function.name, took_ms / count, count)
-        short = took_ms < self._short_ms * count
+        # Without the messages before and after it: whoever they wake may have this processor for a while.
+        busy_ms = (now if tasks[0].given is None else self.gave_at) - first.started + first.decode_ms
+        short = busy_ms < self._short_ms * count
         if not short or function is not self._function:
             self._function, self._short_runs, self._spent_ms = function, 0, 0.0
             if function is not None and self.versions.get(function.name) != function.version:
                 self.versions[function.name] = function.version
         if short:
             self._short_runs += count
-            self._spent_ms += took_ms
+            self._spent_ms += busy_ms
         if self._short_runs > RECENT_MAX:  # what the last ones took counts most
             self._short_runs, self._spent_ms = self._short_runs // 2, self._spent_ms / 2
 

@@ -32,6 +32,7 @@ from cloudburst_runtime.client.calls import (
     Observed,
     OwnedCall,
     Resolve,
+    ResolveAll,
     SendNow,
     Store,
     Stuck,
@@ -147,6 +148,7 @@ class ClientShell:
         )
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,
+            ResolveAll: self._resolve_all,
             Answered: self._answer,
             Observed: self._observe,
             Dispatched: self._stay_connected,
@@ -463,6 +465,13 @@ class ClientShell:
         if sink is not None:
             then = sink.resolve(effect.result, now_ms())
             if then is not None:
+                self.loop.afterwards.append(then)
+
+    def _resolve_all(self, effect: ResolveAll) -> None:
+        sinks, now = self._sinks, now_ms()
+        for result in effect.results:
+            sink = sinks.pop(result.number, None)
+            if sink is not None and (then := sink.resolve(result, now)) is not None:
                 self.loop.afterwards.append(then)
 
     def _answer(self, effect: Answered) -> None:

@@ -36,6 +36,7 @@ from cloudburst_runtime.messages import (
     Entry,
     Moved,
     Results,
+    Returns,
     Shed,
     Steal,
     Trail,
@@ -440,6 +441,15 @@ class _Muddling(ExecutorCore):
         return effects
 
 
+class _Shifting(ExecutorCore):
+    def _on_ran(self, event: Ran, now: Millis) -> Any:
+        effects = super()._on_ran(event, now)
+        for effect in effects:
+            if type(effect) is Send and type(effect.message) is Returns:
+                effect.message.pickles.reverse()
+        return effects
+
+
 class _Neglecting(ExecutorCore):
     def _on_taken_back(self, event: TakenBack, now: Millis) -> Any:
         return super()._on_taken_back(TakenBack([], [], event.left), now)
@@ -483,6 +493,9 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "executor-muddles": Mutant(
         "results that go together are of each other's calls", executor=_Muddling, scenario="many"
+    ),
+    "executor-shifts": Mutant(
+        "values in a column are of each other's calls", executor=_Shifting, scenario="many"
     ),
     "executor-neglects": Mutant(
         "what has run of a row that ends early is not reported", executor=_Neglecting, scenario="many"

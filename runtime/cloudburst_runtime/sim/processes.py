@@ -20,6 +20,7 @@ from cloudburst_runtime.client.calls import (
     Observed,
     OwnedCall,
     Resolve,
+    ResolveAll,
     Store,
     Stuck,
     Submit,
@@ -152,6 +153,7 @@ class ClientProcess(Process):
         self._answers: dict[int, Callable[[Any], None]] = {}
         self._results: dict[int, Callable[[Result], None]] = {}
         self.carry[Resolve] = self._resolve
+        self.carry[ResolveAll] = self._resolve_all
         self.carry[Answered] = lambda effect: self._answers[effect.req](effect.answer)
         self.carry[Observed] = self.carry[Stuck] = lambda effect: None
         self.carry[Rouse] = self._rouse
@@ -162,6 +164,10 @@ class ClientProcess(Process):
     def _resolve(self, effect: Resolve) -> None:
         self.world.results.append(effect.result)
         self._results[effect.number](effect.result)
+
+    def _resolve_all(self, effect: ResolveAll) -> None:
+        for result in effect.results:
+            self._resolve(Resolve(result.number, result))
 
     def _has_read(self, peer: PeerName) -> bool | None:
         return self._news.get(peer, True) if self.world.faults.news_ms else self._sees(peer)
