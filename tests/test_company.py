@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from cloudburst_runtime.client.calls import OwnedCall
-from cloudburst_runtime.client.dispatch import TOGETHER_MAX
+from cloudburst_runtime.client.dispatch import REMINDER_MS, TOGETHER_MAX
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.messages import Args, Header
-from cloudburst_runtime.shell.company import Company
+from cloudburst_runtime.shell.company import STREAM_MIN, Company
 from cloudburst_runtime.values import encode
 
 ARGS = Args(encode(((), {})))
@@ -27,7 +27,8 @@ class Bench:
     def __init__(self) -> None:
         self.waiting = Gathered()
         self.heard: list[list[int]] = []
-        self.company = Company(self.waiting, 0.3)
+        self.alarms: list[float] = []
+        self.company = Company(self.waiting, 0.3, self.alarms.append)
         self.wait()
 
     def wait(self) -> None:
@@ -68,13 +69,49 @@ def test_they_leave_when_they_are_many_or_have_waited_long() -> None:
     assert bench.company.is_due(1.4)
 
 
-def test_one_that_comes_as_the_others_leave_goes_with_them() -> None:
-    """Their alarm was set when the first of them began to wait: there is none after that."""
+def test_one_that_comes_as_the_others_leave_has_an_alarm_of_its_own() -> None:
+    """Theirs was set when the first of them began to wait, and is over when they have left."""
     bench = Bench()
     assert bench.company.takes(call(1))
-    assert not bench.company.is_due(0.0)
+    assert bench.alarms == []
     bench.waiting.take()
-    assert bench.company.is_due(0.0)
+    bench.leave()
+    assert bench.company.takes(call(2, at=5.0))
+    assert bench.company.takes(call(3, at=5.1))
+    assert bench.alarms == [5.0 + REMINDER_MS]
+
+
+def fill(bench: Bench, begin: float, apart: float = 0.001) -> float:
+    """Make calls until they are due, and let them leave; returns when that was."""
+    now = begin
+    while bench.company.takes(call(1, at=now)) and not bench.company.is_due(now):
+        now += apart
+    bench.waiting.take()
+    bench.leave()
+    bench.company.left(len(bench.heard[-1]), now)
+    return now
+
+
+def test_of_a_stream_more_and_more_leave_together_and_after_a_pause_few_again() -> None:
+    bench, now = Bench(), 0.0
+    for pause in (0.0, 0.1, 0.1, 0.1, 0.4):
+        now = fill(bench, now + pause)
+    assert [len(numbers) // TOGETHER_MAX for numbers in bench.heard] == [1, 2, 3, 3, 1]
+
+
+def test_no_call_of_a_stream_waits_for_its_alarm_while_others_follow() -> None:
+    bench, now = Bench(), 0.0
+    for _ in range(5):
+        began, now = now, fill(bench, now, apart=0.03)
+        assert now < began + REMINDER_MS
+    assert len(bench.heard[-1]) > 2 * len(bench.heard[0])
+
+
+def test_calls_that_come_slowly_are_no_stream() -> None:
+    bench = Bench()
+    now = fill(bench, 0.0, apart=0.1)
+    assert len(bench.heard[0]) < STREAM_MIN
+    assert bench.company.streams_until < now
 
 
 def test_each_call_is_heard_of_once_though_several_threads_submit() -> None:

@@ -163,7 +163,7 @@ class ClientShell:
         self._interrupts.amid = self.loop.amid
         self.loop.before_waiting = self._before_waiting
         self._waiting = self.core.dispatcher.waiting
-        self._company = Company(self._waiting, config.together_ms)
+        self._company = Company(self._waiting, config.together_ms, self._remind)
         self.meanwhile: Callable[[], None] | None = None
         """What can wait until a thread waits."""
         holding.RETURNING.loops.add(self.loop)
@@ -232,21 +232,32 @@ class ClientShell:
         self._sinks[call.number] = sink
         if call.watched:
             self._watching[call.number] = sink
+        company, now = self._company, call.submitted
         try:
-            if self._waiting.count and self._company.takes(call):
-                if not self._company.is_due(call.submitted):
-                    return
-                self._submit_company()
-            else:
-                if self._company.calls:
-                    self._submit_company()  # they were first
-                self.loop.post(Submit(call))
-                if call.header is None:  # it waits for its placement, or for another call
-                    self.loop.hurry()
+            if (company.calls or self._waiting.count or now < company.streams_until) and company.takes(call):
+                if company.is_due(now):
+                    self._stream_on(now)
+                return
+            if company.calls:
+                self._submit_company()  # they were first
+            self.loop.post(Submit(call))
+            if call.header is None:  # it waits for its placement, or for another call
+                self.loop.hurry()
         except BaseException:
             self._give_up([call])
             raise
-        self._look(call.submitted)
+        self._look(now)
+
+    def _stream_on(self, now: Millis) -> None:
+        count = len(self._company.calls)
+        self._submit_company()
+        self._look(now)
+        self._company.left(count, now_ms())
+
+    def _remind(self, due: Millis) -> None:
+        with self.loop.lock:
+            self.loop.perform([SetTimer(dispatch.TIMER, due)])
+        self.loop.settle()
 
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
         """Start calls of one function that differ in their arguments alone (`SubmitAll`)."""
