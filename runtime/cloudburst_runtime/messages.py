@@ -782,6 +782,7 @@ class PutReply(Wire, tag=41):
     Otherwise there is one, or ``generation`` only stands for deletions that were forgotten. ``version``:
     if the put has changed nothing, as other stores' changes include it: these. ``outdated``: a `Delete`
     was not carried out, for ``generation`` may have begun with this very one, at another store: ask again.
+    ``jointly``: others may be entrusted with the key as well.
     """
 
     req: int
@@ -794,6 +795,7 @@ class PutReply(Wire, tag=41):
     deleted: bool = False
     version: Vector | None = None
     outdated: bool = False
+    jointly: bool = False
 
 
 class Get(Wire, tag=42):

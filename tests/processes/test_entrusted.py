@@ -67,6 +67,26 @@ def test_whoever_hears_of_a_write_finds_it(curious: Client, tmp_path: Path) -> N
     assert future.get(LIMIT) == 499
 
 
+def test_what_several_add_is_all_there_whenever_somebody_looks(client: Client) -> None:
+    @cb.function
+    def add(cloudburst, number):
+        cloudburst.put("joint/sum", 1, lattice="counter")
+        cloudburst.put("joint/words", {number % 7: 1}, lattice="map[counter]")
+        cloudburst.put("joint/seen", {number})
+        trust = cloudburst._core.cache.own.keys.get("joint/words")
+        return trust is not None and trust.jointly
+
+    look = cb.function(lambda cloudburst, key: cloudburst.get(key), name="look")
+    jointly = 0
+    for end in range(70, 701, 70):
+        jointly += sum(cb.gather(add.map(range(end - 70, end)), timeout=LIMIT))
+        assert cb.get("joint/sum") == end
+        assert cb.get("joint/seen") == set(range(end))
+        if end > 500:  # from now on an executor holds it, and is to hear of each addition
+            assert look("joint/words").get(LIMIT) == dict.fromkeys(range(7), end // 7)
+    assert jointly > 400
+
+
 def test_what_a_killed_executor_has_written_is_there(curious: Client) -> None:
     @cb.function(retries=0)
     def write(cloudburst, count):

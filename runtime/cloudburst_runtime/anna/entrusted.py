@@ -12,26 +12,33 @@ trust: it says so where the writer looks after each write, and takes what was le
 store finds a write, or its writer sees that it is to be put once more, in the ordinary way. It counts once,
 as all puts do, also if the key is deleted in between: then it came before that.
 
+Additions commute. So a counter, a set, or a map of one of these, may be entrusted *jointly* to all who add
+to it, as long as nobody at all is kept informed of it. None of them knows its value then. Before anything
+else is done to it than such an addition, the store withdraws from each (G. Zhang, W. Horn, D. Sanchez,
+"Exploiting commutativity to reduce the cost of updates to shared data in cache-coherent systems", MICRO
+2015).
+
 Who has put a key that there was not yet may also leave plain values under keys that are nothing else than
 places for them (`marks`): to begin a key takes no longer than to go on with one.
 
-This is the exclusive state of processors' caches (M. S. Papamarcos, J. H. Patel, "A low-overhead coherence
-solution for multiprocessors with private cache memories", ISCA 1984). But what was written survives its
-writer: it lies in memory that the store shares.
+A key of one writer is in the exclusive state of processors' caches (M. S. Papamarcos, J. H. Patel, "A
+low-overhead coherence solution for multiprocessors with private cache memories", ISCA 1984). But what was
+written survives its writer: it lies in memory that the store shares.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 from cloudburst_runtime.anna.marks import Marks
+from cloudburst_runtime.anna.own import ADDED, Addition, addition_of
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow, SetLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, SetLattice
 from cloudburst_runtime.messages import Delete, Get, Put
 
-KINDS = frozenset((LWW, Counter, Grow, SetLattice))
+KINDS = ADDED | {LWW}
 """Types of which any two elements can be merged."""
 
 KEYS_MAX = 1024
@@ -56,7 +63,7 @@ def lasting(puts: list[Put], versions_max: int) -> list[Put]:
     behind: dict[str, tuple[int, AnyLattice | None]] = {}
     for put in reversed(puts):
         later, after = behind.get(put.key, (0, None))
-        if later < versions_max or type(put.lattice) is SetLattice:
+        if later < versions_max or type(put.lattice) in (SetLattice, MapLattice):
             lasting.append(put)
             behind[put.key] = (later + (put.lattice != after), put.lattice)
     lasting.reverse()
@@ -80,6 +87,17 @@ def _written_at(left: Received) -> Micros:
     return left.message.stamp
 
 
+class _Joint(NamedTuple):
+    """A key that is entrusted jointly: what may be added to it, in which generation, and by whom."""
+
+    addition: Addition
+    generation: Micros
+    writers: dict[PeerName, None]
+
+    def takes(self, put: Put) -> bool:
+        return put.generation == self.generation and addition_of(put.lattice) == self.addition
+
+
 class Entrusted:
     """What one store has entrusted to whom.
 
@@ -99,7 +117,7 @@ class Entrusted:
     >>> entrusted.entrust("k", "e1")
     1
     >>> entrusted.disturbed("c1", Get(1, ["k"])), entrusted.disturbed("e2", Get(1, ["k"], watch=True))
-    (None, 'e1')
+    ([], ['e1'])
     >>> entrusted.withdraw("e1")
     >>> entrusted.entrust("k", "e1")
     2
@@ -109,6 +127,7 @@ class Entrusted:
         self._marks = marks
         self.writers: dict[PeerName, dict[str, None]] = {}
         self._of: dict[str, PeerName] = {}
+        self._joint: dict[str, _Joint] = {}
         self._withdrawn: dict[PeerName, int] = {}
 
     def entrust(self, key: str, writer: PeerName) -> int:
@@ -118,6 +137,22 @@ class Entrusted:
         self.writers.setdefault(writer, {})[key] = None
         self._of[key] = writer
         return 1 + self._withdrawn.get(writer, 0)
+
+    def entrust_jointly(self, put: Put, addition: Addition, writer: PeerName) -> int:
+        """The same of a key that nobody has to himself, and to which such an addition was just made."""
+        if put.key.startswith(RESULTS_PREFIX):
+            return 0
+        self.writers.setdefault(writer, {})[put.key] = None
+        self._joint.setdefault(put.key, _Joint(addition, put.generation, {})).writers[writer] = None
+        return 1 + self._withdrawn.get(writer, 0)
+
+    def is_joint(self, key: str) -> bool:
+        """Whether a key is entrusted jointly."""
+        return key in self._joint
+
+    def is_sole(self, key: str) -> bool:
+        """Whether a writer has a key to himself."""
+        return key in self._of
 
     def welcome(self, writer: PeerName) -> int:
         """Let a writer leave plain values under keys without a mark; what he is told, as
@@ -136,8 +171,8 @@ class Entrusted:
         """Whether to withdraw before more is entrusted: some keys may be gone long since."""
         return len(self.writers.get(writer, ())) >= KEYS_MAX
 
-    def disturbed(self, peer: PeerName, message: Any) -> PeerName | None:
-        """From whom to withdraw before a request of ``peer`` is taken.
+    def disturbed(self, peer: PeerName, message: Any) -> list[PeerName]:
+        """From whom to withdraw before a request of ``peer`` is taken: the writers of one of its keys.
 
         Of several keys that are read together, one may have been written because of another.
         """
@@ -147,14 +182,23 @@ class Entrusted:
         elif kind is Put or kind is Delete:
             keys = (message.key,)
         else:
-            return None
-        writers = (self._of.get(key, peer) for key in keys)
-        return next((writer for writer in writers if writer != peer), None)
+            return []
+        for key in keys:
+            if self._of.get(key, peer) != peer:
+                return [self._of[key]]
+            joint = self._joint.get(key)
+            if joint is not None and not (kind is Put and joint.takes(message)):
+                return list(joint.writers)
+        return []
 
     def withdraw(self, writer: PeerName) -> None:
         """Nothing is entrusted to this writer any more."""
         for key in self.writers.pop(writer, ()):
-            del self._of[key]
+            self._of.pop(key, None)
+            if (joint := self._joint.get(key)) is not None:
+                joint.writers.pop(writer, None)
+                if not joint.writers:
+                    del self._joint[key]
         self._withdrawn[writer] = self._withdrawn.get(writer, 0) + 1
 
     def is_late(self, writer: PeerName, withdrawn: int) -> bool:

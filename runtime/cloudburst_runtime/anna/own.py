@@ -7,6 +7,7 @@ business.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TypeAlias
 
 import msgspec
 
@@ -16,8 +17,9 @@ from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.totals import Draft, Totals
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
-from cloudburst_runtime.lattices import LWW, AnyLattice, SetLattice, lub
+from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow, MapLattice, SetLattice, lub
 from cloudburst_runtime.lattices.compound import newest
+from cloudburst_runtime.lattices.wrap import counts
 from cloudburst_runtime.messages import Put, PutReply
 from cloudburst_runtime.vectors import Vector
 
@@ -27,6 +29,26 @@ LONG_MAX = 8
 
 MISSING_MAX = 8
 """So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
+
+ADDED: frozenset[type] = frozenset((Counter, Grow, SetLattice))
+"""Types whose elements are added to each other, which cannot fail."""
+Addition: TypeAlias = tuple[type, type | None]
+"""One of them, or a map and the one that its values have."""
+
+
+def addition_of(lattice: AnyLattice) -> Addition | None:
+    """What can be added to an element, as it can to others; None: it is none of these.
+
+    Examples
+    --------
+    >>> [each.name for each in addition_of(MapLattice({b"word": Counter()}))]
+    ['map', 'counter']
+    >>> addition_of(MapLattice({b"word": Counter(), b"other": Grow()})) is None
+    True
+    """
+    if type(lattice) is MapLattice:
+        return (MapLattice, inner) if (inner := lattice.sole_type) in ADDED else None
+    return (type(lattice), None) if type(lattice) in ADDED else None
 
 
 class Left(Record, frozen=True):
@@ -46,10 +68,12 @@ class Left(Record, frozen=True):
 class _Trust:
     """A key that this writer was entrusted with."""
 
-    __slots__ = ("arena", "generation", "kind", "seq", "stamp", "value")
+    __slots__ = ("addition", "arena", "generation", "jointly", "kind", "seq", "stamp", "value")
 
-    def __init__(self, put: Put, seq: int) -> None:
-        self.seq = seq
+    def __init__(self, put: Put, reply: PutReply) -> None:
+        self.seq = reply.seq
+        self.jointly = reply.jointly
+        self.addition = addition_of(put.lattice) if reply.jointly else None
         self.generation: Micros = put.generation
         self.kind = type(put.lattice)
         self.arena = _arena_of(put.lattice)  # the store can reach this part of the writer's memory
@@ -114,7 +138,7 @@ class Own:
         if reply.begins:
             self.begins = True
         elif put.generation >= self._shelf.generation(put.key):
-            self.keys[put.key] = _Trust(put, reply.seq)
+            self.keys[put.key] = _Trust(put, reply)
 
     def clear(self) -> None:
         """The store is gone."""
@@ -132,6 +156,8 @@ class Own:
             return None
         if trust is None:
             return self._begin(key, delta, known) if self.begins else None
+        if trust.jointly:
+            return self._add(key, delta, trust, known)
         if kind is not trust.kind:
             return None
         held, draft, large = self._shelf.entries.get(key), None, False
@@ -157,6 +183,20 @@ class Own:
         stamp = self._clock.last
         put = Put(self._next_req(), key, delta, trust.generation, False, stamp, left=trust.seq)
         return Left(put, draft, value, large)
+
+    def _add(self, key: str, delta: AnyLattice, trust: _Trust, known: Callable[[], Vector]) -> Left | None:
+        """The same of a key to which others may add as well."""
+        if trust.addition is None or addition_of(delta) != trust.addition:  # an empty map has none
+            return None
+        try:
+            draft = self._totals.draft(key, trust.generation, delta) if counts(delta) else None
+        except OverflowError:
+            return None
+        lattice, stamp = delta if draft is None else draft.lattice, self._clock.last
+        put = Put(
+            self._next_req(), key, lattice, trust.generation, False, stamp, seen=known(), left=trust.seq
+        )
+        return Left(put, draft, None, False)
 
     def _begin(self, key: str, delta: AnyLattice, known: Callable[[], Vector]) -> Left | None:
         """The same of a key that has no mark."""

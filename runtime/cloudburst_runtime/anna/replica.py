@@ -25,6 +25,7 @@ from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
 from cloudburst_runtime.anna.entrusted import KINDS, Entrusted
 from cloudburst_runtime.anna.keeper import Keeper
+from cloudburst_runtime.anna.own import addition_of
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.results import is_shown
@@ -165,10 +166,8 @@ class ReplicaCore:
             return []
         left = message if type(message) is Put and message.left else None
         if self.entrusted is not None:
-            writer = self.entrusted.disturbed(event.peer, message) if self.entrusted.writers else None
-            if writer is not None:
-                self.entrusted.withdraw(writer)
-                return [Withdraw(writer, event)]
+            if self.entrusted.writers and (writers := self.entrusted.disturbed(event.peer, message)):
+                return self._withdraw(writers, event)
             if left is None and self.entrusted.noted(message):
                 return [TakeLeft(event)]
         if left is not None and left.left < 0 and not self._begins(event.peer, left):
@@ -214,12 +213,7 @@ class ReplicaCore:
 
     def _end_trust(self) -> list[Effect]:
         """Withdraw all that was entrusted: whoever writes next may have to be refused."""
-        if self.entrusted is None:
-            return []
-        writers = list(self.entrusted.writers)
-        for writer in writers:
-            self.entrusted.withdraw(writer)
-        return [Withdraw(writer, None) for writer in writers]
+        return [] if self.entrusted is None else self._withdraw(list(self.entrusted.writers))
 
     def _needed(self, message: Message) -> list[bytes]:
         """Where the values lie that a request looks at and that are not in memory."""
@@ -302,7 +296,7 @@ class ReplicaCore:
             elif isinstance(mine, Cold):  # a later write replaces it, or it cannot be read
                 merged = theirs
             elif below(theirs, mine):
-                return [*self._came_late(key, theirs, put.sync), self._acknowledge(peer, put.req, known)]
+                return self._conclude(peer, put, mine, False, self._came_late(key, theirs, put.sync))
             else:
                 whole = join(mine, theirs, key)
                 merged = bounded(whole, self._siblings_max)
@@ -316,24 +310,36 @@ class ReplicaCore:
                 self.deltas.note(change, part if goes_on(change) else None)
         except (LatticeMismatch, InvalidName, RecursionError) as error:
             return [_failed(peer, put.req, error)]
-        entrusted = begins = 0
-        if self.entrusted is not None and not put.left:
-            if record is None:
-                begins = self.entrusted.welcome(peer)
-            elif record.writer == peer:
-                entrusted = self._entrust(key, merged, peer, effects)
-        effects.append(self._acknowledge(peer, put.req, put.generation, entrusted, begins))
-        return effects
+        if record is not None:
+            return self._conclude(peer, put, merged, record.writer == peer, effects)
+        begins = 0 if self.entrusted is None or put.left else self.entrusted.welcome(peer)
+        return [*effects, self._acknowledge(peer, put.req, put.generation, begins=begins)]
 
-    def _entrust(self, key: str, lattice: AnyLattice, peer: PeerName, effects: list[Effect]) -> int:
-        """Who has written a key twice in a row, and shares it with nobody, may have it to himself."""
-        if type(lattice) not in KINDS or self.watches.is_read(key, besides=peer):
-            return 0
+    def _conclude(
+        self, peer: PeerName, put: Put, lattice: AnyLattice, again: bool, effects: list[Effect]
+    ) -> list[Effect]:
+        """Acknowledge a put of a key that has this now. Who has written it ``again``, and shares it with
+        nobody, may have it to himself; who adds to one that nobody reads may go on with that."""
+        trust, key = None if put.left else self.entrusted, put.key
+        reply = self._acknowledge(peer, put.req, put.generation)
+        if trust is None or self.watches.is_read(key, besides=peer):
+            return [*effects, reply]
+        told = reply.message
+        assert type(told) is PutReply
+        if again and type(lattice) in KINDS and not trust.is_joint(key):
+            effects += self._withdraw([peer] if trust.is_full(peer) else [])
+            told.entrusted = trust.entrust(key, peer)
+        elif not self.watches.is_watched(key) and (addition := addition_of(lattice)):
+            effects += self._withdraw([peer] if trust.is_full(peer) or trust.is_sole(key) else [])
+            told.entrusted, told.jointly = trust.entrust_jointly(put, addition, peer), True
+        return [*effects, reply]
+
+    def _withdraw(self, writers: list[PeerName], then: Received | None = None) -> list[Effect]:
+        """Entrust these with nothing any more; ``then`` comes again when all that they have left is taken."""
         assert self.entrusted is not None
-        if self.entrusted.is_full(peer):
-            self.entrusted.withdraw(peer)
-            effects.append(Withdraw(peer, None))
-        return self.entrusted.entrust(key, peer)
+        for writer in writers:
+            self.entrusted.withdraw(writer)
+        return [Withdraw(writer, then if writer is writers[-1] else None) for writer in writers]
 
     def _met(self, record: Stored, put: Put, peer: PeerName) -> Sequence[Met]:
         """The write itself, if its writer had surely not seen the version of another that it comes upon."""
@@ -466,16 +472,13 @@ class ReplicaCore:
         peer: PeerName,
         req: int,
         generation: Micros,
-        entrusted: int = 0,
         begins: int = 0,
         deleted: bool = False,
         outdated: bool = False,
     ) -> Send:
         seq, state = self.records.seq, self.watches.peers.get(peer)
         pushed, epoch = (0, 0) if state is None else (state.pushed, state.epoch)
-        return Send(
-            peer, PutReply(req, generation, seq, pushed, epoch, entrusted, begins, deleted, None, outdated)
-        )
+        return Send(peer, PutReply(req, generation, seq, pushed, epoch, 0, begins, deleted, None, outdated))
 
     # ------------------------------------------------------------ reads
 

@@ -8,7 +8,7 @@ key before they heard of each other, both are kept, in a `Mixed`, until somebody
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any, ClassVar, TypeAlias, TypeVar
+from typing import Any, ClassVar, TypeAlias, TypeVar, cast
 
 from cloudburst_runtime.canonical import all_from_canonical, from_canonical
 from cloudburst_runtime.errors import LatticeMismatch, SerializationError
@@ -28,7 +28,8 @@ K = TypeVar("K", bytes, str)
 class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
     """Keys are canonical bytes, values any lattices.
 
-    How many bytes a large one has, and the latest stamp in it, is found once, and goes on from map to map.
+    How many bytes a large one has, the latest stamp in it, and the type of its values, is found once, and
+    goes on from map to map.
     """
 
     name: ClassVar[str] = "map"
@@ -39,7 +40,20 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         merged = MapLattice(_key_by_key(self.entries, other.entries))
         if len(merged.entries) > COUNTED_MIN:
             self._pass_on(merged, other.entries)
+            if "sole" in self.__dict__ and other.entries:
+                merged.__dict__["sole"] = self.sole_type if self.sole_type is other.sole_type else None
         return merged
+
+    @property
+    def sole_type(self) -> type | None:
+        """The type that all its values have; None if they have several, or there are none."""
+        if "sole" in self.__dict__:
+            return cast("type | None", self.__dict__["sole"])
+        types = set(map(type, self.entries.values()))
+        sole = types.pop() if len(types) == 1 else None
+        if len(self.entries) > COUNTED_MIN:
+            self.__dict__["sole"] = sole
+        return sole
 
     def _pass_on(self, merged: MapLattice, changed: Iterable[bytes]) -> None:
         """Tell what has become of this map, and of these entries in it, what it comes to."""

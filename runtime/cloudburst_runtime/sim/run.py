@@ -62,7 +62,7 @@ SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
 ALONE = "alone"
-"""The scenario of keys that are entrusted to whoever writes them."""
+"""The scenario of keys that are entrusted to whoever writes them, alone or jointly."""
 
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls": calls.drive,

@@ -76,7 +76,7 @@ def _backlog(session: Session) -> None:
 
 def fill_alone(session: Session) -> None:
     """Give a session keys that it writes again and again, here or in one function, before others look."""
-    kinds = {_row: 12, _own: 4, _store: 1, _function: 1, _hot_swap: 1}
+    kinds = {_row: 12, _jointly: 5, _own: 4, _store: 1, _function: 1, _hot_swap: 1}
     for _ in range(OPERATIONS):
         [kind] = session.random.choices(list(kinds), list(kinds.values()))
         session.to_do.append(partial(kind, session))
@@ -103,6 +103,27 @@ def _row(session: Session) -> None:
         rows = [partial(session.call, "touch", {None: [steps]}), session.wait]
     elsewhere = partial(_look, session, _step(session, key, counts, False))
     session.to_do[:0] = [*rows, random.choice((partial(look, key), elsewhere)), session.wait]
+
+
+def _jointly(session: Session) -> None:
+    """The client and several executors add to a counter, volley after volley; now and then one looks."""
+    if session.pending:
+        session.to_do.insert(0, partial(_jointly, session))
+        session.wait()
+        return
+    random, key = session.random, f"sum/{session.client.name}/{session.unique()}"
+    rows: list[Any] = []
+    for _ in range(random.randint(2, 4)):
+        for _ in range(random.randint(1, 3)):
+            steps = [_step(session, key, True, True) for _ in range(random.randint(1, 3))]
+            rows.append(partial(session.call, "touch", {None: [steps]}))
+        elsewhere = partial(_look, session, _step(session, key, True, False))
+        rows += [
+            session.wait,
+            random.choice((partial(session.add, key), partial(session.count, key), elsewhere)),
+        ]
+        rows.append(session.wait)
+    session.to_do[:0] = rows
 
 
 def _step(session: Session, key: str, counts: bool, writes: bool) -> list[Any]:

@@ -54,8 +54,20 @@ class _Pretending(ReplicaCore):
 class _Trustful(ReplicaCore):
     def _received(self, event: Received, amid: bool = False) -> Any:
         if self.entrusted is not None:
-            self.entrusted.disturbed = lambda peer, message: None  # type: ignore[method-assign]
+            self.entrusted.disturbed = lambda peer, message: []  # type: ignore[method-assign]
         return super()._received(event, amid)
+
+
+class _Partial(ReplicaCore):
+    def _received(self, event: Received, amid: bool = False) -> Any:
+        if self.entrusted is not None and type(event.message) is Get:
+            self.entrusted.disturbed = self._solely  # type: ignore[method-assign]
+        return super()._received(event, amid)
+
+    def _solely(self, peer: PeerName, message: Any) -> list[PeerName]:
+        assert self.entrusted is not None
+        is_joint = type(message) is Get and any(map(self.entrusted.is_joint, message.keys))
+        return [] if is_joint else type(self.entrusted).disturbed(self.entrusted, peer, message)
 
 
 class _Unmarking(ReplicaCore):
@@ -224,6 +236,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
     "replica-pretends": Mutant("the store acknowledges some puts without merging", replica=_Pretending),
     "replica-never-withdraws": Mutant(
         "who writes a key alone goes on when others read it", replica=_Trustful, scenario="alone"
+    ),
+    "replica-leaves-joint-keys": Mutant(
+        "those who add to a key together go on when it is read", replica=_Partial, scenario="alone"
     ),
     "replica-marks-no-reads": Mutant(
         "values are left where others are kept informed",
