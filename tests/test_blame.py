@@ -6,7 +6,7 @@ import time
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_runtime.client.recovery import SPARED_MAX
+from cloudburst_runtime.client.recovery import CLEAN_SPARED_MAX, SPARED_MAX
 from cloudburst_runtime.ids import NODE, TaskId
 from cloudburst_runtime.messages import ExecutorLost
 from cloudburst_runtime.shell.slate import BYTES, Slate
@@ -22,8 +22,8 @@ def three_in_no_order(**options):
     return bench
 
 
-def charged(bench, *running):
-    bench.tell(NODE, ExecutorLost("e1", "killed", running=running))
+def charged(bench, *running, known=True):
+    bench.tell(NODE, ExecutorLost("e1", "killed", running=running if known else None))
     return [call.number for call in bench.core.calls.values() if call.retried]
 
 
@@ -34,14 +34,34 @@ def charged(bench, *running):
         ([("c1", 1), ("c2", 2), ("c1", 3)], [1, 3]),
         ([("c2", 2)], []),
         ([("c1", 99)], []),
-        ([], [1, 2, 3]),
+        ([], []),
     ],
-    ids=["one", "a batch", "another client's", "one that was cancelled", "not known"],
+    ids=["one", "a batch", "another client's", "one that was cancelled", "none"],
 )
 def test_who_loses_a_retry(running, expected):
     bench = three_in_no_order()
     assert charged(bench, *(TaskId(*call, 0, 0) for call in running)) == expected
     assert [call.attempt for call in bench.core.calls.values()] == [1, 1, 1]
+
+
+def test_all_that_may_have_begun_lose_a_retry_if_it_is_not_known_what_ran():
+    assert charged(three_in_no_order(), known=False) == [1, 2, 3]
+
+
+def test_a_call_does_not_fail_of_an_executor_that_dies_between_two_tasks():
+    bench = Bench()
+    bench.running(1)
+    call = bench.core.calls[1]
+    call.retries, call.retried = 0, 1
+    charged(bench)
+    assert bench.core.calls == {1: call}
+    assert (call.attempt, call.retried) == (1, 1)
+
+
+def test_a_call_is_not_spared_for_long_whose_executors_die_before_it_begins():
+    bench = three_in_no_order()
+    bench.core.calls[1].spared = CLEAN_SPARED_MAX
+    assert charged(bench) == [1]
 
 
 @pytest.mark.parametrize(("client", "expected"), [("c1", [2]), ("c2", [1])])
@@ -60,6 +80,8 @@ def test_a_call_without_retries_is_never_made_again():
 def test_a_slate_names_all_or_nothing():
     slate = Slate()
     slate.write([TaskId("c1", number, 0, 0) for number in range(BYTES)])
+    assert slate.read() is None
+    slate.wipe()
     assert slate.read() == ()
 
 

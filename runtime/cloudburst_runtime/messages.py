@@ -1780,7 +1780,7 @@ class ExecutorLost(Wire, tag=87):
     reason: str = ""
     retired: bool = False
     heir: PeerName = ""
-    running: tuple[TaskId, ...] = ()
+    running: tuple[TaskId, ...] | None = None
 
 
 class Inherit(Wire, tag=93):
@@ -1823,11 +1823,11 @@ class Kill(Wire, tag=101):
 
 class Exited(Wire, tag=102):
     """Supervisor → node: this executor's process ended, and why. ``running``: the task, row or batch that
-    may have killed it; none if that is not known."""
+    may have killed it; empty if it was running nothing, None if that is not known."""
 
     name: PeerName
     reason: str
-    running: tuple[TaskId, ...] = ()
+    running: tuple[TaskId, ...] | None = None
 
 
 class Stop(Wire, tag=103):

@@ -60,6 +60,9 @@ AHEAD_MAX = 1_000
 SPARED_MAX = 50
 """So often a call that is probably not to blame is made again for nothing."""
 
+CLEAN_SPARED_MAX = 3
+"""And so often if its executor was running nothing: to take in its arguments may be what ends each."""
+
 LOST_TIMER = "lost:"
 """And the name of the executor."""
 
@@ -203,11 +206,16 @@ class Recovery:
 
     def _blame(self, had: list[OwnedCall], word: ExecutorLost) -> tuple[dict[int, None], dict[int, None]]:
         """Which of its calls may have killed an executor, and which of these probably did not, by number."""
-        running = {task.number for task in word.running if task.client == self._name}
+        running = {task.number for task in word.running or () if task.client == self._name}
         if caught := {call.number: None for call in had if call.number in running}:
             return caught, {}
         begun = may_have_begun(had, self._row_max if any(map(_may_be_short, had)) else 1)
-        return begun, begun if word.running else probably_waited(had)
+        if word.running:
+            return begun, begun
+        doubtful = probably_waited(had)
+        if word.running is not None:
+            doubtful |= {n: None for n in begun if self._calls[n].spared < CLEAN_SPARED_MAX}
+        return begun, doubtful
 
     def _try_again(self, call: OwnedCall, why: str, free: bool, now: Millis) -> Effects:
         """Run the call as another attempt, or give up. ``free``: this one does not count as a retry."""

@@ -300,7 +300,7 @@ class Supervisor:
             if name != NODE:
                 reason = self.reasons.pop(name, "") or describe(status)
                 slate = self.slates.pop(name, None)
-                running = () if slate is None or is_own_failure(status) else slate.read()
+                running = None if slate is None or is_own_failure(status) else slate.read()
                 self.hub.send(NODE, Exited(name, reason, running))
 
     def _end_executor(self, name: str, reason: str) -> None:

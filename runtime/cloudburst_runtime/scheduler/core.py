@@ -93,7 +93,7 @@ class _Gone(msgspec.Struct):
     """Why an executor is gone and amid what, how often that was told again, and whether it has an heir."""
 
     reason: str
-    running: tuple[TaskId, ...]
+    running: tuple[TaskId, ...] | None
     times: int = 0
     has_heir: bool = False
 
@@ -393,7 +393,7 @@ class SchedulerCore:
         return [Send(name, Retire()), again] if told else [again]
 
     def _executor_gone(
-        self, name: PeerName, reason: str, now: Millis, running: tuple[TaskId, ...] = ()
+        self, name: PeerName, reason: str, now: Millis, running: tuple[TaskId, ...] | None = None
     ) -> list[Effect]:
         executor = self.pool.executors.get(name)
         if executor is None:

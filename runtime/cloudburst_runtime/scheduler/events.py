@@ -9,11 +9,11 @@ from cloudburst_runtime.ids import PeerName, TaskId
 
 
 class Exited(NamedTuple):
-    """The supervisor saw the process of executor ``name`` end, why, and what it was running."""
+    """The supervisor saw the process of executor ``name`` end, why, and what it was running, if known."""
 
     name: PeerName
     reason: str
-    running: tuple[TaskId, ...] = ()
+    running: tuple[TaskId, ...] | None = None
 
 
 class Spawn(NamedTuple):

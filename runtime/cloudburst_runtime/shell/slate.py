@@ -41,22 +41,26 @@ class Slate:
         self._length = memoryview(self._memory).cast("Q")
 
     def write(self, tasks: list[TaskId]) -> None:
-        """These begin. The slate is to be clean, and stays so if they are too many."""
+        """These begin. The slate is to be clean; if they are too many, it cannot be read."""
         data = _pack(tasks)
         end = _LENGTH_BYTES + len(data)
         if end <= BYTES:
             self._memory[_LENGTH_BYTES:end] = data
             self._length[0] = end
+        else:
+            self._length[0] = _LENGTH_BYTES
 
     def wipe(self) -> None:
         """They have ended."""
         self._length[0] = 0
 
-    def read(self) -> tuple[TaskId, ...]:
-        """What it names."""
+    def read(self) -> tuple[TaskId, ...] | None:
+        """What it names; None if that cannot be read."""
+        if not self._length[0]:
+            return ()
         try:
             return msgspec.msgpack.decode(
                 self._memory[_LENGTH_BYTES : self._length[0]], type=tuple[TaskId, ...]
             )
-        except (msgspec.DecodeError, UnicodeError):  # it is clean, or what crashed has scribbled on it
-            return ()
+        except (msgspec.DecodeError, UnicodeError):  # too many, or what crashed has scribbled on it
+            return None

@@ -250,7 +250,7 @@ class World:
         self.buffers = Buffers(self.random(f"buffers/{self.lives}"))
         self.lives += 1
 
-    def _exited(self, name: PeerName, reason: str, running: tuple[TaskId, ...] = ()) -> None:
+    def _exited(self, name: PeerName, reason: str, running: tuple[TaskId, ...] | None = None) -> None:
         self.after(self._luck.uniform(0.2, 40.0), self.node().take, Exited(name, reason, running))
 
     # ------------------------------------------------------------ wires
