@@ -70,8 +70,8 @@ class World:
     def lose(self, peer: str, reason: str = "") -> list[Any]:
         return self.event(PeerLost(peer, reason))
 
-    def exit(self, name: str, reason: str = "killed by signal 9") -> list[Any]:
-        return self.event(Exited(name, reason))
+    def exit(self, name: str, reason: str = "killed by signal 9", running: Any = None) -> list[Any]:
+        return self.event(Exited(name, reason, running))
 
     def wait(self, ms: float) -> list[Any]:
         """Let time pass, with the timers that fall due, in order."""

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from cloudburst_runtime.effects import Send
+from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     ExecutorLost,
     Failed,
@@ -216,11 +217,22 @@ class TestFailingStarts:
             world.exit(f"e{number}")
         assert spawned(world.effects)[-1] == "e20"
 
-    def test_executors_that_end_soon_after_their_hello_are_not_restarted_in_a_hot_loop(self) -> None:
+    def test_executors_that_calls_have_ended_are_restarted_at_once(self) -> None:
+        world = World(executors_min=1)
+        for number in range(1, 200):
+            world.hello(f"e{number}")
+            assert spawned(world.exit(f"e{number}", running=(TaskId("c1", number, 0, 0),)))
+        world.hello("e200")
+        assert spawned(world.exit("e200")), "nor is the next one held up by them"
+
+    @pytest.mark.parametrize("running", [None, ()])
+    def test_executors_that_end_soon_after_their_hello_are_not_restarted_in_a_hot_loop(
+        self, running: tuple[()] | None
+    ) -> None:
         world = World(executors_min=1)
         for number in range(1, 40):
             world.hello(f"e{number}")
-            world.exit(f"e{number}")
+            world.exit(f"e{number}", running=running)
         assert len(spawned(world.effects)) < 30
         assert len(spawned(world.wait(100))) == 1, "but calls do not wait for long"
         assert not spawned(world.wait(10_000))

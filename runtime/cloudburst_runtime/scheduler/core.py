@@ -403,7 +403,7 @@ class SchedulerCore:
         self.leases.undrain(name)
         self.grants.forget(name)
         self.broker.forget(name)
-        effects = self.leases.forget(name) + self.pool.remove(name, reason, now)
+        effects = self.leases.forget(name) + self.pool.remove(name, reason, now, bool(running))
         if executor.seen:
             self._retell[name] = _Gone(reason, running)
             effects += self._tell(name, self._retell[name])

@@ -48,7 +48,7 @@ RESTARTS_MAX = 20
 WINDOW_MS = 10_000.0
 """At most so many retries of failed starts, and so many restarts at once, within this time."""
 RESTART_MS = 100.0
-"""Further restarts are so far apart: if some inputs of a map end their process, all others wait meanwhile."""
+"""Further restarts are so far apart. Those after a call has ended its executor do not count."""
 START_MS = 30_000.0
 """An executor that is not ready after this long is ended."""
 DOUBT_MS = 100.0
@@ -207,9 +207,14 @@ class Pool:
         executor.doubt = reason or "its connection ended"
         return [Kill(name, executor.doubt), SetTimer(f"doubt {name}", now + DOUBT_MS)]
 
-    def remove(self, name: PeerName, reason: str, now: Millis) -> list[Effect]:
-        """It is gone: start another if that leaves too few."""
+    def remove(self, name: PeerName, reason: str, now: Millis, amid_call: bool = False) -> list[Effect]:
+        """It is gone: start another if that leaves too few.
+
+        ``amid_call``: that costs the call a retry, so such deaths come to an end without being paced.
+        """
         executor = self.executors.pop(name)
+        if amid_call and executor.began in self._restarts:
+            self._restarts.remove(executor.began)
         self.gone[name] = None
         while len(self.gone) > GONE_MAX:
             self.gone.popitem(last=False)
