@@ -5,14 +5,14 @@ from collections import Counter, defaultdict, deque
 
 import pytest
 
-from cloudburst_runtime.client.calls import Resolve
+from cloudburst_runtime.client.calls import CancelCall, Resolve
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send, Timer
-from cloudburst_runtime.executor import reception
+from cloudburst_runtime.executor import reception, waiting
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.ids import NODE, HybridClock
-from cloudburst_runtime.messages import Call, FunctionSpec, Header, Pin, Probe, Shed, Trigger
+from cloudburst_runtime.messages import Call, Cancel, FunctionSpec, Header, Pin, Probe, Shed, Trigger
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.executors import ARGS, NAMES
@@ -138,6 +138,64 @@ def test_a_late_input_does_not_begin_a_race_again_that_was_won_many_tasks_ago():
         feed(number, 0)
     feed(1, 1)
     assert cluster.runs.count(("e1", 1, 2)) == 1
+
+
+def race():
+    """One call, of which a is to run on e1, b on e2, and the race on e3."""
+    cluster = Cluster("race", NAMES[:3], args={"a": ARGS, "b": ARGS})
+    cluster.call()
+    cluster.read_all()
+    return cluster
+
+
+def many_races(cluster):
+    """Each is won before its other input has come."""
+    for _ in range(10 * KEPT):
+        cluster.call()
+        cluster.read_all()
+        cluster.end("e1")
+        cluster.read_all()
+        cluster.end("e3")
+        cluster.finish()
+
+
+@pytest.mark.parametrize("end", ["won", "cancelled", "won, and its cancel is lost"])
+def test_a_late_input_does_not_begin_a_race_again_whose_call_has_ended_long_ago(end):
+    cluster = race()
+    cluster.end("e2")
+    late = cluster.wires.pop(("e2", "e3"))
+    cluster.end("e1")
+    if end == "cancelled":
+        cluster.read_all()
+        cluster.take("c1", CancelCall(1))
+    cluster.read_all()
+    cluster.end("e3")
+    if end.endswith("lost"):
+        cluster.read(("e3", "c1"), 1)
+        cluster.wires["c1", "e3"].clear()
+    cluster.finish()
+    many_races(cluster)
+    cluster.wires["e2", "e3"] += late
+    cluster.finish()
+    assert cluster.runs.count(("e3", 1, 2)) == 1
+    assert not cluster.cores["e3"].tasks
+    assert len(cluster.cores["e3"].past.moved) <= 2 * KEPT
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_race_begins_whose_call_is_under_way_though_many_later_ones_have_ended(is_lost):
+    cluster = race()
+    for number in range(2, 10 * KEPT):
+        cluster.take("e3", Received("c1", Cancel("c1", number, 0)))
+    cluster.end("e2")
+    cluster.read(("e2", "e3"), 1)
+    if is_lost:
+        cluster.wires["e3", "c1"].clear()
+        cluster.take("e3", Timer(waiting.TIMER))
+    cluster.read_all()
+    cluster.end("e3")
+    cluster.read_all()
+    assert [(result.attempt, result.failure) for result in cluster.results] == [(0, None)]
 
 
 def test_a_question_overtakes_no_input_that_waits_for_company():

@@ -212,7 +212,7 @@ class ExecutorCore:
             Claim: snapshots.holder.on_claim,
             Claimed: snapshots.claims.on_claimed,
             Release: self._on_release,
-            UnderWay: snapshots.keeping.on_under_way,
+            UnderWay: self._on_under_way,
             CallsEnded: self._on_calls_ended,
             Pin: self.waiting.on_pin,
             Unpin: self.catalog.on_unpin,
@@ -373,6 +373,10 @@ class ExecutorCore:
         else:
             dropped = self._drop([task for task in tasks.values() if task.id[:3] == attempt], now)
         return dropped + self.operations.snapshots.release(attempt)
+
+    def _on_under_way(self, message: UnderWay, now: Millis) -> Effects:
+        keeping = self.operations.snapshots.keeping
+        return keeping.on_under_way(message, now) + self.waiting.on_under_way(message, now)
 
     def _on_release(self, message: Release, now: Millis) -> Effects:
         snapshots = self.operations.snapshots

@@ -4,11 +4,13 @@ Law: a message about such a task is a repetition, and `reply` says what to answe
 task, or runs one twice. All of it is bounded: of outcomes and moves that were dropped to make room, only
 the latest call of each client is remembered, so that a task before it *may be* done. A task that has
 moved may not be done at all; so that is forgotten only when its client says that the call has ended.
+Of the calls that have ended and are forgotten, too, the latest is remembered: one before it *may be* over.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
 from itertools import islice
 from typing import TypeAlias
 
@@ -72,7 +74,8 @@ class Past:
         """What tasks have sent their clients of the steps up to them."""
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
-        self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min)
+        self._ended: BoundedDict[PeerName, int] = BoundedDict(entries_min)
+        self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min, partial(_raise, self._ended))
         self._answered: BoundedDict[Attempt, tuple[int, int]] = BoundedDict(entries_min)
         """The latest question, and as bits the nodes that have answered it."""
 
@@ -127,6 +130,10 @@ class Past:
         """Whether a task of which nothing is known may have been finished here, or moved, long ago."""
         return task_id.number <= self._evicted.get(task_id.client, -1)
 
+    def may_be_over(self, task_id: TaskId) -> bool:
+        """Whether the attempt of a task of which nothing is known may have ended long ago."""
+        return task_id.number <= self._ended.get(task_id.client, -1)
+
     # ------------------------------------------------------------ what happens to tasks
 
     def finish(self, task_id: TaskId, outputs: Outputs | None) -> None:
@@ -178,6 +185,7 @@ class Past:
         for task_id in tasks:
             self.moved.pop(task_id)
         self._forgotten(tasks)
+        _raise(self._ended, tasks)
         self._asks_at = min(self._asks_at, 2 * max(self._moves_min, len(self.moved)))
 
     def come_back(self, task_id: TaskId, hops: int) -> None:
@@ -203,12 +211,17 @@ class Past:
         )
 
     def _forgotten(self, tasks: list[TaskId]) -> None:
-        latest: dict[PeerName, int] = {}
-        for client, number, _, _ in tasks:
-            if number > latest.get(client, -1):
-                latest[client] = number
-        for client, number in latest.items():
-            self._evicted[client] = max(number, self._evicted.get(client, -1))
+        _raise(self._evicted, tasks)
+
+
+def _raise(marks: dict[PeerName, int], forgotten: Iterable[TaskId | Attempt]) -> None:
+    """Note each client's latest call among these."""
+    latest: dict[PeerName, int] = {}
+    for each in forgotten:
+        if each[1] > latest.get(each[0], -1):
+            latest[each[0]] = each[1]
+    for client, number in latest.items():
+        marks[client] = max(number, marks.get(client, -1))
 
 
 def _again(task_id: TaskId, done: Kept, asked: int) -> Outputs:

@@ -227,6 +227,7 @@ class Reception:
             if answer is not None:
                 return answer + self._send_after(message, task_id)
             task = self._new_task(task_id, header)
+            task.may_be_over = self._past.may_be_over(task_id)
         if message.source in task.triggers:
             return []
         self._take_input(task, message, now)

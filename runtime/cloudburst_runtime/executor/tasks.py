@@ -135,6 +135,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     last_failure: Failure | None = None
     mailbox: list[tuple[str, Value]] = []
     cancelled: bool = False
+    may_be_over: bool = False
+    """Whether its call may have ended long before its first input came, until its client says otherwise."""
     hops: int = 0
     progress: tuple[float, str] = (0.0, "")
     printed: tuple[str, str] = ("", "")

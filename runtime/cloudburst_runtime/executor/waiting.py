@@ -2,6 +2,9 @@
 
 Law: a waiting task occupies nothing. `Waiting.advance` moves it on as far as it goes whenever something
 has come, and hands it to ``ready`` in the end; or to ``fail``, if what it waits for will never come.
+
+A race needs only one input, so a very late one could begin it again when all of its call is forgotten here.
+Where that may be, it waits for its client's word that the call is under way.
 """
 
 from __future__ import annotations
@@ -11,13 +14,13 @@ from collections.abc import Callable, Container
 from operator import attrgetter
 from typing import Any, TypeAlias
 
-from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.catalog import Catalog
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
-from cloudburst_runtime.executor.tasks import Known, Task, is_plain, sole_recipient
+from cloudburst_runtime.executor.tasks import Attempt, Known, Task, is_plain, sole_recipient
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
-from cloudburst_runtime.messages import Failure, Pin
+from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
 Effects = list[Any]
 Fail: TypeAlias = Callable[[Task, Failure, Millis], Effects]
@@ -80,6 +83,8 @@ class Waiting:
         self._armed = False
         self._absent: dict[PeerName, int] = {}
         """Clients of waiting tasks, and how often in a row there was no connection to ask them by."""
+        self._unsure: dict[Attempt, list[TaskId]] = {}
+        """Races that wait for the word that their attempt is under way."""
         self._joins: dict[TaskId, None] = {}
         self._behind: dict[Keys, deque[TaskId]] = {}
         """By keys that a task reads, those that want the same: each value comes once, not once for each."""
@@ -104,6 +109,8 @@ class Waiting:
             if failure is not None:
                 return self._fail(task, failure, now)
             return self._ask_later(now) + self._tell_later(task, now)
+        if task.may_be_over and task.is_race:
+            return self._make_sure(task, now)
         if task.triggers or task.header.session is not None:
             self._operations.levels.ready(task)
         if task.args is not None and task.args.refs and task.resolved is None:
@@ -223,6 +230,21 @@ class Waiting:
         self._armed = True
         return [SetTimer(TIMER, now + self._wanted_after)]
 
+    def _make_sure(self, task: Task, now: Millis) -> Effects:
+        """Ask a race's client, who says `UnderWay` or `Cancel`."""
+        client, number, attempt, _ = task.id
+        self._unsure.setdefault((client, number, attempt), []).append(task.id)
+        return [Send(client, Kept(number, attempt, self._name)), *self._ask_later(now)]
+
+    def on_under_way(self, message: UnderWay, now: Millis) -> Effects:
+        """The races that have waited for this go on."""
+        effects: Effects = []
+        for task_id in self._unsure.pop((message.client, message.number, message.attempt), ()):
+            if (task := self._tasks.get(task_id)) is not None:
+                task.may_be_over = False
+                effects += self.advance(task, now)
+        return effects
+
     def orphans(self, connected: Container[PeerName], times: int) -> list[Task]:
         """It is time to ask: the tasks whose clients could not be asked so many times.
 
@@ -235,10 +257,12 @@ class Waiting:
     def on_wanted(self, now: Millis) -> Effects:
         """Tell the callers of the tasks that wait."""
         self._armed = False
-        waiting = self._waiting()
+        waiting, self._unsure = self._waiting(), {}
         if not waiting:
             return []
-        return [*(news(task, self._name) for task in waiting), *self._ask_later(now)]
+        unsure = [task for task in waiting if task.may_be_over and task.is_race]
+        again = [effect for task in unsure for effect in self._make_sure(task, now)]
+        return [*(news(task, self._name) for task in waiting), *again, *self._ask_later(now)]
 
     # ------------------------------------------------------------ what has run for it
 
