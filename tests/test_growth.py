@@ -20,7 +20,7 @@ import pytest
 from cloudburst_nb.beside import beside_modules
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.by_value import BY_VALUE
-from cloudburst_runtime.client.calls import OwnedCall, Resolve, SendNow, Submit
+from cloudburst_runtime.client.calls import CancelCall, OwnedCall, Resolve, SendNow, Submit
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
@@ -256,6 +256,22 @@ def test_to_cancel_a_call_costs_the_executor_the_same_among_thousands_that_wait(
             )
         )
         runner.core.validate()
+    assert max(costs) <= costs[0] * EXTRA
+
+
+def test_to_cancel_a_call_compares_it_with_none_of_those_that_wait_for_a_lease() -> None:
+    class Compared(OwnedCall):
+        """A search in a list executes no bytecodes otherwise."""
+
+        def __eq__(self, other: object) -> bool:
+            return self is other
+
+    costs = []
+    for waiting in (200, 2_000):
+        core = Caller(0).core
+        for number in range(waiting):
+            core.handle(Submit(Compared(number, "function", "f", {})), 0.0)
+        costs.append(bytecodes(lambda core=core: [core.handle(CancelCall(n), 0.0) for n in range(ROW)]))
     assert max(costs) <= costs[0] * EXTRA
 
 

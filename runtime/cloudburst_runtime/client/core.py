@@ -330,7 +330,7 @@ class ClientCore:
             return self._ask_placement(key, now)
         held.fusing = Fusing.of(held, self.config)
         effects: Effects = []
-        for call in self.leases.placing.pop(key, []):
+        for call in self.leases.placing.pop(key, {}).values():
             if call.number in self.calls:
                 effects += self._dispatch(call, held, now)
         if self.dispatcher.silence.doubted:  # there may be an executor now that has time
@@ -340,7 +340,7 @@ class ClientCore:
     def _on_refused(self, key: LeaseKey, message: Failed, now: Millis) -> Effects:
         self.requests.take(message.req)
         effects: Effects = []
-        for call in self.leases.placing.pop(key, []):
+        for call in self.leases.placing.pop(key, {}).values():
             if call.number in self.calls:
                 effects += self._resolve(call, message.failure, now)
         return effects + self._make_changes(now)

@@ -53,7 +53,7 @@ class Leases:
     held
         Leases in use.
     placing
-        Calls that wait for the answer to a `Place`.
+        Calls that wait for the answer to a `Place`, by number.
     place_reqs
         The requests under way, and what each is for.
     drains
@@ -73,7 +73,7 @@ class Leases:
 
     def __init__(self) -> None:
         self.held: dict[LeaseKey, Held] = {}
-        self.placing: dict[LeaseKey, list[OwnedCall]] = {}
+        self.placing: dict[LeaseKey, dict[int, OwnedCall]] = {}
         self.place_reqs: dict[int, LeaseKey] = {}
         self.drains: dict[int, list[PeerName]] = {}
         self.within: PeerName = ""
@@ -113,17 +113,17 @@ class Leases:
         """Let a call wait for a lease; True if it is the first, so that the scheduler is to be asked."""
         waiting = self.placing.get(key)
         if waiting is None:
-            self.placing[key] = [call]
+            self.placing[key] = {call.number: call}
             return True
-        waiting.append(call)
+        waiting[call.number] = call
         return False
 
     def leave(self, call: OwnedCall) -> None:
         """Take a call out; not the last, which stands for the answer that is still to come."""
         for key in (call.lease_key, _without_references(call.lease_key)):
             waiting = self.placing.get(key)
-            if waiting is not None and call in waiting and len(waiting) > 1:
-                waiting.remove(call)
+            if waiting is not None and len(waiting) > 1:
+                waiting.pop(call.number, None)
 
     def are_awaited(self, change: Register | DefineDag | DeleteDag) -> bool:
         """Whether calls wait for a lease on what this changes; the functions of a DAG are not known here."""
