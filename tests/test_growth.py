@@ -43,6 +43,7 @@ from cloudburst_runtime.messages import (
     Placed,
     Plan,
     Put,
+    Ref,
     Result,
 )
 from cloudburst_runtime.values import encode
@@ -145,9 +146,10 @@ class Runner:
     def tell(self, peer: str, message: Message) -> list[Any]:
         return self.core.handle(Received(peer, message), 0.0)
 
-    def call(self) -> list[Any]:
+    def call(self, *keys: str) -> list[Any]:
         self.called += 1
-        return self.tell("c1", Call(Header("c1", self.called, 0, 0, ["e1"]), 0, Args(encode(((1,), {})))))
+        args = Args(encode(((1,), {})), [Ref(0, key) for key in keys])
+        return self.tell("c1", Call(Header("c1", self.called, 0, 0, ["e1"]), 0, args))
 
     def ran(self) -> None:
         outcome = Outcome(encode(1), None, 0.0, 0.0)
@@ -241,12 +243,13 @@ def test_an_executor_looks_for_dropped_functions_only_where_there_are_some() -> 
     assert few == many
 
 
-def test_to_cancel_a_call_costs_the_executor_the_same_among_thousands_that_wait() -> None:
+@pytest.mark.parametrize("for_keys", [False, True], ids=["for their turn", "for keys"])
+def test_to_cancel_a_call_costs_the_executor_the_same_among_thousands_that_wait(for_keys: bool) -> None:
     costs = []
     for waiting in (200, 10_000):
         runner = Runner()
-        for _ in range(waiting):
-            runner.call()
+        for number in range(waiting):
+            runner.call(*([f"k{number}"] if for_keys else []))
         last = runner.called
         costs.append(
             bytecodes(

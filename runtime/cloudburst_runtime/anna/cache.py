@@ -109,6 +109,8 @@ class CacheCore:
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
         self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max)
+        self._waits: dict[int, list[int]] = {}
+        """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""
         self._held = shelf.entries
         self.derived = shelf.derived
         self._subscription = Subscription(shelf, sources, outbox, clock, next_req, config.resend_ms)
@@ -214,8 +216,9 @@ class CacheCore:
         """Nobody waits for this operation any more. A write that was sent may still take effect."""
         self._writes.cancel(op)
         effects: list[Effect] = []
-        for req, request in list(self._outbox.open.items()):
-            if request.op == op:
+        for req in self._waits.pop(op, None) or list(self._outbox.open):
+            request = self._outbox.open.get(req)
+            if request is not None and request.op == op:
                 effects += self._abandon(req, request)
         return effects
 
@@ -228,6 +231,7 @@ class CacheCore:
         ops = list(dict.fromkeys(request.op for request in self._outbox.open.values()))
         ops += self._writes.give_up()
         self._outbox.open.clear()
+        self._waits.clear()
         return [Answer(op, failure) for op in ops if op is not None]
 
     def refuse(self, store: PeerName, failure: Failure, now: Millis) -> list[Effect]:
@@ -259,6 +263,8 @@ class CacheCore:
         now: Millis,
         lost: bool = False,
     ) -> list[Effect]:
+        if wait:
+            self._waits.pop(op, None)
         missing = [key for key in dict.fromkeys(keys) if key not in found]
         if not missing:
             return [Answer(op, [found[key] for key in keys])]
@@ -275,6 +281,8 @@ class CacheCore:
             get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked)
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
+            if wait:
+                self._waits.setdefault(op, []).append(get.req)
             if len(groups) > 1:
                 reading.parts = parts
                 parts.append(reading)
@@ -332,7 +340,10 @@ class CacheCore:
             return self._writes.refused(request, failed.failure, now)
         assert isinstance(request, Reading)
         effects = self._abandon_parts(request)
-        return effects if request.op is None else [*effects, Answer(request.op, failed.failure)]
+        if request.op is None:
+            return effects
+        self._waits.pop(request.op, None)
+        return [*effects, Answer(request.op, failed.failure)]
 
     def _abandon(self, req: int, request: Request) -> list[Effect]:
         request.op = None

@@ -117,6 +117,7 @@ def _executor(executor: ExecutorProcess) -> dict[str, object]:
         "operations": list(core.operations.pending),
         "versions": list(core.operations.snapshots.kept),
         "store requests": core.cache.outstanding,
+        "reads that wait": core.cache._waits,
         "counter writes": core.cache._writes.queues,
         "user code": executor.code,
         "timers": [key for key in executor.timers if key not in IDLE_TIMERS],
