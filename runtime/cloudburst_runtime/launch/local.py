@@ -37,6 +37,9 @@ SOCKET_PATH_BYTES_MAX = 100
 NEXT = "cloudburst_runtime.shell.client"
 """With all that whoever has started a runtime imports next: there is time for it while that starts."""
 
+WASTEFUL = "datetime, pickle, signal, socket"
+"""Modules that throw classes away when they are imported: a third of a megabyte, for the others to have."""
+
 LOGINS = "/run/user/"
 """What is below goes when its user logs out, while a notebook in `tmux` or behind `nohup` goes on."""
 
@@ -126,8 +129,8 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         **dict.fromkeys(THREAD_VARIABLES, str(config.threads)),
         "PYTHONHASHSEED": "0",
     }
-    code = (  # what imports make stays: to collect garbage among it takes a tenth of the time, and finds none
-        f"import gc, sys; gc.disable(); sys.path[:] = {sys.path!r}; "
+    code = (  # what imports make stays, and to look for garbage among it takes a tenth of the time
+        f"import gc, sys; gc.disable(); sys.path[:] = {sys.path!r}; import {WASTEFUL}; gc.collect(); "
         "from cloudburst_runtime.launch.zygote import main; main()"
     )
     process = subprocess.Popen(

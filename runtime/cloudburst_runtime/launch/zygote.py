@@ -131,7 +131,6 @@ class Supervisor:
     def _start(self) -> None:
         """Ready only once there is a node: that is who clears up, should this process be killed."""
         config = self.config
-        gc.collect()  # what follows is to have the memory of what imports have thrown away
         sys.meta_path[:0] = (figures.StandIn, workers.Finder)  # theirs may be among what is to be imported
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
