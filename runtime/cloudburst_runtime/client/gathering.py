@@ -15,7 +15,7 @@ from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Args, Call, Calls, Header
 
-TOGETHER_BYTES_MAX = 8_192
+TOGETHER_BYTES_MAX = 32_768
 """How large the arguments in one message become; larger ones go by themselves."""
 
 
