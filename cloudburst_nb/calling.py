@@ -122,7 +122,7 @@ class Caller(Connection):
             return self._submit(kind, name, {None: (args, kwargs)}, number=number)
         now = now_ms()
         future = CloudburstFuture(self, number, name, nodes, now)
-        call = OwnedCall(number, kind, name, {None: packed}, True, kind == "function", submitted=now)
+        call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)

@@ -80,10 +80,8 @@ class Consistency(enum.StrEnum):
         >>> Consistency.parse("MULTI") is Consistency.DSC
         True
         """
-        if isinstance(level, str) and (level == level.lower() or level == level.upper()):
-            for member in cls:
-                if member.value == level.lower():
-                    return _MEANINGS.get(member, member)
+        if isinstance(level, str) and level in _BY_NAME:
+            return _BY_NAME[level]
         known = ", ".join(repr(member.value) for member in cls)
         raise ConsistencyError(f"there is no consistency level {level!r:.80}: the levels are {known}")
 
@@ -92,4 +90,7 @@ _MEANINGS = {
     Consistency.NORMAL: Consistency.LWW,
     Consistency.SINGLE: Consistency.SK,
     Consistency.MULTI: Consistency.DSC,
+}
+_BY_NAME = {
+    name: _MEANINGS.get(each, each) for each in Consistency for name in (each.value, each.value.upper())
 }

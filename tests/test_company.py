@@ -56,6 +56,14 @@ def test_the_core_hears_of_them_in_their_order_and_those_of_a_function_at_once()
     assert len(bench.heard) == 3
 
 
+def test_a_dag_is_not_taken_for_the_function_of_its_name() -> None:
+    bench = Bench()
+    bench.company.takes(call(1))
+    bench.company.takes(OwnedCall(2, "dag", "f", {None: ARGS}, True, True))
+    bench.leave()
+    assert bench.heard == [[1], [2]]
+
+
 def test_they_leave_when_they_are_many_or_have_waited_long() -> None:
     bench = Bench()
     for number in range(TOGETHER_MAX):

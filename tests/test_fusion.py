@@ -9,8 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.client.calls import OwnedCall, SubmitAll
 from cloudburst_runtime.client.fusing import in_one, numbers_in_one
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.tasks import Execute, Known, Outcome, Ran, Task
 from cloudburst_runtime.laps import times_of, unfolded
@@ -28,6 +30,7 @@ from cloudburst_runtime.messages import (
     Intake,
     Moved,
     Pin,
+    Place,
     Plan,
     Probe,
     Result,
@@ -227,6 +230,38 @@ def test_after_some_short_calls_a_dag_is_sent_as_one_task(client: clients.Bench)
     assert [(each.slot, decode(each.value)) for each in call.args.inline] == [(0, ((11,), {}))]
     assert clients.outcomes(answer(client, 11)) == [(11, "v")]
     assert client.core.load == {"e1": 0, "e2": 0}
+
+
+def submit_all(client: clients.Bench, *numbers: int, **options: Any) -> list[Any]:
+    calls = [OwnedCall(n, "dag", "wide", {None: Args(encode(((n,), {})))}, True, True) for n in numbers]
+    calls[-1] = msgspec.structs.replace(calls[-1], **options)
+    effects: list[Any] = client.take(SubmitAll(calls))
+    return effects
+
+
+def test_many_calls_of_it_go_together_and_each_may_go_on_in_parts(client: clients.Bench) -> None:
+    settle(client)
+    sent = [(each.peer, each.message) for each in submit_all(client, 10, 11, 12, 13) if type(each) is Send]
+    assert [(peer, each.header.plan, each.numbers) for peer, each in sent] == [
+        ("e1", -5, [10, 12]),
+        ("e2", -5, [11, 13]),
+    ]
+    assert [decode(args.inline[0].value) for args in sent[0][1].args] == [((10,), {}), ((12,), {})]
+    effects = answer(client, 10, SLOW[:2], given={0: encode("a's"), 1: encode("b's")})
+    assert {trigger.header.plan for _, trigger in clients.messages(effects, Trigger)} == {5}
+    assert clients.outcomes(answer(client, 12)) == [(12, "v")]
+
+
+def test_one_with_a_reference_among_them_is_not_one_task(client: clients.Bench) -> None:
+    settle(client)
+    effects = submit_all(client, 10, 11, refs=("k",))
+    assert plans_called(effects) == [-5]
+    assert clients.one(effects, Place)[1].refs == ["k"]
+
+
+def test_many_calls_of_a_dag_that_takes_long_are_sent_in_parts(client: clients.Bench) -> None:
+    settle(client, SLOW)
+    assert plans_called(submit_all(client, 10, 11)) == [5, 5]
 
 
 def test_a_dag_that_takes_long_is_sent_in_parts(client: clients.Bench) -> None:

@@ -150,7 +150,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     plain
         Whether it is like most calls (`is_plain`).
     common
-        Whether it is a plain call of a function, and says nothing else either: it may go with others.
+        Whether it is a plain call, and says nothing else either: it may go with others.
     asked
         The number of the latest question after it (`Probe`); 1 if there was none.
     args_by_node
@@ -303,7 +303,7 @@ class Submit(Record, frozen=True):
 
 
 class SubmitAll(Record, frozen=True):
-    """Run these calls, which differ in number and arguments alone: plain ones of one function."""
+    """Run these calls, which differ in number and arguments alone: plain ones of one function or DAG."""
 
     calls: list[OwnedCall]
 

@@ -42,7 +42,16 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
 )
-from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
+from cloudburst_runtime.client.dispatch import (
+    BRIEF_MIN,
+    TIMER,
+    Dispatcher,
+    cancels,
+    count_run,
+    each_is_brief,
+    go_together,
+    make_one_task,
+)
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
@@ -266,9 +275,13 @@ class ClientCore:
     def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """Calls that have so much in common are sent together, once there is a lease."""
         held = self.leases.held.get(self.leases.key_of(calls[0], self.load, len(calls)))
-        if self.unavailable is not None or held is None or held.lease.plan.timeout is not None:
+        if self.unavailable is not None or held is None or not go_together(calls, held):
             return [effect for call in calls for effect in self._on_submit(call, now)]
         retries, owned = held.lease.plan.retries, self.calls
+        if held.fusing is not None:
+            for call in calls:
+                make_one_task(call, held)
+            held = held.fusing.fused
         effects = self.dispatcher.send_all(calls, held, self.floor, now)
         for call in calls:  # only now: one that is known here is under way, whatever comes between
             call.submitted = now
@@ -306,7 +319,8 @@ class ClientCore:
             call.args, call.args_by_node = call.args_by_node, None
         try:
             if held.fusing is not None and held.fusing.takes(call):
-                effects += self.dispatcher.send_fused(call, held, self.floor, now)
+                make_one_task(call, held)
+                effects += self.dispatcher.send_plain(call, held.fusing.fused, self.floor, now)
             elif call.plain and held.simple and call.attempt == 0:
                 effects += self.dispatcher.send_plain(call, held, self.floor, now)
             else:

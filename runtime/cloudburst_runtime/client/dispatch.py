@@ -145,23 +145,6 @@ class Dispatcher:
         send = Send(peer, Call(header, 0, args))
         return [*self.waiting.take(), send] if self.waiting.count else [send]
 
-    def send_fused(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
-        """The same for a DAG that is sent as one task.
-
-        Raises
-        ------
-        LookupError
-            If the arguments do not fit the nodes of the plan.
-        """
-        assert held.fusing is not None
-        numbers, names = call.numbers, held.names
-        if numbers and numbers.keys() <= names.keys():
-            args = numbers_in_one(dict(zip(map(names.__getitem__, numbers), numbers.values(), strict=True)))
-        else:
-            args = in_one(_args_by_node(call, held))
-        call.args_by_node, call.args = call.args, {None: args}
-        return self.send_plain(call, held.fusing.fused, floor, now)
-
     def foresee(self, held: Held) -> PeerName | None:
         """Where the next call on a lease will begin if no other is under way; None: that cannot be told."""
         lease, source = held.lease, held.topology.sources[0]
@@ -309,6 +292,31 @@ class Dispatcher:
         effects = cancels(header, call.involved)
         call.header = None
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
+
+
+def go_together(calls: list[OwnedCall], held: Held) -> bool:
+    """Whether plain calls are one task each, and have no time-out to be set."""
+    if held.lease.plan.timeout is not None:
+        return False
+    if held.fusing is None:
+        return held.simple
+    return len(held.topology.sources) == 1 and all(map(held.fusing.takes, calls))
+
+
+def make_one_task(call: OwnedCall, held: Held) -> None:
+    """Give the call of a DAG the arguments of its fused plan.
+
+    Raises
+    ------
+    LookupError
+        If the arguments do not fit the nodes of the plan.
+    """
+    numbers, names = call.numbers, held.names
+    if numbers and numbers.keys() <= names.keys():
+        args = numbers_in_one(dict(zip(map(names.__getitem__, numbers), numbers.values(), strict=True)))
+    else:
+        args = in_one(_args_by_node(call, held))
+    call.plan, call.args_by_node, call.args = held.lease.plan, call.args, {None: args}
 
 
 def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Vector) -> Session | None:

@@ -291,6 +291,8 @@ class ClientShell:
         finally:
             if guards:
                 self._interrupts.end()
+        if self.core.leases.placing:
+            self.loop.hurry()
 
     def _give_up(self, calls: list[OwnedCall]) -> None:
         """After an interrupt: nobody gets the futures of these calls, which the core may have heard of."""

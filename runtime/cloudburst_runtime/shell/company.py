@@ -91,4 +91,4 @@ class Company:
             yield SubmitAll(list(alike))
 
 
-_target = attrgetter("target")
+_target = attrgetter("kind", "target")

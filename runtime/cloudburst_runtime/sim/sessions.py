@@ -54,7 +54,7 @@ def fill_many(session: Session) -> None:
     """Give a session volleys of calls, and the operations of others around them."""
     fill(session)
     for _ in range(VOLLEYS):
-        kind = session.random.choice((_volley, _volley, _loop, _wide, _referring, _pipelines))
+        kind = session.random.choice((_volley, _volley, _loop, _wide, _referring, _pipelines, _stream))
         session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
 
 
@@ -139,6 +139,16 @@ def _volley(session: Session) -> None:
     ops = session.call_all(name, [[session.unique()] for _ in range(random.randint(2, 12))])
     if random.random() < 0.3:
         session.cancel_after(random.uniform(0.0, 10.0), random.choice(ops))
+
+
+def _stream(session: Session) -> None:
+    """Calls of one DAG: some in turn, after which it may be one task, and then many in one piece."""
+    name = session.random.choice(("chain", "diamond"))
+    rows: list[Any] = []
+    for count in (1, 1, 1, session.random.randint(2, 8)):
+        given = [[session.unique()] for _ in range(count)]
+        rows += [partial(session.call_all, name, given, dag=True), session.wait]
+    session.to_do[:0] = rows
 
 
 def _referring(session: Session) -> None:

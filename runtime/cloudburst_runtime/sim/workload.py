@@ -309,15 +309,15 @@ class Session:
             self.world.after(cancel_after, self._cancel, op, number)
         return op
 
-    def call_all(self, name: str, rows: list[list[Any]]) -> list[int]:
-        """Call a function once per row of arguments, all at once; return the operations' numbers."""
+    def call_all(self, name: str, rows: list[list[Any]], dag: bool = False) -> list[int]:
+        """Call a function or DAG once per row of arguments, all at once; return the operations' numbers."""
         calls: list[OwnedCall] = []
         ops: list[int] = []
         for row in rows:
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
-            op = self._invoke(Act("call", name, {None: row}, call=known_as, level=self.level), number)
-            call = OwnedCall(number, "function", name, {}, plain=True)
+            op = self._invoke(Act("call", name, {None: row}, dag, call=known_as, level=self.level), number)
+            call = OwnedCall(number, "dag" if dag else "function", name, {}, plain=True)
             refs: dict[str, None] = {}
             call.args[None] = self._packed(row, call, refs)
             call.refs = tuple(refs)
