@@ -12,13 +12,14 @@ from cloudburst_runtime.executor import reception, waiting
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.ids import NODE, HybridClock
-from cloudburst_runtime.messages import Call, Cancel, FunctionSpec, Header, Pin, Probe, Shed, Trigger
+from cloudburst_runtime.messages import Args, Call, Cancel, FunctionSpec, Header, Pin, Probe, Shed, Trigger
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.executors import ARGS, NAMES
 from tests.test_client_core import PLANS, Bench
 
 KEPT = 2
+LARGE = Args(encode((("x" * Config().riding_bytes_max,), {})))
 
 
 class Cluster:
@@ -96,6 +97,7 @@ SHAPES = [
     ("p", {}),
     ("wide", {}),
     ("wide", {"args": {"a": ARGS, "c": ARGS}}),
+    ("wide", {"args": {"a": ARGS, "c": LARGE}}),
     ("wide", {"pinned": {"c": encode(0)}}),
     ("two", {"args": {"a": ARGS}}),
 ]
@@ -225,7 +227,8 @@ def helped(cluster):
     ("options", "nodes"),
     [
         ({}, [0, 1, 2, 3, 4]),
-        ({"args": {"a": ARGS, "c": ARGS}}, [0, 1, 3]),
+        ({"args": {"a": ARGS, "c": ARGS}}, [0, 1, 2, 3, 4]),
+        ({"args": {"a": ARGS, "c": LARGE}}, [0, 1, 3]),
         ({"pinned": {"c": encode(0)}}, [0]),
     ],
 )

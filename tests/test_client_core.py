@@ -45,6 +45,7 @@ from cloudburst_runtime.messages import (
     Get,
     GetReply,
     Gone,
+    Inline,
     Intake,
     Keys,
     Lease,
@@ -55,6 +56,7 @@ from cloudburst_runtime.messages import (
     Probe,
     Put,
     PutReply,
+    Ref,
     Register,
     Result,
     Revoke,
@@ -438,12 +440,29 @@ def test_an_executor_may_leave_once_no_call_needs_it(bench):
 # ---------------------------------------------------------------- arguments
 
 
-def test_each_source_and_each_node_with_fixed_arguments_gets_a_call(bench):
-    given = {"a": Args(encode(((1,), {}))), "c": Args(encode(((3,), {})))}
-    effects = bench.running(1, "two", args=given)
+@pytest.mark.parametrize(
+    "later",
+    [
+        Args(encode((("x" * Config().riding_bytes_max,), {}))),
+        Args(Value(b"", [memoryview(b"array")])),
+        Args(encode(((None,), {})), [], [Inline(0, encode("of a future"))]),
+        Args(encode(((None,) * 9, {})), [Ref(slot, "k" * 250) for slot in range(9)]),
+    ],
+    ids=["long", "with a buffer", "with a result", "with many references"],
+)
+def test_each_source_and_each_node_with_large_fixed_arguments_gets_a_call(bench, later):
+    effects = bench.running(1, "two", args={"a": Args(encode(((1,), {}))), "c": later})
     assert [call.node for _, call in messages(effects, Call)] == [0, 1, 2]
-    assert messages(effects, Call)[0][1].header.fixed == as_bits([2])
+    header = messages(effects, Call)[0][1].header
+    assert (header.fixed, header.riding) == (as_bits([2]), None)
     assert any(isinstance(e, Dispatched) for e in effects)
+
+
+def test_small_fixed_arguments_of_later_nodes_ride_in_the_header(bench):
+    given = {"a": Args(encode(((1,), {}))), "c": Args(encode(((None, 3), {})), [Ref(0, "k")])}
+    calls = [call for _, call in messages(bench.running(1, "two", args=given), Call)]
+    assert [call.node for call in calls] == [0, 1]
+    assert [(call.header.fixed, call.header.riding) for call in calls] == [(b"", {2: given["c"]})] * 2
 
 
 def test_arguments_that_fit_no_node_fail_the_call(bench):

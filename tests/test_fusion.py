@@ -383,7 +383,9 @@ def submit_numbers(client: clients.Bench, **numbers: tuple[float, ...]) -> list[
 
 
 def given_to(effects: list[Any]) -> dict[int, Any]:
-    return {call.node: decode(call.args.value) for _, call in clients.messages(effects, Call)}
+    calls = [call for _, call in clients.messages(effects, Call)]
+    given = {call.node: call.args for call in calls} | (calls[0].header.riding or {})
+    return {node: decode(args.value) for node, args in given.items()}
 
 
 def test_numbers_for_several_functions_go_as_one_value(client: clients.Bench) -> None:

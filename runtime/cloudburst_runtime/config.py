@@ -120,6 +120,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     together_after: int = 8
     """After so many short runs of a function its calls are run in rows; behind so many unfinished calls,
     further calls wait for company."""
+    riding_bytes_max: int = 2_048
+    """Fixed arguments of the later steps of a DAG travel with its triggers, if they have so many together."""
     row_max: int = 64
     """The most calls in a row; 1: none are run so."""
     row_ms: float = 1.0

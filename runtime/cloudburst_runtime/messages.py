@@ -347,6 +347,9 @@ class Header(Wire):
         with every step, and names would make it long.
     along
         How the ``schedule`` was changed on the way, if it was.
+    riding
+        Fixed arguments of later nodes that are so few and small that they travel here: these nodes are not
+        among the ``fixed`` ones.
     """
 
     client: PeerName
@@ -363,6 +366,7 @@ class Header(Wire):
     session: Session | None = None
     places: bytes | None = None
     along: Along | None = None
+    riding: dict[int, Args] | None = None
 
     @property
     def call(self) -> CallId:
@@ -412,6 +416,7 @@ class Header(Wire):
             self.session,
             self.places,
             self.along,
+            self.riding,
         )
 
 

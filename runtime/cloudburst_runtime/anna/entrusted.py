@@ -53,6 +53,7 @@ def lasting(puts: list[Put], versions_max: int) -> list[Put]:
 
     Examples
     --------
+    >>> from cloudburst_runtime.lattices import Counter
     >>> puts = [Put(req, "k", Counter({"e1": (req, 0)})) for req in range(1, 9)]
     >>> [put.req for put in lasting(puts, versions_max=2)]
     [7, 8]

@@ -45,6 +45,8 @@ STEPS_MAX = 32
 """So many steps of a call tell what its functions are like."""
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
+RIDING_MAX = 16
+"""The arguments of so many later steps may travel in the header, which each hop decodes."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
@@ -85,6 +87,7 @@ class Dispatcher:
         self._resend_ms = config.resend_ms
         self._together_ms = config.together_ms
         self._together_after = config.together_after
+        self._riding_bytes_max = config.riding_bytes_max
         self._since: Millis = 0.0
         self.waiting = Gathered()
         self._uniform = uniform
@@ -121,6 +124,7 @@ class Dispatcher:
             call.watched,
             _session_of(call, held, schedule, floor),
         )
+        header.riding = _riding(call, held, self._riding_bytes_max)
         sends = starts(call, header, held)
         call.held = held
         call.header = header
@@ -372,15 +376,33 @@ def cancels(header: Header, executors: list[PeerName]) -> Effects:
     return [Send(peer, cancel) for peer in dict.fromkeys(executors)]
 
 
+def _riding(call: OwnedCall, held: Held, bytes_max: int) -> dict[int, Args] | None:
+    """The fixed arguments of later nodes, if they are to come with their inputs.
+
+    That spares a message and a task that waits, and such a node can go `Along` with its source.
+    """
+    if held.simple or call.pinned or (len(call.args) == 1 and None in call.args):
+        return None
+    preds = held.topology.preds
+    later = {node: args for node, args in _args_by_node(call, held).items() if preds[node]}
+    size = 0
+    for args in later.values():
+        if args.inline or args.value.buffers or args.value.shared is not None:
+            return None
+        size += len(args.value.data) + sum(len(ref.key) for ref in args.refs)
+    return later if 0 < len(later) <= RIDING_MAX and size <= bytes_max else None
+
+
 def starts(call: OwnedCall, header: Header, held: Held) -> Effects:
-    """A `Call` to each source and to each other node that has fixed arguments, which the header notes."""
+    """A `Call` to each source, and to each other node that has fixed arguments unless these are ``riding``;
+    the header notes those."""
     sources = held.topology.sources
     if len(sources) == len(call.args) == 1 and None in call.args and (held.simple or not call.pinned):
         return [Send(header.place(sources[0]), Call(header.brief(), sources[0], call.args[None]))]
     by_node = _args_by_node(call, held)
     if call.pinned:
         return _starts_behind(call, header, held, by_node)
-    fixed = [node for node in by_node if held.topology.preds[node]]
+    fixed = [] if header.riding else [node for node in by_node if held.topology.preds[node]]
     header.fixed = as_bits(fixed)
     return _calls(header.brief(), [*sources, *fixed], by_node)
 

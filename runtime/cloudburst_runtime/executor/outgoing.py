@@ -210,6 +210,7 @@ def _onward(header: Header, clock: Micros, floor: Vector, session: Session | Non
         session,
         header.places,
         header.along,
+        header.riding,
     )
 
 

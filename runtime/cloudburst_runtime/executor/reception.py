@@ -156,9 +156,9 @@ class Reception:
         self, header: Header, index: int, args: Args | None, inputs: list[Trigger], now: Millis
     ) -> Task | None:
         """The task of a step of a DAG, if it is new here and needs nothing but what has just come: arguments,
-        or one input. Else None. ``index``: of its node."""
+        or one input, or both. Else None. ``index``: of its node."""
         ready = self._catalog.step(header.plan, index, len(inputs))
-        if ready is None or not is_plain(header):
+        if ready is None or not is_plain(header) or (args is not None and args.refs):
             return None
         task_id = tuple.__new__(TaskId, (header.client, header.number, 0, index))
         if task_id in self._tasks or self._past.reply(task_id) is not None:
@@ -171,7 +171,7 @@ class Reception:
             header,
             "queued",
             args,
-            args is not None,
+            not inputs,
             known,
             node,
             node.batching,
@@ -190,7 +190,7 @@ class Reception:
 
     def _begin(self, header: Header, node: int, args: Args, now: Millis) -> Effects:
         """The client's word to start a task, with its fixed arguments."""
-        task = None if args.refs else self._begin_step(header, node, args, [], now)
+        task = self._begin_step(header, node, args, [], now)
         if task is not None:
             return self._runner.start(task, now)
         task_id = header.task(node)
@@ -215,7 +215,8 @@ class Reception:
         if message.failure is None and not (
             message.asked or (header.fixed and header.is_fixed(message.target))
         ):
-            task = self._begin_step(header, message.target, None, [message], now)
+            args = None if header.riding is None else header.riding.get(message.target)
+            task = self._begin_step(header, message.target, args, [message], now)
             if task is not None:
                 return self._runner.start(task, now)
         task_id = header.task(message.target)
@@ -292,6 +293,8 @@ class Reception:
     def _new_task(self, task_id: TaskId, header: Header) -> Task:
         task = Task(task_id, header, clock=header.clock, floor=header.floor, told=header.floor)
         task.triggers, task.unused, task.arrived = {}, [], {}
+        if header.riding is not None:
+            task.args = header.riding.get(task_id.node)
         if header.clock > self._clock.last:
             self._clock.observe(header.clock)
         self._tasks[task_id] = task

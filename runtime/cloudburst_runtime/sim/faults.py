@@ -280,6 +280,15 @@ def moving(seed: int, faults: Faults) -> Faults:
     return faults._replace(store_crashes=(), store_changes=times)
 
 
+def with_or_without_riding(seed: int, config: Config) -> Config:
+    """In every other configuration the arguments of later steps are taken for too large to ride along."""
+    return (
+        config
+        if Random(f"{seed}/rides").random() < 0.5
+        else msgspec.structs.replace(config, riding_bytes_max=0)
+    )
+
+
 def with_company(seed: int, config: Config) -> Config:
     """The configuration in which more travels together, and for longer."""
     random = Random(f"{seed}/company")

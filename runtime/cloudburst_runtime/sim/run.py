@@ -110,7 +110,7 @@ def run(
     """Run a seed, in the scenario that is to notice the mutant, and check what its clients saw."""
     scenario = scenario or mutant.scenario
     plan, config = _setting(seed, scenario, faults.plan(seed, profile))
-    world = World(seed, plan, config, mutant, trace)
+    world = World(seed, plan, faults.with_or_without_riding(seed, config), mutant, trace)
     try:
         violations = SCENARIOS[scenario](world)
     except Exception as error:  # a core that fails an assertion is a finding like any other
