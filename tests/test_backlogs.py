@@ -10,7 +10,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send, Timer
 from cloudburst_runtime.executor import reception, waiting
 from cloudburst_runtime.executor.core import ExecutorCore
-from cloudburst_runtime.executor.tasks import Outcome, Ran
+from cloudburst_runtime.executor.tasks import Measured, Outcome, Ran
 from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.messages import Args, Call, Cancel, FunctionSpec, Header, Pin, Probe, Shed, Trigger
 from cloudburst_runtime.values import encode
@@ -237,6 +237,19 @@ def test_what_only_a_source_leads_to_goes_along_and_runs_before_the_next_source(
     cluster.call()
     cluster.finish()
     assert helped(cluster) == [(number, node) for number in (3, 4) for node in nodes]
+
+
+@pytest.mark.parametrize(("has_run", "along"), [(True, ["b", "c", "d", "e"]), (False, [])])
+def test_the_scheduler_is_told_what_would_go_along(has_run, along):
+    cluster = Cluster("wide", ["e1"])
+    if has_run:
+        cluster.call()
+        cluster.finish()
+    cluster.call(3)
+    cluster.read_all()
+    effects = cluster.cores["e1"].handle(Measured(0.0), 500.0)
+    [load] = [each.message for each in effects if isinstance(each, Send)]
+    assert (load.functions, sorted(load.along)) == (["a"], along)
 
 
 def test_a_function_that_has_not_run_yet_stays():

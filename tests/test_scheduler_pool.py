@@ -325,6 +325,12 @@ class TestLoad:
         assert world.lease("c1", "f").placement == [["e3", "e4", "e5"]]
         assert world.lease("c1", "g").placement == [["e1", "e2"]], "nothing else is left"
 
+    def test_they_are_also_for_what_goes_along_with_that(self, world: World) -> None:
+        world.acknowledge(world.say("e1", Load(3, "f", ["f"], 3, along=["g"])))
+        world.acknowledge(world.say("e2", Load(1, "f", ["f"], 1, along=["g"])))
+        world.acknowledge(world.hello("e3", "e4") + world.wait(20))
+        assert world.lease("c1", "g").placement == world.lease("c1", "f").placement == [["e3", "e4"]]
+
     def test_tasks_of_two_loaded_executors_are_taken_evenly(self, world: World) -> None:
         world.say("e1", Load(2, "f", ["f"], 2))
         world.say("e2", Load(3, "g", ["g"], 3))

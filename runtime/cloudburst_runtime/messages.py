@@ -1692,7 +1692,7 @@ class Load(Wire, tag=83):
     may do no more than ask again and again whether another function has done something. ``load_ms``: how long
     another executor has to load what waits, if that is long. ``places``: for how many more there is memory,
     if all that waits is what runs here, and that waits for no other function. ``runs``: how many runs they
-    take, a batch being one; 0: one each.
+    take, a batch being one; 0: one each. ``along``: the functions that would go `Along` with them.
     """
 
     queued: int
@@ -1705,6 +1705,7 @@ class Load(Wire, tag=83):
     load_ms: float = 0.0
     places: int | None = None
     runs: int = 0
+    along: list[str] = []
 
 
 class Unread(Wire, tag=90):

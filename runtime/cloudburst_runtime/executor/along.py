@@ -9,7 +9,7 @@ that has too much to do, where it piles up.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
@@ -39,6 +39,15 @@ def chosen(task: Task, is_light: Callable[[str, int], bool]) -> list[int]:
         if header.place(index) == here and not ((node := plan.nodes[index]).gpu or node.batching)
         if is_light(node.function, plan.versions[index])
     ]
+
+
+def functions(tasks: Iterable[Task], is_light: Callable[[str, int], bool]) -> list[str]:
+    """The names of what would go with queued tasks; of the calls of one DAG the last one tells."""
+    names: dict[str, None] = {}
+    for source in {(task.header.plan, task.id.node): task for task in tasks if task.opens}.values():
+        assert source.known is not None
+        names.update((source.known.plan.nodes[node].function, None) for node in chosen(source, is_light))
+    return list(names)
 
 
 def _dominated(source: Task) -> list[int]:

@@ -153,7 +153,7 @@ class ExecutorCore:
         """Messages to itself that `_deliver` has yet to take."""
         self._delivers = False
         """Whether it is taking them."""
-        self.load = LoadWatch(config, self.tasks)
+        self.load = LoadWatch(config, self.tasks, self._is_light)
         self.stealing = Stealing(config, self.tasks, self.load, peers)
         self.runner = Runner(name, config, self.load, self.stealing)
         self.crowding = Crowding(name)

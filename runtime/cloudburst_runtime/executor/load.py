@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
@@ -63,9 +64,14 @@ class LoadWatch:
         For ``pressure_after_ms``, ``drain_ms`` and ``executor_idle_ms``.
     tasks
         All tasks that the executor has, waiting ones included.
+    is_light
+        As `along.chosen` wants it.
     """
 
-    def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
+    def __init__(
+        self, config: Config, tasks: dict[TaskId, Task], is_light: Callable[[str, int], bool]
+    ) -> None:
+        self._is_light = is_light
         self._config = config
         self._tasks = tasks
         self._last_busy: Millis = 0.0
@@ -110,7 +116,8 @@ class LoadWatch:
         if is_over or not functions or self._is_done_sooner(functions, runner, now):
             return []
         self._pressed = True
-        return [Send(NODE, Load(len(runner.queue), _running_name(runner), _names(functions)))]
+        load = Load(len(runner.queue), _running_name(runner), _names(functions), along=self._along(runner))
+        return [Send(NODE, load)]
 
     def on_measure(self, now: Millis) -> Effects:
         """Tasks may soon have waited for long: what counts is what is used meanwhile, not what was before.
@@ -171,7 +178,11 @@ class LoadWatch:
         alike = names == [running] and not (event.calling or event.looking)
         places = event.places if alike else None
         load = Load(len(queue), running, names, worth, computes, event.calling, asking, load_ms, places, runs)
+        load.along = self._along(runner)
         return [Send(NODE, load)]
+
+    def _along(self, runner: Runner) -> list[str]:
+        return along.functions(islice(runner.queue, AHEAD_MAX), self._is_light)
 
     def note_shed(self, places: list[PeerName], now: Millis) -> None:
         """Tasks go to these executors. A large share is given only to who has run the last one quickly."""

@@ -92,6 +92,8 @@ class Executor:
     """The function that it runs for long, as far as it said."""
     waiting: dict[str, None] = field(default_factory=dict)
     """The functions of the tasks that wait in it."""
+    along: list[str] = field(default_factory=list)
+    """Those that follow them wherever they go."""
     functions: dict[str, None] = field(default_factory=dict)
     """What was brought to it under load, if it is not regular."""
     avoided_until: Millis | None = None
@@ -264,6 +266,7 @@ class Pool:
         if free:
             return []
         executor.queued, executor.waiting = message.queued, dict.fromkeys(message.functions)
+        executor.along = message.along
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing
         executor.runs = message.runs or message.queued
@@ -336,8 +339,8 @@ class Pool:
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = now
-        if not free.regular:
-            free.functions.update(loaded.waiting)
+        if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
+            free.functions.update(dict.fromkeys([*loaded.waiting, *loaded.along]))
         return count
 
     def _grow(self, now: Millis, gpu_only: dict[str, None]) -> list[Effect]:
