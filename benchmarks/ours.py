@@ -281,6 +281,24 @@ cb.down()
         once = lambda: gather([same(index) for index in range(count)])  # noqa: E731
         return timed(once, expect=list(range(count)), each=count)
 
+    def chains(self, count: int) -> Probe:
+        """So many calls of a chain of two at once."""
+        call = self.chaining(2)
+        return timed(lambda: self.cb.gather([call() for _ in range(count)]), expect=[3] * count, each=count)
+
+    def words(self, count: int) -> Probe:
+        """Both executors add to one map of counters, which is read when all is done."""
+
+        def seen(cloudburst: Any, key: str, word: int) -> None:
+            cloudburst.put(key, {f"word {word % 100}": 1}, lattice="map[counter]")
+
+        def once() -> Any:
+            key = f"words{next(self._names)}"
+            self.cb.gather(self._function("seen", seen).map([key] * count, range(count)))
+            return sum(self.cb.get(key).values())
+
+        return timed(once, expect=count, each=count)
+
     def uneven(self, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)
         return timed(lambda: self.cb.gather(compute.map(seconds)), expect=list(seconds))

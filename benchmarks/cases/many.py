@@ -32,6 +32,18 @@ def many(effort: Effort) -> list[Case]:
         ),
         Case(GROUP, f"map over {count:,} elements", "mapped", (count,), each="element", **limit),
         Case(
+            GROUP, f"{count:,} calls of a chain of two", "chains", (count,), peers=False, each="call", **limit
+        ),
+        Case(
+            GROUP,
+            f"{count:,} calls that count a word each",
+            "words",
+            (count,),
+            peers=False,
+            each="call",
+            **limit,
+        ),
+        Case(
             GROUP,
             f"map over {count:,} references",
             "mapped_keys",
