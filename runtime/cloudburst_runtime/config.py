@@ -120,6 +120,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     together_after: int = 8
     """After so many short runs of a function its calls are run in rows; behind so many unfinished calls,
     further calls wait for company."""
+    window_min: int = 40
+    """So many calls of one DAG may be under way in any case: two batches. Or two for each executor."""
+    window_bytes_max: int = 256 << 20
+    """More may as long as their steps hand each other no more than this together."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they have so many together."""
     row_max: int = 64

@@ -177,6 +177,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         late inputs still go to the first, and are sent after the task.
     passes
         How many calls may go before others, of this one and those that wait for it (`sequels`).
+    windowed
+        Whether it counts in a window, or waits for room there (`windows`).
     """
 
     number: int
@@ -222,6 +224,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     legs: Legs | None = None
     passes: int = 0
     senders: Mapping[int, PeerName] = _NOTHING
+    windowed: bool = False
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""

@@ -13,9 +13,9 @@ revocation. When an executor is lost, its calls run again as another *attempt*, 
 ``retries`` allow; results of earlier attempts are ignored. A call unanswered for a while is probed, so that
 a lost message delays it and nothing more.
 
-This file routes events and ends calls; `leases` are what calls are placed with, `dispatch` sends them,
-`recovery` looks after those that are not answered, and `requests` are all else that is asked of the node
-and the store. Each submitted call gets exactly one `Resolve`, or is in one `ResolveAll`.
+This file routes events and ends calls; `leases` are what calls are placed with, `windows` hold some back,
+`dispatch` sends them, `recovery` looks after those that are not answered, and `requests` are all else that is
+asked of the node and the store. Each call gets exactly one `Resolve`, or is in one `ResolveAll`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ import heapq
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.client import relief, sequels, silence
+from cloudburst_runtime.client import relief, sequels, silence, windows
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
@@ -58,6 +58,7 @@ from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
+from cloudburst_runtime.client.windows import Windows
 from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
@@ -147,6 +148,7 @@ class ClientCore:
         self.requests = Requests(config, name, clock, is_amid)
         self.next_req = self.requests.next_req
         self.leases = Leases()
+        self.windows = Windows(config)
         self.dispatcher = Dispatcher(config, name, clock, uniform, has_read)
         self.recovery = Recovery(
             name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
@@ -323,7 +325,7 @@ class ClientCore:
                 effects += self.dispatcher.send_plain(call, held.fusing.fused, self.floor, now)
             elif call.plain and held.simple and call.attempt == 0:
                 effects += self.dispatcher.send_plain(call, held, self.floor, now)
-            else:
+            elif held.simple or call.attempt or self.windows.admit(call):
                 floor = self.floor if call.session is None else joined(self.floor, call.session.floor)
                 effects += self.dispatcher.send(call, held, floor, now)
         except LookupError as error:
@@ -409,11 +411,16 @@ class ClientCore:
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header, call.involved)
+        if call.windowed and self.windows.ended(call, [] if message.failure else message.steps):
+            effects += self._let_in(now)
         if not (self.blocked or self.leases.drains):
             return effects
         if waiting := self.blocked.get(call.number):
             sequels.note(call, message, waiting, self.load)
         return self._after(effects, message, now)
+
+    def _let_in(self, now: Millis) -> Effects:
+        return [effect for call in self.windows.due() for effect in self._place(call, now)]
 
     def _on_leg(self, message: Leg, now: Millis) -> Effects:
         call = self.calls.get(message.number)
@@ -515,7 +522,10 @@ class ClientCore:
 
     def _end(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
         self.calls.pop(call.number, None)
-        return [*self.dispatcher.give_up(call, now), Resolve(call.number, result)]
+        effects = [*self.dispatcher.give_up(call, now), Resolve(call.number, result)]
+        if call.windowed and self.windows.ended(call, []):  # not at once: the next may be given up, too
+            effects.append(SetTimer(windows.TIMER, now))
+        return effects
 
     def _resolve(self, call: OwnedCall, failure: Failure, now: Millis) -> Effects:
         """End a call with a failure that was found out here."""
@@ -611,6 +621,8 @@ class ClientCore:
             return self._on_tick(now)
         if event.key == TIMER:
             return self.dispatcher.waiting.take()
+        if event.key == windows.TIMER:
+            return self._let_in(now)
         if event.key == relief.TIMER:
             return self.relief.look(now)
         if event.key == silence.TIMER:

@@ -289,6 +289,12 @@ def with_or_without_riding(seed: int, config: Config) -> Config:
     )
 
 
+def with_narrow_windows(seed: int, config: Config) -> Config:
+    """The configuration in which few calls of a DAG are under way at first, and perhaps ever."""
+    nbytes = Random(f"{seed}/windows").choice((0, 2_000, config.window_bytes_max))
+    return msgspec.structs.replace(config, window_min=0, window_bytes_max=nbytes)
+
+
 def with_company(seed: int, config: Config) -> Config:
     """The configuration in which more travels together, and for longer."""
     random = Random(f"{seed}/company")

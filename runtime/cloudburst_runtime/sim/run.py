@@ -145,6 +145,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_hosts(seed, config)
     if scenario in (MANY, SILENT):
         config = faults.with_company(seed, config)
+    if scenario == BACKLOGS and seed % 2:
+        config = faults.with_narrow_windows(seed, config)
     if HEAVY in scenario:
         config = replace(config, records_bytes_max=0)
     return plan, config

@@ -1,0 +1,146 @@
+"""Many calls of one DAG: few are under way unless what its steps hand on is small, and none is forgotten."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime.client import windows
+from cloudburst_runtime.client.calls import CancelCall
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import PeerLost, SetTimer, Timer
+from cloudburst_runtime.messages import (
+    Arrival,
+    Call,
+    ExecutorLost,
+    Failure,
+    Intake,
+    Place,
+    Result,
+    Revoke,
+    Step,
+)
+from cloudburst_runtime.values import encode
+from tests.test_client_core import PLANS, Bench, messages, outcomes
+
+WIDTH = 2 * Config().executors_max
+BYTES_MAX = Config().window_bytes_max
+
+
+def begun(effects):
+    return [call.header.number for _, call in messages(effects, Call)]
+
+
+def end(bench, number, nbytes=BYTES_MAX, attempt=0, failure=None):
+    """A call ends whose second step has got so many bytes."""
+    steps = [Step(1, "e1", 0.0, 0.0, 5.0, intake=Intake(arrivals=[Arrival(0, nbytes, 0.0)]))]
+    return bench.tell("e1", Result(number, attempt, None if failure else encode(0), steps, failure))
+
+
+def crowded(count=10 * WIDTH, target="p"):
+    """A client with so many calls, and those of them that have begun."""
+    bench = Bench()
+    effects = bench.running(1, target)
+    for number in range(2, count + 1):
+        effects += bench.submit(number, target)
+    return bench, begun(effects)
+
+
+def test_two_for_each_executor_begin_and_then_one_for_each_that_ends():
+    bench, first = crowded()
+    assert first == list(range(1, WIDTH + 1))
+    assert [begun(end(bench, number)) for number in (5, 1)] == [[WIDTH + 1], [WIDTH + 2]]
+
+
+def test_calls_of_a_function_are_not_held_back():
+    bench, first = crowded(target="f")
+    assert len(first) + bench.core.dispatcher.waiting.count == 10 * WIDTH
+
+
+def test_where_little_is_handed_on_twice_as_many_are_under_way_with_each_result():
+    bench, _ = crowded()
+    assert [len(begun(end(bench, number, 8))) for number in (1, 2)] == [WIDTH + 1, 2 * WIDTH + 1]
+
+
+def test_no_more_than_there_is_room_for_and_fewer_as_soon_as_it_is_much():
+    bench, _ = crowded()
+    assert [len(begun(end(bench, number, BYTES_MAX // (WIDTH + 5)))) for number in (1, 2)] == [6, 1]
+    assert [len(begun(end(bench, number))) for number in range(3, 10)] == [0] * 5 + [1, 1]
+
+
+def test_a_failure_says_nothing_of_sizes():
+    bench, _ = crowded()
+    assert begun(end(bench, 1, 0, failure=Failure("user", "no"))) == [WIDTH + 1]
+
+
+def test_a_call_does_not_wait_behind_those_that_wait_for_other_keys():
+    bench = Bench()
+    bench.running(1, "p")
+    for number in range(2, 2 * WIDTH):
+        bench.submit(number, "p", refs=("never",))
+    assert begun(bench.submit(999, "p", refs=("there",))) == [999]
+
+
+def test_those_that_are_given_up_together_do_not_begin_meanwhile():
+    bench, _ = crowded(WIDTH + 3)
+    effects = [effect for number in range(1, WIDTH + 3) for effect in bench.take(CancelCall(number))]
+    assert begun(effects) == []
+    assert SetTimer(windows.TIMER, bench.now) in effects
+    assert begun(bench.take(Timer(windows.TIMER))) == [WIDTH + 3]
+
+
+def test_one_that_waits_has_its_time_out():
+    bench, _ = crowded(WIDTH)
+    assert begun(bench.submit(999, "p", timeout=1.0)) == []
+    bench.now += 1_000.0
+    assert outcomes(bench.take(Timer("deadline"))) == [(999, "CallTimeout")]
+    assert begun(end(bench, 1)) == []
+
+
+def test_one_that_waits_runs_what_was_there_when_it_was_made():
+    bench, _ = crowded(WIDTH + 1)
+    bench.tell("node", Revoke(8, [PLANS["p"].number], through=9))
+    effects = end(bench, 1)
+    [(_, place)] = messages(effects, Place)
+    assert (place.kind, place.target) == ("plan", str(PLANS["p"].number))
+    assert begun(bench.place(effects, serial=20)) == [WIDTH + 1]
+
+
+@pytest.mark.parametrize("lost", [PeerLost("node"), None])
+def test_nothing_is_left_when_all_have_ended(lost):
+    bench, first = crowded(WIDTH + 3)
+    for number in first:  # it grows meanwhile
+        first += begun(bench.take(lost) if lost else end(bench, number))
+    assert begun(bench.take(Timer(windows.TIMER))) == []
+    assert (bench.core.calls, bench.core.windows.open) == ({}, {})
+
+
+@given(
+    st.lists(st.tuples(st.sampled_from(["end", "small", "cancel", "lose"]), st.integers(0, 200)), max_size=12)
+)
+def test_whatever_happens_each_call_ends_once(happenings):
+    bench, _ = crowded(WIDTH + 8)
+    calls, ended = bench.core.calls, []
+
+    def go_on(effects):
+        ended.extend(number for number, _ in outcomes(effects))
+        if messages(effects, Place):
+            go_on(bench.place(effects, serial=bench.serial + 1))
+        if SetTimer(windows.TIMER, bench.now) in effects:
+            go_on(bench.take(Timer(windows.TIMER)))
+
+    def finish(place, nbytes=BYTES_MAX):
+        under_way = [call for call in calls.values() if call.header is not None]
+        call = under_way[place % len(under_way)]
+        go_on(end(bench, call.number, nbytes, call.attempt))
+
+    for what, place in happenings:
+        if what == "cancel":
+            go_on(bench.take(CancelCall(place)))
+        elif what == "lose":
+            go_on(bench.tell("node", ExecutorLost("e1", "it has left", retired=True)))
+        else:
+            finish(place, 8 if what == "small" else BYTES_MAX)
+    while calls:
+        finish(0)
+    assert sorted(ended) == list(range(1, WIDTH + 9))
+    assert not bench.core.windows.open
