@@ -96,7 +96,7 @@ def fill(bench: Bench, begin: float, apart: float = 0.001) -> float:
         now += apart
     bench.waiting.take()
     bench.leave()
-    bench.company.left(len(bench.heard[-1]), now)
+    bench.company.note_left(len(bench.heard[-1]), now)
     return now
 
 

@@ -85,6 +85,25 @@ def test_one_who_goes_on_alone_and_reads_has_the_key_to_himself_again() -> None:
     assert bench.store.entrusted.is_sole("k")
 
 
+def test_who_has_a_set_to_himself_keeps_it_though_he_adds_what_is_there() -> None:
+    bench = Bench()
+    for number in range(3):
+        bench.put("e1", {number}, "set")
+    [reply] = bench.ask("e1", Put(99, "k", delta({1}, "set", "e1", 99)))
+    assert (reply.entrusted, reply.jointly, bench.withdrawn) == (1, False, {})
+
+
+def test_a_key_that_was_one_writers_is_joint_once_he_has_made_a_map_of_it() -> None:
+    bench = Bench()
+    for number in range(3):
+        bench.put("e1", number)
+    bench.carry_out("e1", bench.cache("e1").delete(99, "k", 1.0))
+    left = [bench.put(name, {0: 1}, "map[counter]") for name in ("e1", "e1", "e2", "e1", "e2")]
+    assert left == [False, False, False, True, True]
+    assert bench.withdrawn == {"e1": 1}
+    assert bench.get("c1") == {0: 5}
+
+
 def test_the_others_go_on_when_one_is_gone_or_has_lost_the_trust() -> None:
     bench, _ = joint()
     bench.get("c1")

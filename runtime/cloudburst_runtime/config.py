@@ -116,7 +116,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
 
     together_ms: float = 0.3
     """How long a call that would have to wait in an executor may wait for those that follow, to be sent
-    together."""
+    together; in a stream up to three times as long (`shell.company`)."""
     together_after: int = 8
     """After so many short runs of a function its calls are run in rows; behind so many unfinished calls,
     further calls wait for company."""
@@ -125,7 +125,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     window_bytes_max: int = 256 << 20
     """More may as long as their steps hand each other no more than this together."""
     riding_bytes_max: int = 2_048
-    """Fixed arguments of the later steps of a DAG travel with its triggers, if they have so many together."""
+    """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
     row_max: int = 64
     """The most calls in a row; 1: none are run so."""
     row_ms: float = 1.0

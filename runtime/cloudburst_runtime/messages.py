@@ -328,9 +328,9 @@ class Header(Wire):
     schedule
         Executor of each node of the plan; with ``places``, each executor once.
     fixed
-        Later nodes with fixed arguments: they wait for a `Call` besides their triggers. A bit
-        for each (`as_bits`), since a list would be decoded at every step. Sources are among them if
-        the client sends pinned inputs to later nodes: then nothing goes `Along`.
+        Later nodes with fixed arguments that are not ``riding``: they wait for a `Call` besides their
+        triggers. A bit for each (`as_bits`), since a list would be decoded at every step. Sources are among
+        them if the client sends pinned inputs to later nodes: then nothing goes `Along`.
     clock, floor
         The caller's session: the latest stamp it has seen, and the changes of the stores that its
         reads must include. A result carries them back, so a caller reads what its calls wrote.
@@ -1603,7 +1603,8 @@ class Release(Wire, tag=74):
 
 
 class Kept(Wire, tag=75):
-    """Executor → client: I keep something for this attempt. If it is not under way, cancel it here.
+    """Executor → client: I keep something for this attempt, or a race of it is to begin here. If it is not
+    under way, cancel it.
 
     It is asked again until it is answered; a client that never answers is gone.
     """

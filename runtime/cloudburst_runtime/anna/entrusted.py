@@ -13,10 +13,10 @@ store finds a write, or its writer sees that it is to be put once more, in the o
 as all puts do, also if the key is deleted in between: then it came before that.
 
 Additions commute. So a counter, a set, or a map of one of these, may be entrusted *jointly* to all who add
-to it, as long as nobody at all is kept informed of it. None of them knows its value then. Before anything
-else is done to it than such an addition, the store withdraws from each (G. Zhang, W. Horn, D. Sanchez,
-"Exploiting commutativity to reduce the cost of updates to shared data in cache-coherent systems", MICRO
-2015).
+to it, as long as nobody at all is kept informed of it. None of them knows its value then. Before any other
+put, a deletion, or a read that is to be held or is of several keys, the store withdraws from each (G. Zhang,
+W. Horn, D. Sanchez, "Exploiting commutativity to reduce the cost of updates to shared data in cache-coherent
+systems", MICRO 2015).
 
 Who has put a key that there was not yet may also leave plain values under keys that are nothing else than
 places for them (`marks`): to begin a key takes no longer than to go on with one.
@@ -96,7 +96,8 @@ class _Joint(NamedTuple):
     writers: dict[PeerName, None]
 
     def takes(self, put: Put) -> bool:
-        return put.generation == self.generation and addition_of(put.lattice) == self.addition
+        """Whether a put is such an addition; one of an earlier generation will be made again."""
+        return put.generation <= self.generation and addition_of(put.lattice) == self.addition
 
 
 class Entrusted:

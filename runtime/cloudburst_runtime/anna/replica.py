@@ -296,7 +296,10 @@ class ReplicaCore:
             elif isinstance(mine, Cold):  # a later write replaces it, or it cannot be read
                 merged = theirs
             elif below(theirs, mine):
-                return self._conclude(peer, put, mine, False, self._came_late(key, theirs, put.sync))
+                effects = self._came_late(key, theirs, put.sync)
+                if type(theirs) is LWW:  # it is lost: its writer does not know what the key has
+                    return [*effects, self._acknowledge(peer, put.req, known)]
+                return self._conclude(peer, put, mine, False, effects)
             else:
                 whole = join(mine, theirs, key)
                 merged = bounded(whole, self._siblings_max)
@@ -318,21 +321,26 @@ class ReplicaCore:
     def _conclude(
         self, peer: PeerName, put: Put, lattice: AnyLattice, again: bool, effects: list[Effect]
     ) -> list[Effect]:
-        """Acknowledge a put of a key that has this now. Who has written it ``again``, and shares it with
-        nobody, may have it to himself; who adds to one that nobody reads may go on with that."""
-        trust, key = None if put.left else self.entrusted, put.key
-        reply = self._acknowledge(peer, put.req, put.generation)
-        if trust is None or self.watches.is_read(key, besides=peer):
-            return [*effects, reply]
-        told = reply.message
-        assert type(told) is PutReply
-        if again and type(lattice) in KINDS and not trust.is_joint(key):
+        """Acknowledge a put of a key that has this now, and entrust its writer with it if that may be."""
+        may_be = self.entrusted is not None and not put.left and not self.watches.is_read(put.key, peer)
+        entrusted, jointly = self._entrust(peer, put, lattice, again, effects) if may_be else (0, False)
+        return [*effects, self._acknowledge(peer, put.req, put.generation, entrusted, jointly=jointly)]
+
+    def _entrust(
+        self, peer: PeerName, put: Put, lattice: AnyLattice, again: bool, effects: list[Effect]
+    ) -> tuple[int, bool]:
+        """Who has written a key ``again`` may have it to himself; who adds to one that he does not hold may
+        go on with that. Returns what he is told, and whether it is jointly."""
+        trust, key = self.entrusted, put.key
+        assert trust is not None
+        if type(lattice) in KINDS and (trust.is_sole(key) or (again and not trust.is_joint(key))):
             effects += self._withdraw([peer] if trust.is_full(peer) else [])
-            told.entrusted = trust.entrust(key, peer)
-        elif not self.watches.is_watched(key) and (addition := addition_of(lattice)):
-            effects += self._withdraw([peer] if trust.is_full(peer) or trust.is_sole(key) else [])
-            told.entrusted, told.jointly = trust.entrust_jointly(put, addition, peer), True
-        return [*effects, reply]
+            return trust.entrust(key, peer), False
+        if self.watches.is_watched(key) or (addition := addition_of(lattice)) is None:
+            return 0, False
+        was_his = trust.is_sole(key)  # he has deleted it, and begun a map there
+        effects += self._withdraw([peer] if was_his or trust.is_full(peer) else [])
+        return trust.entrust_jointly(put, addition, peer), True
 
     def _withdraw(self, writers: list[PeerName], then: Received | None = None) -> list[Effect]:
         """Entrust these with nothing any more; ``then`` comes again when all that they have left is taken."""
@@ -472,13 +480,16 @@ class ReplicaCore:
         peer: PeerName,
         req: int,
         generation: Micros,
+        entrusted: int = 0,
         begins: int = 0,
         deleted: bool = False,
         outdated: bool = False,
+        jointly: bool = False,
     ) -> Send:
         seq, state = self.records.seq, self.watches.peers.get(peer)
         pushed, epoch = (0, 0) if state is None else (state.pushed, state.epoch)
-        return Send(peer, PutReply(req, generation, seq, pushed, epoch, 0, begins, deleted, None, outdated))
+        told = (entrusted, begins, deleted, None, outdated, jointly)
+        return Send(peer, PutReply(req, generation, seq, pushed, epoch, *told))
 
     # ------------------------------------------------------------ reads
 

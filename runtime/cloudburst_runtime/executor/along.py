@@ -41,7 +41,7 @@ def chosen(task: Task, is_light: Callable[[str, int], bool]) -> list[int]:
     ]
 
 
-def functions(tasks: Iterable[Task], is_light: Callable[[str, int], bool]) -> list[str]:
+def names_of(tasks: Iterable[Task], is_light: Callable[[str, int], bool]) -> list[str]:
     """The names of what would go with queued tasks; of the calls of one DAG the last one tells."""
     names: dict[str, None] = {}
     for source in {(task.header.plan, task.id.node): task for task in tasks if task.opens}.values():

@@ -19,6 +19,7 @@ from typing import Any
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
+from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import (
     Outputs,
@@ -131,8 +132,9 @@ class Endings:
         """The common case, without detours: plain tasks give their client a result."""
         name, clock, seen = self._name, self._clock.last, self._operations.cache.floor
         limit = self._output_kept_bytes_max
-        row = returns(tasks, outcomes, name, clock, seen) if len(tasks) > 1 else None
-        if row is not None and max(map(len, row.pickles)) <= limit:
+        if len(tasks) > 1 and (
+            row := returns(tasks, outcomes, name, clock, seen, min(limit, OUTCOME_BYTES_MAX))
+        ):
             ended = dict.fromkeys(map(_id, tasks), row)
             for task_id in ended:
                 del self._tasks[task_id]

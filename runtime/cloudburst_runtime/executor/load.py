@@ -182,7 +182,7 @@ class LoadWatch:
         return [Send(NODE, load)]
 
     def _along(self, runner: Runner) -> list[str]:
-        return along.functions(islice(runner.queue, AHEAD_MAX), self._is_light)
+        return along.names_of(islice(runner.queue, AHEAD_MAX), self._is_light)
 
     def note_shed(self, places: list[PeerName], now: Millis) -> None:
         """Tasks go to these executors. A large share is given only to who has run the last one quickly."""

@@ -10,7 +10,6 @@ from typing import TypeAlias
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.effects import Hand, Send
-from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.levels import REPEATABLE
@@ -118,16 +117,22 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
 
 
 def returns(
-    tasks: list[Task], outcomes: list[Outcome], executor: PeerName, clock: Micros, floor: Vector
+    tasks: list[Task],
+    outcomes: list[Outcome],
+    executor: PeerName,
+    clock: Micros,
+    floor: Vector,
+    bytes_max: int,
 ) -> Returns | None:
-    """What comes of a row of `Task.plain` tasks, if that is the same for all but for values and times."""
+    """What comes of a row of `Task.plain` tasks, if that is the same for all but for times, and for values
+    of up to so many bytes."""
     first = tasks[0]
     client, function, known = first.id.client, first.function, None
     assert function is not None
     row = Returns(executor, function.version, clock, floor, [], [], [], [], [], [])
     for task, outcome in zip(tasks, outcomes, strict=True):
         value = outcome.value
-        if value is None or value.buffers or value.shared is not None or len(value.data) > OUTCOME_BYTES_MAX:
+        if value is None or value.buffers or value.shared is not None or len(value.data) > bytes_max:
             return None
         if outcome.stdout or outcome.stderr or outcome.figures or outcome.steps or outcome.load_ms:
             return None

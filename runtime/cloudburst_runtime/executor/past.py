@@ -75,7 +75,9 @@ class Past:
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._ended: BoundedDict[PeerName, int] = BoundedDict(entries_min)
-        self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(entries_min, partial(_raise, self._ended))
+        self._cancelled: BoundedDict[Attempt, bool] = BoundedDict(
+            entries_min, partial(_note_latest, self._ended)
+        )
         self._answered: BoundedDict[Attempt, tuple[int, int]] = BoundedDict(entries_min)
         """The latest question, and as bits the nodes that have answered it."""
 
@@ -185,7 +187,7 @@ class Past:
         for task_id in tasks:
             self.moved.pop(task_id)
         self._forgotten(tasks)
-        _raise(self._ended, tasks)
+        _note_latest(self._ended, tasks)
         self._asks_at = min(self._asks_at, 2 * max(self._moves_min, len(self.moved)))
 
     def come_back(self, task_id: TaskId, hops: int) -> None:
@@ -211,10 +213,10 @@ class Past:
         )
 
     def _forgotten(self, tasks: list[TaskId]) -> None:
-        _raise(self._evicted, tasks)
+        _note_latest(self._evicted, tasks)
 
 
-def _raise(marks: dict[PeerName, int], forgotten: Iterable[TaskId | Attempt]) -> None:
+def _note_latest(marks: dict[PeerName, int], forgotten: Iterable[TaskId | Attempt]) -> None:
     """Note each client's latest call among these."""
     latest: dict[PeerName, int] = {}
     for each in forgotten:

@@ -37,7 +37,7 @@ SOCKET_PATH_BYTES_MAX = 100
 NEXT = "cloudburst_runtime.shell.client"
 """With all that whoever has started a runtime imports next: there is time for it while that starts."""
 
-WASTEFUL = "datetime, pickle, signal, socket"
+IMPORTED_FIRST = ("datetime", "pickle", "signal", "socket")
 """Modules that throw classes away when they are imported: a third of a megabyte, for the others to have."""
 
 LOGINS = "/run/user/"
@@ -130,7 +130,8 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         "PYTHONHASHSEED": "0",
     }
     code = (  # what imports make stays, and to look for garbage among it takes a tenth of the time
-        f"import gc, sys; gc.disable(); sys.path[:] = {sys.path!r}; import {WASTEFUL}; gc.collect(); "
+        f"import gc, sys; gc.disable(); sys.path[:] = {sys.path!r}; "
+        f"import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
         "from cloudburst_runtime.launch.zygote import main; main()"
     )
     process = subprocess.Popen(

@@ -216,7 +216,7 @@ class Pool:
         """
         executor = self.executors.pop(name)
         if amid_call and executor.began in self._restarts:
-            self._restarts.remove(executor.began)
+            self._restarts.remove(executor.began)  # its successor counts in its place
         self.gone[name] = None
         while len(self.gone) > GONE_MAX:
             self.gone.popitem(last=False)

@@ -252,7 +252,7 @@ class ClientShell:
         count = len(self._company.calls)
         self._submit_company()
         self._look(now)
-        self._company.left(count, now_ms())
+        self._company.note_left(count, now_ms())
 
     def _remind(self, due: Millis) -> None:
         with self.loop.lock:
@@ -260,7 +260,7 @@ class ClientShell:
         self.loop.settle()
 
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
-        """Start calls of one function that differ in their arguments alone (`SubmitAll`)."""
+        """Start calls of one function or DAG that differ in their arguments alone (`SubmitAll`)."""
         self.check()
         if self._company.calls:
             self._submit_company()
@@ -481,6 +481,7 @@ class ClientShell:
                 self.loop.afterwards.append(then)
 
     def _resolve_all(self, effect: ResolveAll) -> None:
+        """As `_resolve`, without an effect, a call and a look at the clock for each."""
         sinks, now = self._sinks, now_ms()
         for result in effect.results:
             sink = sinks.pop(result.number, None)

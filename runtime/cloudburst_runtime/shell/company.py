@@ -78,7 +78,7 @@ class Company:
         """Whether those that wait are to leave, now that one more does."""
         return now > self._due or len(self.calls) >= self._growth * TOGETHER_MAX
 
-    def left(self, count: int, now: Millis) -> None:
+    def note_left(self, count: int, now: Millis) -> None:
         """So many that were due have left, and whoever submits them goes on."""
         if count >= STREAM_MIN:
             self.streams_until = now + self._together_ms
