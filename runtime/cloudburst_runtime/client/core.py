@@ -42,22 +42,14 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
 )
-from cloudburst_runtime.client.dispatch import (
-    BRIEF_MIN,
-    TIMER,
-    Dispatcher,
-    cancels,
-    count_run,
-    each_is_brief,
-    go_together,
-    make_one_task,
-)
+from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
+from cloudburst_runtime.client.starts import make_one_task, may_go_together
 from cloudburst_runtime.client.windows import Windows
 from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.config import Config
@@ -277,7 +269,7 @@ class ClientCore:
     def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """Calls that have so much in common are sent together, once there is a lease."""
         held = self.leases.held.get(self.leases.key_of(calls[0], self.load, len(calls)))
-        if self.unavailable is not None or held is None or not go_together(calls, held):
+        if self.unavailable is not None or held is None or not may_go_together(calls, held):
             return [effect for call in calls for effect in self._on_submit(call, now)]
         retries, owned = held.lease.plan.retries, self.calls
         if held.fusing is not None:

@@ -7,25 +7,24 @@ to send, and when to give an attempt up, is decided elsewhere.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Held, OwnedCall
-from cloudburst_runtime.client.fusing import NO_ARGS, in_one, numbers_in_one
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.client.silence import Silence
+from cloudburst_runtime.client.starts import riding, starts, together
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.levels import REPEATABLE
-from cloudburst_runtime.messages import Args, Call, Cancel, Header, Session, Step, Trigger, as_bits
-from cloudburst_runtime.scheduler.dag import Topology, alone
+from cloudburst_runtime.messages import Args, Call, Cancel, Header, Session, Step
+from cloudburst_runtime.scheduler.dag import alone
 from cloudburst_runtime.scheduler.policy import assign, deal, least, pick, spread
-from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector
 
 Effects = list[Any]
@@ -45,8 +44,6 @@ STEPS_MAX = 32
 """So many steps of a call tell what its functions are like."""
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
-RIDING_MAX = 16
-"""The arguments of so many later steps may travel in the header, which each hop decodes."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
@@ -124,7 +121,7 @@ class Dispatcher:
             call.watched,
             _session_of(call, held, schedule, floor),
         )
-        header.riding = _riding(call, held, self._riding_bytes_max)
+        header.riding = riding(call, held, self._riding_bytes_max)
         sends = starts(call, header, held)
         call.held = held
         call.header = header
@@ -298,31 +295,6 @@ class Dispatcher:
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
 
 
-def go_together(calls: list[OwnedCall], held: Held) -> bool:
-    """Whether plain calls are one task each, and have no time-out to be set."""
-    if held.lease.plan.timeout is not None:
-        return False
-    if held.fusing is None:
-        return held.simple
-    return len(held.topology.sources) == 1 and all(map(held.fusing.takes, calls))
-
-
-def make_one_task(call: OwnedCall, held: Held) -> None:
-    """Give the call of a DAG the arguments of its fused plan.
-
-    Raises
-    ------
-    LookupError
-        If the arguments do not fit the nodes of the plan.
-    """
-    numbers, names = call.numbers, held.names
-    if numbers and numbers.keys() <= names.keys():
-        args = numbers_in_one(dict(zip(map(names.__getitem__, numbers), numbers.values(), strict=True)))
-    else:
-        args = in_one(_args_by_node(call, held))
-    call.plan, call.args_by_node, call.args = held.lease.plan, call.args, {None: args}
-
-
 def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Vector) -> Session | None:
     """What the call begins with at another level than ``lww``."""
     if call.level == "lww":
@@ -374,127 +346,3 @@ def cancels(header: Header, executors: list[PeerName]) -> Effects:
     """Tell these that an attempt is not wanted any more."""
     cancel = Cancel(header.client, header.number, header.attempt, len(header.schedule))
     return [Send(peer, cancel) for peer in dict.fromkeys(executors)]
-
-
-def _riding(call: OwnedCall, held: Held, bytes_max: int) -> dict[int, Args] | None:
-    """The fixed arguments of later nodes, if they are to come with their inputs.
-
-    That spares a message and a task that waits, and such a node can go `Along` with its source.
-    """
-    if held.simple or call.pinned or (len(call.args) == 1 and None in call.args):
-        return None
-    preds = held.topology.preds
-    later = {node: args for node, args in _args_by_node(call, held).items() if preds[node]}
-    size = 0
-    for args in later.values():
-        if args.inline or args.value.buffers or args.value.shared is not None:
-            return None
-        size += len(args.value.data) + sum(len(ref.key) for ref in args.refs)
-    return later if 0 < len(later) <= RIDING_MAX and size <= bytes_max else None
-
-
-def starts(call: OwnedCall, header: Header, held: Held) -> Effects:
-    """A `Call` to each source, and to each other node that has fixed arguments unless these are ``riding``;
-    the header notes those."""
-    sources = held.topology.sources
-    if len(sources) == len(call.args) == 1 and None in call.args and (held.simple or not call.pinned):
-        return [Send(header.place(sources[0]), Call(header.brief(), sources[0], call.args[None]))]
-    by_node = _args_by_node(call, held)
-    if call.pinned:
-        return _starts_behind(call, header, held, by_node)
-    fixed = [] if header.riding else [node for node in by_node if held.topology.preds[node]]
-    header.fixed = as_bits(fixed)
-    return _calls(header.brief(), [*sources, *fixed], by_node)
-
-
-def _calls(header: Header, nodes: list[int], by_node: dict[int, Args]) -> Effects:
-    return [
-        Send(header.place(node), Call(header, node, by_node.get(node) or Args(NO_ARGS))) for node in nodes
-    ]
-
-
-def _starts_behind(call: OwnedCall, header: Header, held: Held, by_node: dict[int, Args]) -> Effects:
-    """Start what follows the pinned nodes: they give their results at once, and what only they need rests."""
-    topology = held.topology
-    pinned = _pinned_by_node(call, held.names)
-    runs = _needed(held.topology, pinned)
-    sources = [node for node in topology.sources if node in runs]
-    fixed = [node for node in by_node if node in runs and topology.preds[node]]
-    header.fixed = as_bits([*sources, *fixed])
-    brief, trail = header.brief(), call.behind or {}
-    triggers = [
-        Send(brief.place(node), Trigger(brief, source, node, pinned[source], trail))
-        for node in sorted(runs)
-        for source in topology.preds[node]
-        if source in pinned
-    ]
-    return [*_calls(brief, [*sources, *fixed], by_node), *triggers]
-
-
-def _pinned_by_node(call: OwnedCall, names: dict[str, int]) -> dict[int, Value]:
-    unknown = [name for name in call.pinned if name not in names]
-    if unknown:
-        raise LookupError(f"{call.target!r} has no function {unknown[0]!r} to pin; it has {', '.join(names)}")
-    return {names[name]: value for name, value in call.pinned.items()}
-
-
-def _needed(topology: Topology, pinned: Container[int]) -> set[int]:
-    """What has to run: all that the sink needs, up to what is pinned."""
-    needed: set[int] = set()
-    ahead = [topology.sink]
-    while ahead:
-        node = ahead.pop()
-        if node not in needed and node not in pinned:
-            needed.add(node)
-            ahead += topology.preds[node]
-    return needed
-
-
-def together(sends: Effects) -> Effects:
-    """The same with the calls of one executor in one message."""
-    if len(sends) == 1:
-        return sends
-    gathered = Gathered()
-    rest = []
-    for send in sends:
-        if type(send.message) is Call:
-            gathered.add(send.peer, send.message.header, send.message.node, send.message.args)
-        else:
-            rest.append(send)
-    return [*gathered.sends, *rest]
-
-
-def aim(send: Send) -> int:
-    """The node that one of `starts` is about."""
-    message: Any = send.message
-    return int(message.target if type(message) is Trigger else message.node)
-
-
-def again(send: Send, asked: int) -> Send:
-    """A pinned input, sent once more."""
-    return Send(send.peer, msgspec.structs.replace(send.message, asked=asked))
-
-
-def _args_by_node(call: OwnedCall, held: Held) -> dict[int, Args]:
-    call.spell_out()
-    sources, names = held.topology.sources, held.names
-    by_node: dict[int, Args] = {}
-    for name, args in call.args.items():
-        if name in names:
-            by_node[names[name]] = args
-        elif name is None:
-            if len(sources) > 1 and args.value.data == NO_ARGS.data:
-                continue  # nobody is given anything
-            if len(sources) > 1:
-                nodes = held.lease.plan.nodes
-                shown = ", ".join(nodes[source].function for source in sources)
-                raise LookupError(
-                    f"{call.target!r} has several sources ({shown}): "
-                    "say which arguments are whose, as in dag(source_name=[…])"
-                )
-            by_node[sources[0]] = args
-        else:
-            raise LookupError(
-                f"{call.target!r} has no function {name!r} to give arguments to; it has " + ", ".join(names)
-            )
-    return by_node

@@ -15,9 +15,10 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Observed, OwnedCall
-from cloudburst_runtime.client.dispatch import Dispatcher, again, aim, starts
+from cloudburst_runtime.client.dispatch import Dispatcher
 from cloudburst_runtime.client.leases import Leases, among
 from cloudburst_runtime.client.sequels import is_sequel
+from cloudburst_runtime.client.starts import again, aim, starts
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
