@@ -7,6 +7,11 @@ from benchmarks.case import Case, Effort, cases_of, messages_limit
 GROUP = "Throughput"
 COUNT, COUNT_QUICK = 2_000, 500
 CLIENTS = 4
+OURS_ALONE = (
+    ("map over {:,} references", "mapped_keys", "element"),
+    ("{:,} calls of a chain of two", "chains", "call"),
+    ("{:,} calls that count a word each", "words", "call"),
+)
 UNEVEN = {
     "one call of 40 ms and twenty of 2 ms": (0.04, *[0.002] * 20),
     "sixteen calls, every other one of 10 ms": (0.01, 0.0) * 8,
@@ -31,26 +36,9 @@ def many(effort: Effort) -> list[Case]:
             **limit,
         ),
         Case(GROUP, f"map over {count:,} elements", "mapped", (count,), each="element", **limit),
-        Case(
-            GROUP, f"{count:,} calls of a chain of two", "chains", (count,), peers=False, each="call", **limit
-        ),
-        Case(
-            GROUP,
-            f"{count:,} calls that count a word each",
-            "words",
-            (count,),
-            peers=False,
-            each="call",
-            **limit,
-        ),
-        Case(
-            GROUP,
-            f"map over {count:,} references",
-            "mapped_keys",
-            (count,),
-            peers=False,
-            each="element",
-            **limit,
+        *(
+            Case(GROUP, name.format(count), probe, (count,), peers=False, each=each, **limit)
+            for name, probe, each in OURS_ALONE[: 1 if effort.quick else None]
         ),
     ]
 
