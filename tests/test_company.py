@@ -28,7 +28,7 @@ class Bench:
         self.waiting = Gathered()
         self.heard: list[list[int]] = []
         self.alarms: list[float] = []
-        self.company = Company(self.waiting, 0.3, self.alarms.append)
+        self.company = Company(self.waiting, 0.3, self.alarms.append, lambda call: call.target != "long")
         self.wait()
 
     def wait(self) -> None:
@@ -38,7 +38,14 @@ class Bench:
         self.heard += [[call.number for call in event.calls] for event in self.company.leave([])]
 
 
-@pytest.mark.parametrize("own", [call(1, record=True), OwnedCall(1, "dag", "f", {None: ARGS}, True)])
+@pytest.mark.parametrize(
+    "own",
+    [
+        call(1, record=True),
+        OwnedCall(1, "dag", "f", {None: ARGS}, True),
+        OwnedCall(1, "dag", "long", {None: ARGS}, True, True),
+    ],
+)
 def test_a_call_that_is_not_like_the_others_does_not_wait(own: OwnedCall) -> None:
     assert not Bench().company.takes(own)
 

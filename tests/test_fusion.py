@@ -252,6 +252,16 @@ def test_many_calls_of_it_go_together_and_each_may_go_on_in_parts(client: client
     assert clients.outcomes(answer(client, 12)) == [(12, "v")]
 
 
+def test_only_then_is_it_worth_waiting_for_company(client: clients.Bench) -> None:
+    call = OwnedCall(20, "dag", "wide", {}, True, True)
+    assert not client.core.is_one_task(call)
+    settle(client)
+    assert client.core.is_one_task(call)
+    client.submit(10, "wide")
+    answer(client, 10, SLOW)
+    assert not client.core.is_one_task(call)
+
+
 def test_one_with_a_reference_among_them_is_not_one_task(client: clients.Bench) -> None:
     settle(client)
     effects = submit_all(client, 10, 11, refs=("k",))

@@ -191,6 +191,11 @@ class ClientCore:
         held = None if self.calls else self.leases.usual(kind, target)
         return None if held is None else self.dispatcher.foresee(held)
 
+    def is_one_task(self, call: OwnedCall) -> bool:
+        """Whether a plain call is known to be sent as a single task, and so may leave with others."""
+        held = self.leases.usual(call.kind, call.target)
+        return held is not None and held.simple
+
     def was_brief(self, kind: str, target: str) -> bool:
         """Whether each function of its last call was over in a moment."""
         held = self.leases.usual(kind, target)

@@ -163,7 +163,7 @@ class ClientShell:
         self._interrupts.amid = self.loop.amid
         self.loop.before_waiting = self._before_waiting
         self._waiting = self.core.dispatcher.waiting
-        self._company = Company(self._waiting, config.together_ms, self._remind)
+        self._company = Company(self._waiting, config.together_ms, self._remind, self.core.is_one_task)
         self.meanwhile: Callable[[], None] | None = None
         """What can wait until a thread waits."""
         holding.RETURNING.loops.add(self.loop)

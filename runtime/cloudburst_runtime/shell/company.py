@@ -39,6 +39,8 @@ class Company:
         How long calls wait for others, as long as there are more to come.
     remind
         Sets the alarm, where the core has not.
+    is_one_task
+        Whether the call of a DAG is: others gain nothing by waiting, and may be long.
 
     Attributes
     ----------
@@ -48,7 +50,14 @@ class Company:
         A call that is made before then goes on with a stream.
     """
 
-    def __init__(self, waiting: Gathered, together_ms: Millis, remind: Callable[[Millis], None]) -> None:
+    def __init__(
+        self,
+        waiting: Gathered,
+        together_ms: Millis,
+        remind: Callable[[Millis], None],
+        is_one_task: Callable[[OwnedCall], bool],
+    ) -> None:
+        self._is_one_task = is_one_task
         self._waiting = waiting
         self._together_ms = together_ms
         self._remind = remind
@@ -58,7 +67,7 @@ class Company:
 
     def takes(self, call: OwnedCall) -> bool:
         """Let a call wait here, while others do or in a stream; False: it is to be submitted."""
-        if not call.common or call.record:
+        if not call.common or call.record or (call.kind == "dag" and not self._is_one_task(call)):
             return False
         calls, now = self.calls, call.submitted
         if not calls:
