@@ -6,7 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.anna.entrusted import lasting
+from cloudburst_runtime.anna.entrusted import Entrusted, lasting
+from cloudburst_runtime.anna.own import ENTRIES_MAX
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Withdraw
 from cloudburst_runtime.lattices import Counter, Grow, MapLattice
 from cloudburst_runtime.lattices.compound import COUNTED_MIN
@@ -125,6 +128,24 @@ def test_nothing_is_left_for_a_map_with_values_of_several_types() -> None:
     bench, _ = joint("map[counter]")
     bench.put("c1", {"other": {1}}, "map[set]")
     assert [bench.put(name, {0: 1}, "map[counter]") for name in WRITERS * 2] == [False] * 6
+
+
+def test_a_great_many_additions_to_a_map_are_put() -> None:
+    bench, _ = joint("map[counter]")
+    sizes = (ENTRIES_MAX, ENTRIES_MAX + 1, 1)
+    assert [bench.put("e1", dict.fromkeys(range(n), 1), "map[counter]") for n in sizes] == [True, False, True]
+
+
+def test_it_ends_when_values_have_to_leave_memory() -> None:
+    """Else whoever asks the store next waits until it has read and written them for each that was left."""
+    bench = Bench()
+    bench.store = ReplicaCore(Config(memory_bytes_max=20_000, cold_bytes_min=1))
+    bench.store.entrusted = Entrusted()
+    bench.put("c1", "x" * 12_000, key="other")
+    assert [bench.put("e1", {n: {"y" * 2_000}}, "map[set]") for n in range(4)] == [False, False, True, True]
+    bench.get("c1")
+    assert bench.withdrawn == {"e1": 1}
+    assert [bench.put("e1", {0: {n}}, "map[set]") for n in range(3)] == [False] * 3
 
 
 def test_an_empty_map_says_nothing_of_what_may_be_left() -> None:

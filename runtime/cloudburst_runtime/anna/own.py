@@ -27,6 +27,9 @@ READ_BYTES_MAX = 4096
 """A value that is longer is read from the store, but for the latest `LONG_MAX` plain ones outside arenas."""
 LONG_MAX = 8
 
+ENTRIES_MAX = 1_000
+"""To add more to a map takes far longer than to wait for the store, and they might find no room."""
+
 MISSING_MAX = 8
 """So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
 
@@ -187,6 +190,8 @@ class Own:
     def _add(self, key: str, delta: AnyLattice, trust: _Trust, known: Callable[[], Vector]) -> Left | None:
         """The same of a key to which others may add as well."""
         if trust.addition is None or addition_of(delta) != trust.addition:  # an empty map has none
+            return None
+        if type(delta) is MapLattice and len(delta.entries) > ENTRIES_MAX:
             return None
         try:
             draft = self._totals.draft(key, trust.generation, delta) if counts(delta) else None

@@ -199,6 +199,8 @@ class ReplicaCore:
         effects = self._put(peer, put)[:-1]  # without the answer
         if self.records.warm_bytes > self._warm_bytes_max:
             effects += self.keeper.shrink(stays=True)
+            if self.entrusted is not None and self.entrusted.is_joint(put.key):
+                effects += self._withdraw([peer])  # each further one may be read from disk, and written
         return effects
 
     def call_in(self, event: Received) -> list[Effect]:
@@ -330,13 +332,13 @@ class ReplicaCore:
         self, peer: PeerName, put: Put, lattice: AnyLattice, again: bool, effects: list[Effect]
     ) -> tuple[int, bool]:
         """Who has written a key ``again`` may have it to himself; who adds to one that he does not hold may
-        go on with that. Returns what he is told, and whether it is jointly."""
+        go on with that, while all is in memory. Returns what he is told, and whether it is jointly."""
         trust, key = self.entrusted, put.key
         assert trust is not None
         if type(lattice) in KINDS and (trust.is_sole(key) or (again and not trust.is_joint(key))):
             effects += self._withdraw([peer] if trust.is_full(peer) else [])
             return trust.entrust(key, peer), False
-        if self.watches.is_watched(key) or (addition := addition_of(lattice)) is None:
+        if self.records.cold or self.watches.is_watched(key) or (addition := addition_of(lattice)) is None:
             return 0, False
         was_his = trust.is_sole(key)  # he has deleted it, and begun a map there
         effects += self._withdraw([peer] if was_his or trust.is_full(peer) else [])
