@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.client import windows
 from cloudburst_runtime.client.calls import CancelCall
+from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, SetTimer, Timer
 from cloudburst_runtime.messages import (
@@ -78,6 +79,27 @@ def test_a_call_does_not_wait_behind_those_that_wait_for_other_keys():
     for number in range(2, 2 * WIDTH):
         bench.submit(number, "p", refs=("never",))
     assert begun(bench.submit(999, "p", refs=("there",))) == [999]
+
+
+@pytest.mark.parametrize(
+    ("refs", "has_succeeded", "first_at"), [(("k",), False, 1), (("k",), True, 10), ((), False, None)]
+)
+def test_calls_that_may_wait_for_a_key_hold_the_others_back_only_for_a_while(refs, has_succeeded, first_at):
+    """It may be put when the first steps of all of them have run."""
+    bench = Bench()
+    bench.running(1, "p", refs=refs)
+    for number in range(2, 3 * WIDTH):
+        bench.submit(number, "p", refs=refs)
+    if has_succeeded:
+        end(bench, 1)
+    counts = [len(begun(bench.tick())) for _ in range(12)]
+    assert next((tick for tick, count in enumerate(counts, 1) if count), None) == first_at
+    assert all(call.header is not None for call in bench.core.calls.values()) == bool(refs)
+
+
+def test_calls_of_a_session_leave_with_what_that_has_seen_when_they_are_made():
+    bench, _ = crowded()
+    assert begun(bench.submit(999, "p", level="dsc", session=ClientSession("dsc"))) == [999]
 
 
 def test_those_that_are_given_up_together_do_not_begin_meanwhile():

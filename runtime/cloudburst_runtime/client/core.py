@@ -322,7 +322,7 @@ class ClientCore:
                 effects += self.dispatcher.send_plain(call, held.fusing.fused, self.floor, now)
             elif call.plain and held.simple and call.attempt == 0:
                 effects += self.dispatcher.send_plain(call, held, self.floor, now)
-            elif held.simple or call.attempt or self.windows.admit(call):
+            elif held.simple or call.attempt or self.windows.admit(call, now):
                 floor = self.floor if call.session is None else joined(self.floor, call.session.floor)
                 effects += self.dispatcher.send(call, held, floor, now)
         except LookupError as error:
@@ -408,7 +408,7 @@ class ClientCore:
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header, call.involved)
-        if call.windowed and self.windows.ended(call, [] if message.failure else message.steps):
+        if call.windowed and self.windows.ended(call, [] if message.failure else message.steps, now):
             effects += self._let_in(now)
         if not (self.blocked or self.leases.drains):
             return effects
@@ -520,7 +520,7 @@ class ClientCore:
     def _end(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
         self.calls.pop(call.number, None)
         effects = [*self.dispatcher.give_up(call, now), Resolve(call.number, result)]
-        if call.windowed and self.windows.ended(call, []):  # not at once: the next may be given up, too
+        if call.windowed and self.windows.ended(call, [], now):  # not at once: the next may be given up, too
             effects.append(SetTimer(windows.TIMER, now))
         return effects
 
@@ -653,7 +653,8 @@ class ClientCore:
     def _on_tick(self, now: Millis) -> Effects:
         """Repeat unanswered requests and probe unanswered calls; sleep when there are none."""
         self._tick_armed = False
-        effects = [*self.requests.overdue(now), *self.recovery.probes(now)]
+        self.windows.widen(now)
+        effects = [*self.requests.overdue(now), *self.recovery.probes(now), *self._let_in(now)]
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call

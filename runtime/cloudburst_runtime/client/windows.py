@@ -7,7 +7,9 @@ Nobody knows its size before a call has ended. So a window begins narrow, and do
 the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988, section 1).
 
 A call waits for the keys that it refers to without occupying anybody, and perhaps for ever. So only calls
-with the same references share a window: none is held back by another that waits for something else.
+with the same references share a window: none is held back by another that waits for something else. And as
+the keys of a later step may be put only when the first steps of all calls have run, such a window widens
+while nothing ends.
 """
 
 from __future__ import annotations
@@ -18,21 +20,27 @@ from typing import TypeAlias
 
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.messages import Step
 
 TIMER = "windows"
+
+PATIENCE = 10
+"""Where a call has succeeded, its keys were there: so many times as long nothing has to end then."""
 
 _Key: TypeAlias = tuple[int, tuple[str, ...]]
 """A plan, and the keys that calls of it refer to."""
 
 
 class _Window:
-    """How many calls may be under way, how many are, and those that wait, by number."""
+    """How many calls may be under way, how many are, those that wait, by number, and from when on those under
+    way may be waiting for keys."""
 
-    __slots__ = ("under_way", "waiting", "width")
+    __slots__ = ("stalls_at", "under_way", "waiting", "width")
 
-    def __init__(self, width: int) -> None:
+    def __init__(self, width: int, stalls_at: Millis) -> None:
         self.width = width
+        self.stalls_at = stalls_at
         self.under_way = 0
         self.waiting: OrderedDict[int, OwnedCall] = OrderedDict()
 
@@ -43,7 +51,7 @@ class Windows:
     Parameters
     ----------
     config
-        For ``window_min``, ``window_bytes_max`` and the number of executors.
+        For ``window_min``, ``window_bytes_max``, ``resend_ms`` and the number of executors.
 
     Attributes
     ----------
@@ -54,14 +62,17 @@ class Windows:
     def __init__(self, config: Config) -> None:
         self._width_min = max(config.window_min, 2 * config.executors_max)
         self._bytes_max = config.window_bytes_max
+        self._stall_ms = config.resend_ms
         self.open: dict[_Key, _Window] = {}
         self._roomy: dict[_Key, None] = {}
 
-    def admit(self, call: OwnedCall) -> bool:
+    def admit(self, call: OwnedCall, now: Millis) -> bool:
         """Whether a call may begin, which then counts until it has `ended`; else it waits."""
+        if call.session is not None:  # it would take along what that does meanwhile, and replace those writes
+            return True
         window = self.open.get(key := _key_of(call))
         if window is None:
-            window = self.open[key] = _Window(self._width_min)
+            window = self.open[key] = _Window(self._width_min, now + self._stall_ms)
         call.windowed = True
         if window.under_way >= window.width:
             window.waiting[call.number] = call
@@ -69,7 +80,7 @@ class Windows:
         window.under_way += 1
         return True
 
-    def ended(self, call: OwnedCall, steps: list[Step]) -> bool:
+    def ended(self, call: OwnedCall, steps: list[Step], now: Millis) -> bool:
         """A call that was to `admit` is over, with these steps if it succeeded; whether others are `due`."""
         window = self.open[key := _key_of(call)]
         if window.waiting.pop(call.number, None) is None:
@@ -79,10 +90,18 @@ class Windows:
                 del self.open[key]
             return False
         if steps:
+            window.stalls_at = now + PATIENCE * self._stall_ms
             fit = self._bytes_max // max(1, _handed_on(steps))
             window.width = max(self._width_min, min(2 * window.width, fit))
         self._roomy[key] = None
         return True
+
+    def widen(self, now: Millis) -> None:
+        """Now and then: double the windows whose calls may be waiting for keys."""
+        for key, window in self.open.items():
+            if window.waiting and key[1] and now >= window.stalls_at:
+                window.width = 2 * max(window.width, window.under_way)
+                self._roomy[key] = None
 
     def due(self) -> Iterator[OwnedCall]:
         """The calls that there is room for now; each is to be placed before the next one is drawn."""
