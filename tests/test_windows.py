@@ -97,6 +97,16 @@ def test_calls_that_may_wait_for_a_key_hold_the_others_back_only_for_a_while(ref
     assert all(call.header is not None for call in bench.core.calls.values()) == bool(refs)
 
 
+def test_a_success_shows_that_the_keys_are_there_also_while_nobody_waits():
+    bench = Bench()
+    bench.running(1, "p", refs=("k",))
+    bench.submit(2, "p", refs=("k",))
+    end(bench, 1)
+    for number in range(3, 3 * WIDTH):
+        bench.submit(number, "p", refs=("k",))
+    assert [bool(begun(bench.tick())) for _ in range(10)] == [False] * 9 + [True]
+
+
 def test_calls_of_a_session_leave_with_what_that_has_seen_when_they_are_made():
     bench, _ = crowded()
     assert begun(bench.submit(999, "p", level="dsc", session=ClientSession("dsc"))) == [999]

@@ -85,12 +85,13 @@ class Windows:
         window = self.open[key := _key_of(call)]
         if window.waiting.pop(call.number, None) is None:
             window.under_way -= 1
+        if steps:
+            window.stalls_at = now + PATIENCE * self._stall_ms
         if not window.waiting:
             if not window.under_way:
                 del self.open[key]
             return False
         if steps:
-            window.stalls_at = now + PATIENCE * self._stall_ms
             fit = self._bytes_max // max(1, _handed_on(steps))
             window.width = max(self._width_min, min(2 * window.width, fit))
         self._roomy[key] = None
