@@ -349,7 +349,7 @@ class Forget(Record, frozen=True):
 
 
 class Resolve(Record, frozen=True):
-    """The call has its outcome: exactly one of these per `Submit`."""
+    """The call has its outcome: once for each call, by this or by `ResolveAll`."""
 
     number: int
     result: Result
