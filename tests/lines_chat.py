@@ -25,6 +25,8 @@ def chat(hub: Hub, peer: str, seed: int) -> None:
     deadline = time.monotonic() + SECONDS_MAX
     while sent < MESSAGES or expected < MESSAGES:
         assert time.monotonic() < deadline, f"{sent} were sent, {expected} have come"
+        if random_.random() < 0.4:
+            hub.announce(peer)
         for _ in range(random_.choice((0, 1, 1, 1, 3))):
             if sent < MESSAGES and sent - expected < 50:
                 hub.send(peer, Failed(sent, Failure("x", "y" * random_.choice(SIZES))))

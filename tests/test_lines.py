@@ -55,6 +55,12 @@ def look(hub: Hub) -> None:
     hub._poller.lines.begin()
 
 
+def is_looked_at(hub: Hub, peer: str) -> bool:
+    """Whether a peer is sure to look for what this hub may put into memory."""
+    line = hub.peers[peer].line
+    return line is not None and line.words[line.out + lines.LOOKS] != 0
+
+
 def arrive(hub: Hub, count: int) -> list[Any]:
     hub.break_off()
     events: list[Any] = []
@@ -190,15 +196,83 @@ def test_a_ring_before_a_message_does_not_keep_the_next_one_out_of_memory(
     pair: Pair, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     here, there = pair
-    assert not there.is_looked_at_by(NODE)
+    assert not is_looked_at(there, NODE)
     there.rouse(NODE)
     there.send(NODE, Done(1))
     assert arrive(here, 1) == [Received("c1", Done(1))]
     sent = through_sockets(there, monkeypatch)
     look(here)
-    assert there.is_looked_at_by(NODE)
+    assert is_looked_at(there, NODE)
     there.send(NODE, Done(2))
     assert (arrive(here, 1), sent) == ([Received("c1", Done(2))], [])
+
+
+@pytest.mark.parametrize("ring_is_read", [False, True])
+def test_what_was_announced_takes_one_system_call(
+    pair: Pair, monkeypatch: pytest.MonkeyPatch, ring_is_read: bool
+) -> None:
+    here, there = pair
+    sent = through_sockets(there, monkeypatch)
+    there.announce(NODE)
+    there.announce(NODE)
+    if ring_is_read:
+        assert here.collect(here.wait(0.0)) == []
+    there.send(NODE, Done(1))
+    assert here.has_news("c1")
+    assert (here.collect(here.wait(0.0)), sent) == ([Received("c1", Done(1))], [lines.RING])
+    assert not is_looked_at(there, NODE)
+
+
+@pytest.mark.parametrize("before", [0, 1])
+def test_what_was_announced_is_found_whenever_it_is_sent(pair: Pair, before: int) -> None:
+    """Between any two steps of the one who reads the ring; and so is the next message."""
+    here, there = pair
+    for number in itertools.count():
+        for _ in range(before):
+            there.send(NODE, Done(0))
+        there.announce(NODE)
+        with Amid(number, lambda: there.send(NODE, Done(1))) as amid:
+            events = here.collect(here.wait(0.0)) + here.collect(here.wait(0.0))
+        if not amid.done:
+            there.send(NODE, Done(1))
+        events += here.collect(here.wait(0.0))
+        there.send(NODE, Done(2))
+        events += here.collect(here.wait(0.0))
+        assert [event.message for event in events] == [Done(0)] * before + [Done(1), Done(2)]
+        if not amid.done:
+            break
+
+
+def test_what_was_announced_is_found_whenever_the_other_end_reads(pair: Pair) -> None:
+    here, there = pair
+    events: list[Any] = []
+
+    def read() -> None:
+        events.extend(here.collect(here.wait(0.0)) + here.collect(here.wait(0.0)))
+
+    for number in itertools.count():
+        with Amid(number, read) as amid:
+            there.announce(NODE)
+            there.send(NODE, Done(number))
+        read()
+        assert events[number:] == [Received("c1", Done(number))]
+        if not amid.done:
+            break
+
+
+def test_an_announcement_may_be_interrupted_anywhere(pair: Pair) -> None:
+    here, there = pair
+
+    def interrupt() -> None:
+        raise KeyboardInterrupt
+
+    for number in itertools.count():
+        with contextlib.suppress(KeyboardInterrupt), Amid(number, interrupt) as amid:
+            there.announce(NODE)
+        there.send(NODE, Done(number))
+        assert here.collect(here.wait(0.0)) == [Received("c1", Done(number))]
+        if not amid.done:
+            break
 
 
 def test_what_is_handed_over_is_kept_until_it_was_read(pair: Pair) -> None:

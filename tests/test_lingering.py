@@ -17,6 +17,7 @@ from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.spinning import MISSES_MAX
 from cloudburst_runtime.shell.transport import Hub
 from tests.processes.watching import eventually
+from tests.test_lines import is_looked_at
 from tests.test_loop import Echo, Say, pending
 
 pytestmark = pytest.mark.skipif(not lines.POSSIBLE, reason="no memory is shared for messages here")
@@ -59,7 +60,7 @@ def test_what_comes_later_is_found_in_its_order_by_the_next_wait(ends: tuple[Loo
     peer.send("e1", Done(2))
     assert loop.wait(lambda: len(heard(loop)) == 2, now_ms() + 30_000, eager=False)
     assert heard(loop) == [Done(1), Done(2)]
-    assert not peer.is_looked_at_by("e1"), "who may sleep is to be rung"
+    assert not is_looked_at(peer, "e1"), "who may sleep is to be rung"
 
 
 def test_a_thread_that_sleeps_on_the_sockets_hears_of_it(ends: tuple[Loop, Hub]) -> None:

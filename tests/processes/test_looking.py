@@ -79,9 +79,9 @@ def test_an_executor_is_woken_before_the_arguments_are_encoded(alone, monkeypatc
     with cb.up(executors=1) as client:
         same, other = cb.function(lambda x: x, name="same"), cb.function(lambda x: x, name="other")
         dag, hub, happened = cb.dag("both", same >> other), client._shell.hub, []
-        rouse = hub.rouse
+        announce = hub.announce
         monkeypatch.setattr(client._shell.core, "to_wake", lambda kind, target: "e1")
-        monkeypatch.setattr(hub, "rouse", lambda peer: happened.append("woken") or rouse(peer))
+        monkeypatch.setattr(hub, "announce", lambda peer: happened.append("woken") or announce(peer))
         for call in (
             same,
             dag,

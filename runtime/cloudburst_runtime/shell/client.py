@@ -199,9 +199,8 @@ class ClientShell:
         number, spin = self.new_number(), self.hub.spin
         if spin is None or (peer := self.core.to_wake(kind, target)) is None:
             return number
-        is_free = not (self.closed_because or self.loop.amid())
-        if spin.has_room and is_free and not self.hub.is_looked_at_by(peer):
-            self.loop.rouse(peer)
+        if spin.has_room and not (self.closed_because or self.loop.amid()):
+            self.loop.announce(peer)
         tries, core = spin.tries, self.core
         if not tries.has_missed:
             return number
@@ -434,7 +433,7 @@ class ClientShell:
         session: ClientSession | None,
     ) -> None:
         store = self.core.requests.store
-        moved = self.arena.moved(lattice, lambda: self.loop.rouse(store.store_of(key)))
+        moved = self.arena.moved(lattice, lambda: self.loop.announce(store.store_of(key)))
         known = partial(self.core.requests.sights.of, key)
         if session is None and not any(waits) and self._leaving.write(key, moved, known):
             return

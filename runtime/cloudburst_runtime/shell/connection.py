@@ -26,7 +26,7 @@ STRANGER_BYTES_MAX = 4096
 LARGE_BYTES = 131_072
 """A message from here on is read into a buffer of its own, and its arrays are views of that."""
 
-_length, _two_lengths = struct.Struct("<I"), struct.Struct("<II")
+_length = struct.Struct("<I")
 length_bytes = _length.pack
 
 
@@ -103,12 +103,12 @@ class Connection:
         return not self.out and not any(unread)
 
     def receive(self) -> list[Any] | None:
-        """The messages that are here; None at the end of the stream."""
+        """The messages that are here; None at the end of the stream. If there is none, see `Line.is_rung`."""
         messages = self._receive()
         line = self.line
         if line is not None:
-            if line.words[line.into]:  # it was put there before what has just been read was sent
-                messages = [*self.take(), *(messages or ())]
+            if (messages or line.words[line.into]) and (piece := line.take_last()):
+                messages = unframed(piece) + (messages or [])  # it was put there before these were sent
             if not self.rest and self.large is None:
                 line.took(self.read)
         return messages
@@ -143,6 +143,8 @@ class Connection:
             return None
         if not data:
             return None
+        if data == lines.RING and not self.rest:
+            return []
         self.read += len(data)
         if self.rest:
             data = self.rest + data
@@ -150,9 +152,6 @@ class Connection:
         size = len(data)
         if size > 4 and _length.unpack_from(data)[0] == size - 4:  # the common case: one whole message
             return [unpack(data[4:])]
-        if size > 8 and _two_lengths.unpack_from(data) == (0, size - 8):  # or that behind a ring
-            self.read -= 4
-            return [unpack(data[8:])]
         return self._split(data, size)
 
     def _split(self, data: bytes, size: int) -> list[Any]:

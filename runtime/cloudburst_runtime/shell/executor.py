@@ -264,7 +264,7 @@ class ExecutorProcess:
         """What a task gives in shared memory, if it is large and those who get it can look there."""
         peers = task.recipients
         if all(map(self.hub.may_hand, peers)):
-            shared = self.arena.shared(value, lambda: self.loop.rouse(peers[0]))
+            shared = self.arena.shared(value, lambda: self.loop.announce(peers[0]))
             if shared is not None:
                 return shared
         check(value.nbytes)
@@ -274,7 +274,7 @@ class ExecutorProcess:
         """Who waits for a task wakes up while its result is encoded: each takes long with cold caches."""
         peer = self.core.to_wake(task)
         if peer is not None and self.hub.may_hand(peer):
-            self.loop.rouse(peer)
+            self.loop.announce(peer)
 
     def _can_reach(self, peer: PeerName) -> bool:
         return peer in self.hub.peers or not descriptors.shortage(descriptors.TO_SPARE)
@@ -376,7 +376,7 @@ class ExecutorProcess:
         return result
 
     def _write(self, task: Task, key: str, lattice: AnyLattice, *waits: bool) -> Any:
-        moved = self.arena.moved(lattice, lambda: self.loop.rouse(self.core.cache.store_of(key)))
+        moved = self.arena.moved(lattice, lambda: self.loop.announce(self.core.cache.store_of(key)))
         known = partial(Levels.known, task, key)
         if task.session is None and not any(waits) and self._leaving.write(key, moved, known):
             self.core.operations.left(task)

@@ -13,6 +13,9 @@ in Dekker's algorithm (E. W. Dijkstra, "Cooperating sequential processes", 1965)
 let others see their writes in order, as those of PCs do, and a fence between a write and the read that
 follows. Elsewhere there are no lines, and all goes through the socket.
 
+Who rings ahead of a message says in the other end's stead that it looks (`Line.announce`): it will, when it
+reads the ring. So that message takes no second system call at either end.
+
 What lies in memory must not overtake what is in the socket. So it is put there only if the other end has
 taken all that went that way; how much that is stands beside it.
 """
@@ -27,6 +30,7 @@ import socket
 import sys
 import threading
 import weakref
+from collections.abc import Callable
 
 from cloudburst_runtime.shell.buffer import BUFFER_BYTES, HEAD_BYTES, WriteBuffer
 from cloudburst_runtime.unnamed import unnamed_file
@@ -40,6 +44,8 @@ there, whether somebody looks for one (and where), how many bytes were taken out
 What the two ends write lies in different lines of their processors' caches."""
 ON_PROCESSOR = 2
 """Who looks writes this plus the number of its processor; that is -1 if it does not say."""
+RUNG = 1 << 32
+"""What the other end writes there, who rings ahead of a message."""
 WORD = 8
 WAY_WORDS = 2048
 PIECE_BYTES_MAX = (WAY_WORDS - PIECE) * WORD
@@ -147,18 +153,30 @@ class Line:
             pass
         return b"" if words[self._looks] else RING
 
+    def announce(self, send: Callable[[bytes], object]) -> None:
+        """A piece will be put in a moment: ring now by ``send``, unless the other end is sure to look."""
+        if self.words[self._looks]:
+            return
+        try:
+            self.words[self._looks] = RUNG
+            send(RING)
+        except BaseException:
+            self.words[self._looks] = 0
+            raise
+
+    @property
+    def is_rung(self) -> bool:
+        """Whether the other end counts on a look here. Who has read its ring owes that: `take_last`, or
+        `Lines.expect`."""
+        return self.words[self.into + LOOKS] == RUNG
+
     @property
     def is_shared(self) -> bool:
         """Whether the other end has this memory, too: it may have no room for it, or not know of it yet."""
         return not self.begins or self.buffer.is_open
 
-    @property
-    def is_looked_at(self) -> bool:
-        """Whether the other end looks for pieces."""
-        return self.words[self._looks] != 0
-
     def is_looked_at_from(self, processor: int) -> bool:
-        """Whether it has said that it does so on this processor."""
+        """Whether the other end has said that it looks for pieces on this processor."""
         return processor >= 0 and self.words[self._looks] == ON_PROCESSOR + processor
 
     @property
@@ -183,6 +201,13 @@ class Line:
         data = self._memory[self._begin : self._begin + size]
         words[into] = 0
         return data
+
+    def take_last(self) -> bytes:
+        """The same, by one who has read the socket and may not look again."""
+        if self.is_rung:
+            with self._fence:
+                self.words[self.into + LOOKS] = 0
+        return self.take()
 
     def took(self, count: int) -> None:
         """So many bytes were taken out of the socket until now, and no part of a message is missing."""
@@ -283,6 +308,12 @@ class Lines:
             for line in near:
                 line.words[line.into + LOOKS] = ON_PROCESSOR + processor
             self.open = near  # again, as a finalizer that waits may have called `end` meanwhile
+
+    def expect(self, line: Line) -> None:
+        """This line `is_rung`, and has no piece yet: it is looked at once more before the next sleep."""
+        if not line.near:
+            self.use(line)
+        self.begin()
 
     def watch(self) -> bool:
         """Look for some microseconds, without a system call; returns whether there is something."""

@@ -179,10 +179,10 @@ class Loop:
         self.settle()
         return found
 
-    def rouse(self, peer: PeerName) -> None:
+    def announce(self, peer: PeerName) -> None:
         """Wake a peer that will have a message in a moment."""
         with self.lock:
-            self.hub.rouse(peer)
+            self.hub.announce(peer)
         self.settle()
 
     def linger(self) -> None:
@@ -532,6 +532,8 @@ class Loop:
             self._reader = 0
             self._role.release()
             self._promote()
+            if self.watched:
+                self._tell_watchers()
 
     def _read_in_background(self) -> None:
         report_at = now_ms()

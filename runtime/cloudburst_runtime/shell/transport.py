@@ -253,7 +253,7 @@ class Hub:
             self.wake()
 
     def rouse(self, peer: PeerName) -> None:
-        """Wake a peer that will have a message in a moment: by then it looks for one."""
+        """Wake a peer."""
         connection = self.peers.get(peer)
         if connection is not None and not connection.out:
             try:
@@ -261,10 +261,16 @@ class Hub:
             except OSError:  # it is gone, or has enough to read
                 return
 
-    def is_looked_at_by(self, peer: PeerName) -> bool:
-        """Whether a peer is awake, and looks for what this process may send."""
+    def announce(self, peer: PeerName) -> None:
+        """The same of one that will have a message in a moment, which may go by way of memory then."""
         connection = self.peers.get(peer)
-        return connection is not None and connection.line is not None and connection.line.is_looked_at
+        if connection is None or connection.line is None or connection.out:
+            self.rouse(peer)
+            return
+        try:
+            connection.line.announce(connection.sock.send)
+        except OSError:  # as above
+            return
 
     def may_hand(self, peer: PeerName) -> bool:
         """Whether `hand` may be used with this peer."""
@@ -508,6 +514,8 @@ class Hub:
         if messages is None:
             self.drop(connection, "the process ended")
             return
+        if not messages and flags != lines.IN_MEMORY and (line := connection.line) and line.is_rung:
+            self._poller.lines.expect(line)
         peer = connection.peer
         for message in messages:
             if peer:
