@@ -87,13 +87,13 @@ class Catalog:
         return None if function is None else Ready(known, node, function)
 
     def step(self, number: int, node: int, inputs: int) -> Ready | None:
-        """What tasks of this node of a DAG need, if that is so many inputs besides, and all of it is here."""
+        """What tasks of this node need, if that is so many inputs besides, and all of it is here."""
         place = (number, node, inputs)
         try:
             return self._steps[place]
         except KeyError:
             known, ready = self.plan(number), None
-            if known is not None and not known.single and len(known.topology.preds[node]) == inputs:
+            if known is not None and len(known.topology.preds[node]) == inputs:
                 ready = self._all_of(known, node)
             if ready is not None and (ready.node.invalid is not None or ready.function.timeout is not None):
                 ready = None  # it takes inputs one at a time, or is watched while it runs

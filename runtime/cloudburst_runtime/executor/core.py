@@ -446,7 +446,7 @@ class ExecutorCore:
         self.runner.ended(tasks, outcomes[0], now)
         effects: Effects = []
         if tasks[0].given is not None:
-            self.endings.after_giving(tasks[0], outcomes[0])
+            effects = self.endings.after_giving(tasks[0], outcomes[0], now)
         elif all(map(_is_plain, tasks)):
             effects = self.endings.plain(tasks, outcomes)
         else:

@@ -82,6 +82,7 @@ class Endings:
         deliver: Callable[[Outputs, Millis], Effects],
     ) -> None:
         self._output_kept_bytes_max = config.output_kept_bytes_max
+        self._packed_bytes_max = min(PACKED_BYTES_MAX, config.output_kept_bytes_max)
         self._trail_bytes_max = config.trail_bytes_max
         self._name = name
         self._clock = clock
@@ -102,9 +103,11 @@ class Endings:
         given: Result | Trigger
         if task.plain:
             given = plain_result(task, outcome, self._name, clock, floor)
-        elif outcome.failure is not None or task.session is not None:
+        elif outcome.failure is not None:
             return []
         elif peer != task.header.client:
+            if task.own:
+                self._operations.snapshots.hand_on(task)
             given = task.given = link_trigger(task, outcome, self._name, clock, floor)
             return [sending(peer, given), *self._cut_trail(task, [given])]
         else:
@@ -113,20 +116,19 @@ class Endings:
         task.given = given
         return [sending(peer, given)]
 
-    def after_giving(self, task: Task, outcome: Outcome) -> None:
+    def after_giving(self, task: Task, outcome: Outcome, now: Millis) -> Effects:
         """The rest of the end of a task that has given what it gave."""
         task_id, given = task.id, task.given
         assert given is not None
         del self._tasks[task_id]
         if task.cancelled:
-            return
-        value = outcome.value
-        if not self._is_kept(value, outcome.given):
-            self._past.finish(task_id, None)
-        elif outcome.given is None and _is_bare(value):
+            return []
+        if outcome.given is None and _is_bare(outcome.value, self._packed_bytes_max):
             self._past.keep_packed(task_id, given)
         else:
-            self._past.finish(task_id, [(task.prompt_for, given)])
+            is_kept = self._is_kept(outcome.value, outcome.given)
+            self._past.finish(task_id, [(task.prompt_for, given)] if is_kept else None)
+        return [] if task.session is None else self._let_go(task, type(given) is Result, now)
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
         """The common case, without detours: plain tasks give their client a result."""
@@ -229,10 +231,13 @@ class Endings:
         if task.is_race and _lacks_inputs(task):
             self._past.outran(task.id, task.hops)
             effects += [Send(*question) for question in self._past.ask_ended(self._name)]
-        kept_by = [] if targets or _may_outrun(task) else keepers(task)
-        if kept_by:  # nothing is to be kept for the attempt any more, here and elsewhere
-            effects += self._releases.add(task.id[:3], kept_by, now)
-        return [*effects, *self._operations.snapshots.watch(now)]
+        return effects + self._let_go(task, not targets, now)
+
+    def _let_go(self, task: Task, is_last: bool, now: Millis) -> Effects:
+        """After the last step nothing is kept for an attempt, here and elsewhere; the rest is watched."""
+        kept_by = keepers(task) if is_last and not _may_outrun(task) else []
+        effects = self._releases.add(task.id[:3], kept_by, now) if kept_by else []
+        return effects + self._operations.snapshots.watch(now)
 
     def _cut_trail(self, task: Task, triggers: list[Trigger]) -> Effects:
         """If the trail of a task's triggers is long, they go on without it; returns what sends it instead."""
@@ -290,8 +295,6 @@ def _lacks_inputs(task: Task) -> bool:
     return len(task.triggers) < len(task.known.topology.preds[task.id.node])
 
 
-def _is_bare(value: Value | None) -> bool:
+def _is_bare(value: Value | None, bytes_max: int) -> bool:
     """Whether it is a short pickle and no more. (Shared memory stays only while somebody has it.)"""
-    return value is None or (
-        not value.buffers and value.shared is None and len(value.data) <= PACKED_BYTES_MAX
-    )
+    return value is None or (not value.buffers and value.shared is None and len(value.data) <= bytes_max)

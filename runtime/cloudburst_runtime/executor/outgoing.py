@@ -77,7 +77,7 @@ def last_result(
 
 def sending(peer: PeerName, message: Message) -> Send | Hand:
     """What sends an output, or a task with its inputs."""
-    if type(message) is Result or (type(message) is Trigger and message.header.session is None):
+    if type(message) is Result or (type(message) is Trigger and not has_writes(message.header)):
         shares = message.value is not None and message.value.shared is not None
     elif type(message) is Trigger or type(message) is Handover or type(message) is Handovers:
         shares = any(value.shared is not None for value in carried(message))
@@ -86,10 +86,15 @@ def sending(peer: PeerName, message: Message) -> Send | Hand:
     return Hand(peer, message) if shares else Send(peer, message)
 
 
+def has_writes(header: Header) -> bool:
+    """Whether writes that wait to be published go along with it."""
+    return header.session is not None and bool(header.session.writes)
+
+
 def carried(message: Trigger | Handover | Handovers) -> list[Value]:
     """The values in a message that nobody but executors holds: inputs, and writes that wait.
 
-    Of a trigger without a session it is its value, at which each hop looks itself: in a sixth of the time.
+    Of a trigger without such writes it is its value, at which each hop looks itself: in a sixth of the time.
     """
     if isinstance(message, Handovers):
         return [value for each in message.tasks for value in carried(each)]
@@ -162,7 +167,7 @@ def link_trigger(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
         conclude(task, step)
         trail = _trail(task)
     target = known.topology.succs[step.node][0]
-    return Trigger(_onward(header, clock, floor, None), step.node, target, outcome.value, trail)
+    return Trigger(_onward(header, clock, floor, task.session), step.node, target, outcome.value, trail)
 
 
 def _produced(task: Task, value: Value | None, failure: Failure | None) -> Outputs:

@@ -16,10 +16,10 @@ from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.catalog import Catalog, Ready
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.operations import Operations
-from cloudburst_runtime.executor.outgoing import Outputs, carried, probes_behind, sending
+from cloudburst_runtime.executor.outgoing import Outputs, carried, has_writes, probes_behind, sending
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import Task, is_plain, sole_recipient
+from cloudburst_runtime.executor.tasks import Task, is_plain, is_prompt, sole_recipient
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
@@ -155,10 +155,10 @@ class Reception:
     def _begin_step(
         self, header: Header, index: int, args: Args | None, inputs: list[Trigger], now: Millis
     ) -> Task | None:
-        """The task of a step of a DAG, if it is new here and needs nothing but what has just come: arguments,
-        or one input, or both. Else None. ``index``: of its node."""
+        """The task of a step that is no plain call, if it is new here and needs nothing but what has just
+        come: arguments, or one input, or both. Else None. ``index``: of its node."""
         ready = self._catalog.step(header.plan, index, len(inputs))
-        if ready is None or not is_plain(header) or (args is not None and args.refs):
+        if ready is None or not is_prompt(header) or (args is not None and args.refs):
             return None
         task_id = tuple.__new__(TaskId, (header.client, header.number, 0, index))
         if task_id in self._tasks or self._past.reply(task_id) is not None:
@@ -186,6 +186,8 @@ class Reception:
             {inputs[0].source: now} if inputs else {},
             inputs,
         )
+        if header.session is not None:
+            self._operations.levels.ready(task)
         return task
 
     def _begin(self, header: Header, node: int, args: Args, now: Millis) -> Effects:
@@ -209,7 +211,7 @@ class Reception:
     def on_trigger(self, message: Trigger, now: Millis) -> Effects:
         """A function of a DAG has run: here is what it gives to the next one."""
         header = message.header
-        if is_lost(message.value) if header.session is None else any(map(is_lost, carried(message))):
+        if any(map(is_lost, carried(message))) if has_writes(header) else is_lost(message.value):
             return [Send(header.client, Unknown(header.number, header.attempt, message.target))]
         # one that is sent again may be of a task that was done and forgotten: `_answer` knows
         if message.failure is None and not (

@@ -198,20 +198,25 @@ class Task(msgspec.Struct, eq=False, gc=False):
 
 
 def is_plain(header: Header) -> bool:
-    """Whether nothing comes of a call, if its plan is `Known.single`, but a result for the client.
+    """Whether nothing comes of a call, if its plan is `Known.single`, but a result for the client."""
+    return header.session is None and is_prompt(header)
 
-    One that is made again is not plain: perhaps it kills its executor, and is to be known then.
+
+def is_prompt(header: Header) -> bool:
+    """Whether the steps of a call have nothing to store or to tell before they hand on what they give.
+
+    One that is made again is not: perhaps it kills its executor, and is to be known then.
     """
     return (
         header.attempt == 0
-        and header.session is None
+        and (header.session is None or header.session.level != "atomic")
         and header.output_key is None
         and not (header.record or header.watched)
     )
 
 
 def sole_recipient(known: Known, header: Header, node: int, executor: PeerName) -> PeerName:
-    """Who gets what this node of a call without options gives, if that is one other process; else empty."""
+    """Who gets what this node of a call that `is_prompt` gives, if that is one other process; else empty."""
     if not known.links[node]:
         return ""
     after = known.topology.succs[node]  # of a link: one at most
