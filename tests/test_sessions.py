@@ -7,7 +7,8 @@ import pytest
 from cloudburst_nb import sessions as notebook
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.outbox import Terms
-from cloudburst_runtime.client.session import SEEN_SENT_MAX, ClientSession
+from cloudburst_runtime.client.pasts import SEEN_SENT_MAX
+from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.lattices import LWW, Causal
 from cloudburst_runtime.lattices.causal import EMPTY, Context
 from cloudburst_runtime.messages import (
@@ -51,13 +52,13 @@ def test_what_a_session_remembers_is_bounded():
         session.read(f"k{number}", Entry(0, LWW(number, "c1", encode(0))))
     assert session.terms("k0", {}, {}).seen == EMPTY
     assert session.terms(f"k{sessions.SEEN_MAX}", {}, {}).seen != EMPTY
-    assert len(session.onward("sk", "e1").seen) == SEEN_SENT_MAX
-    assert session.onward("lww", "e1").seen == {}
+    assert len(session.past().seen()) == SEEN_SENT_MAX
+    assert session.onward("lww", "e1", session.past()) == Session("lww", "e1")
 
 
 def test_what_a_call_was_given_counts_for_its_writes_in_every_step_and_is_not_what_it_has_seen():
     caller = Session("sk", seen={"key": (0, Context({"c1": 2})), "ü": (5, Context({"c1": 1}))})
-    first, last = sessions.begun(sessions.handed_on(caller)), Session("sk")
+    first, last = sessions.begun(Session("sk", seen_before=sessions.packed(caller.seen))), Session("sk")
     sessions.see(first, "key", causal({"e1": 3}))
     sessions.see(first, "ü", causal({"e1": 4}))
     sessions.join(last, first)
@@ -97,7 +98,7 @@ def test_a_session_within_another_has_seen_what_that_has_and_the_other_way_round
         assert session.terms("c", {}, {}).seen == Context({"e2": 1})
         assert session.terms("d", {}, {}).seen == Context({"e3": 1})
         assert session.terms("b", {}, {}).seen == (Context() if session is around else Context({"e1": 2}))
-    assert set(within.onward("dsc", "e1").seen) == {"a", "b", "c", "d"}
+    assert set(within.onward("dsc", "e1", within.past()).seen) == {"a", "b", "c", "d"}
     assert within.level == inner
 
 
@@ -107,7 +108,7 @@ def test_of_what_two_sessions_have_seen_of_a_key_the_other_replaces_both():
     own.read("k", causal({"e2": 3}))
     within = own.within(ClientSession("mk").within(around))
     assert within.terms("k", {}, {}).seen == Context({"e1": 1, "e2": 3})
-    assert within.onward("sk", "e1").seen == {"k": (0, Context({"e1": 1, "e2": 3}))}
+    assert within.onward("sk", "e1", within.past()).seen == {"k": (0, Context({"e1": 1, "e2": 3}))}
     around.read("k", Entry(9, Causal(context=Context({"e1": 5}))))  # it was deleted in between
     assert within.terms("k", {}, {}) == Terms({}, 9, Context({"e1": 5}))
 

@@ -286,7 +286,7 @@ class Session(Wire):
     noted
         The transactions of which something was read, by their stamps and writers: all their keys are ``due``.
     seen_before
-        What the caller had seen, if that is not in ``seen``: packed (`anna.sessions.handed_on`).
+        What the caller had seen, if that is not in ``seen``: packed (`anna.sessions.packed`).
     """
 
     level: str

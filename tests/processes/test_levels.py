@@ -219,6 +219,23 @@ def test_sessions_of_two_threads_or_tasks_know_nothing_of_each_other(client):
     assert sorted(cb.get("levels/thread", siblings=True)) == [10, 11]
 
 
+@pytest.mark.parametrize("level", ["sk", "mk", "dsc"])
+def test_a_call_that_waits_replaces_what_its_argument_wrote_and_no_later_put(level):
+    @cb.function
+    def overwrite(cloudburst, key, value, after):
+        cloudburst.put(key, value)
+
+    key, gate = f"levels/overtaken/{level}", f"levels/gate/{level}"
+    with cb.session(level):
+        cb.put(key, "before")
+        first = overwrite(key, "first", cb.CloudburstReference(gate))
+        second = overwrite(key, "second", own(first))
+        cb.put(key, "meanwhile")
+        cb.put(gate, "open")
+        second.get(LIMIT)
+        assert sorted(cb.get(key, siblings=True)) == ["meanwhile", "second"]
+
+
 def test_a_session_of_repeatable_reads():
     cb.put("levels/repeat", 1)
     with cb.session("dsrr"):

@@ -6,6 +6,8 @@ message is never changed: whoever goes on from there takes a copy (`begun`), and
 
 from __future__ import annotations
 
+from typing import TypeAlias
+
 from msgspec import Raw, msgpack
 from msgspec.structs import replace
 
@@ -20,23 +22,35 @@ from cloudburst_runtime.vectors import Vector, covers, joined
 SEEN_MAX = 1024
 """Keys of which a session remembers what it has seen; of those before, its writes replace nothing."""
 
+SeenByKey: TypeAlias = dict[str, tuple[Micros, Context]]
+"""As `Session.seen`; what was seen last comes last."""
+
 _by_key = msgpack.Decoder(dict[str, Raw])
 _of_key = msgpack.Decoder(tuple[Micros, Context])
 
 
-def handed_on(session: Session) -> Session:
-    """What a call is given of its caller's session.
+def packed(seen: SeenByKey) -> bytes:
+    """What a call is given of its caller's session, as ``seen_before``.
 
     Of all that the caller has seen, a call needs only what concerns the keys that it writes. So that travels
     as bytes, which no step unpacks on its way, and it does not come back.
 
     Examples
     --------
-    >>> session = handed_on(Session("sk", seen={"k": (0, Context({"c1": 2}))}))
-    >>> session.seen, terms(session, "k", {}, {}).seen
-    ({}, Context(upto={'c1': 2}, beyond={}, plain=(0, '')))
+    >>> session = Session("sk", seen_before=packed({"k": (0, Context({"c1": 2}))}))
+    >>> terms(session, "k", {}, {}).seen
+    Context(upto={'c1': 2}, beyond={}, plain=(0, ''))
     """
-    return replace(session, seen={}, seen_before=msgpack.encode(session.seen)) if session.seen else session
+    return msgpack.encode(seen) if seen else b""
+
+
+def seen_by_both(earlier: SeenByKey, later: SeenByKey) -> SeenByKey:
+    """What two have seen, taken together."""
+    seen = earlier.copy()
+    for key, more in later.items():
+        known = seen.pop(key, more)
+        seen[key] = more if known is more else _joined(known, *more)
+    return seen
 
 
 def begun(session: Session) -> Session:
@@ -68,8 +82,7 @@ def join(session: Session, other: Session) -> None:
     What is fixed of a key stands only if it was fixed after all own writes that are known of now, or is later
     than what was: nobody goes back behind what a step before has read.
     """
-    for key, (generation, writes) in other.seen.items():
-        _see(session, key, generation, writes)
+    see_all(session, other.seen)
     session.seen_before = session.seen_before or other.seen_before
     for key, write in other.writes.items():
         session.writes[key] = session.writes[key].merge(write) if key in session.writes else write
@@ -109,6 +122,12 @@ def see(session: Session, key: str, entry: Entry) -> None:
     writes = seen_of(entry.lattice)
     if writes is not None:
         _see(session, key, entry.generation, writes)
+
+
+def see_all(session: Session, seen: SeenByKey) -> None:
+    """A session learns what another has seen."""
+    for key, (generation, writes) in seen.items():
+        _see(session, key, generation, writes)
 
 
 def terms(session: Session | None, key: str, deps: Vector, known: Vector) -> Terms:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 import msgspec
 
 from cloudburst_runtime.client.legs import Legs
+from cloudburst_runtime.client.pasts import NO_PAST, Past
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.warmth import Warmth
 from cloudburst_runtime.effects import Record
@@ -179,6 +180,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         How many calls may go before others, of this one and those that wait for it (`sequels`).
     windowed
         Whether it counts in a window, or waits for room there (`windows`).
+    past
+        What came before it in its session (`pasts`).
     """
 
     number: int
@@ -225,6 +228,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     passes: int = 0
     senders: Mapping[int, PeerName] = _NOTHING
     windowed: bool = False
+    past: Past = NO_PAST
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""
@@ -273,6 +277,21 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
 def plan_key(plan: Plan) -> LeaseKey:
     """What asks for a lease on this very plan, whatever has become of the function or DAG."""
     return ("plan", str(plan.number), None, ())
+
+
+def pass_on_past(ended: OwnedCall, result: Result, waiting: list[OwnedCall]) -> None:
+    """What a call was given, saw and wrote comes before those of its session that wait for it.
+
+    Not before others, which would not know of it either had it ended before they were made.
+    """
+    assert ended.session is not None
+    given = (ended.past if result.session is None else ended.past.after(result.session.seen)).given
+    later: dict[Past, Past] = {}
+    for call in waiting if given else ():
+        if call.session is not None and call.session.hears_of(ended.session):
+            if call.past not in later:
+                later[call.past] = call.past.after(given)
+            call.past = later[call.past]
 
 
 def is_plain(call: OwnedCall) -> bool:

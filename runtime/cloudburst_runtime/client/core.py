@@ -41,6 +41,7 @@ from cloudburst_runtime.client.calls import (
     Stuck,
     Submit,
     SubmitAll,
+    pass_on_past,
 )
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
@@ -56,6 +57,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import (
     AskCallsEnded,
     Astray,
@@ -259,6 +261,8 @@ class ClientCore:
                 call.retries = held.lease.plan.retries
                 sends = self.dispatcher.send_plain(call, held, self.floor, now)
                 return sends if self._tick_armed else [*sends, *self._arm_tick(now)]
+        if call.session is not None and call.level in CAUSAL:
+            call.past = call.session.past()
         effects: Effects = []
         if call.timeout is not None:
             effects += self._set_deadline(call)
@@ -405,6 +409,8 @@ class ClientCore:
         effects: Effects = [Resolve(call.number, message)]
         if call.session is not None:
             call.session.came_back(message, str(CallId(header.client, header.number)))
+            if call.number in self.blocked:
+                pass_on_past(call, message, self.blocked[call.number])
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header, call.involved)

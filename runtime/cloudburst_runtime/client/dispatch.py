@@ -301,14 +301,13 @@ def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Ve
         return None
     beside = [] if held.simple or call.level not in REPEATABLE else _beside(held, schedule)
     home = beside[0] if beside else ""
-    begun = Session(call.level, home) if call.session is None else call.session.onward(call.level, home)
+    session = call.session
+    begun = Session(call.level, home) if session is None else session.onward(call.level, home, call.past)
     if call.level == "dsrr" and floor and len(beside) > 1:
         begun.start, begun.beside = floor, beside
     if call.due:
         begun.due = sessions.latest(begun.due, call.due)
-    if call.session is not None and call.session.is_within:  # what comes back tells each of the others' past
-        return begun
-    return sessions.handed_on(begun)
+    return begun
 
 
 def _beside(held: Held, schedule: list[PeerName]) -> list[PeerName]:

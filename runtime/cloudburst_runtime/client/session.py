@@ -14,11 +14,11 @@ written and called there is seen by both, each at its own level: the notebook re
 from __future__ import annotations
 
 import copy
-from itertools import islice
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.client.blocks import Block, onward
+from cloudburst_runtime.client.pasts import NO_PAST, Past, latest
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.lattices import Causal, Custom
 from cloudburst_runtime.levels import CAUSAL, DEPENDENT
@@ -26,8 +26,6 @@ from cloudburst_runtime.messages import Due, Entry, Result, Session
 from cloudburst_runtime.vectors import Vector, joined
 
 _KEEPS_SIBLINGS = frozenset((Causal, Custom))
-SEEN_SENT_MAX = 64
-"""Keys of which a call is told what its session has seen: the latest."""
 
 
 class ClientSession:
@@ -59,6 +57,8 @@ class ClientSession:
         self.blocks: tuple[Block, ...] = () if self.block is None else (self.block,)
         self._seen = _Seen(level)
         self._around: tuple[ClientSession, ...] = ()
+        self._past, self._past_at = NO_PAST, 0
+        """The latest `past`, and after how many changes that was."""
 
     def within(self, around: ClientSession) -> ClientSession:
         """This session as it is within another one: both see all that is done there.
@@ -72,15 +72,18 @@ class ClientSession:
         """
         inner = copy.copy(self)
         inner._around = (around, *around._around)
+        inner._past, inner._past_at = NO_PAST, 0
         if self.block is not None:
             outer = [session.block for session in inner._around if session.block is not None]
             inner.blocks = (self.block, *outer)
         return inner
 
-    @property
-    def is_within(self) -> bool:
-        """Whether there are other sessions around it."""
-        return bool(self._around)
+    def hears_of(self, other: ClientSession) -> bool:
+        """Whether it goes on from what is done in another one."""
+        if other is self:
+            return True
+        theirs = [session._seen for session in (other, *other._around)]
+        return any(session._seen in theirs for session in (self, *self._around))
 
     @property
     def floor(self) -> Vector:
@@ -105,7 +108,7 @@ class ClientSession:
         """A write (as an entry) or a deletion was acknowledged; ``floor`` includes it."""
         if self.level == "lww" and not self._around:
             if entry is not None and type(entry.lattice) in _KEEPS_SIBLINGS:
-                sessions.see(self._seen.session, key, entry)
+                self._seen.see(key, entry)
             return
         for session in (self, *self._around):
             session._seen.kept.pop(key, None)
@@ -165,7 +168,7 @@ class ClientSession:
         if self.level in DEPENDENT:
             self._raise(sessions.after(entry))
         if self.level in CAUSAL or type(entry.lattice) in _KEEPS_SIBLINGS:
-            sessions.see(self._seen.session, key, entry)
+            self._seen.see(key, entry)
 
     def _raise(self, floor: Vector) -> None:
         if self.level in DEPENDENT:
@@ -179,15 +182,30 @@ class ClientSession:
         deps = floor if self.level in DEPENDENT else {}
         return sessions.terms(self._known(key) if self._around else self._seen.session, key, deps, known)
 
-    def onward(self, level: str, home: PeerName) -> Session:
-        """What a call at some level begins with."""
+    def past(self) -> Past:
+        """That of a causal call which is made now; the same one as long as nothing new is seen."""
+        changes = self._seen.changes
+        for outer in self._around:
+            changes += outer._seen.changes
+        if changes != self._past_at:
+            seen = latest((self._known() if self._around else self._seen.session).seen)
+            if seen != self._past.made:
+                self._past = Past(seen, {})
+            self._past_at = changes
+        return self._past
+
+    def onward(self, level: str, home: PeerName, past: Past = NO_PAST) -> Session:
+        """What an attempt of a call with this past begins with.
+
+        What is due is as of now, like the floor: both only make it read what is later, and replace nothing.
+        """
         if level == "atomic":
             return Session(level, home, due=onward(self.all_blocks()))
         if level not in CAUSAL:
             return Session(level, home)
-        known = self._known() if self._around else self._seen.session
-        latest = list(islice(reversed(known.seen.items()), SEEN_SENT_MAX))
-        return Session(level, home, dict(reversed(latest)))
+        if self._around:  # it comes back, and tells each of these sessions what the others had seen
+            return Session(level, home, past.seen())
+        return Session(level, home, seen_before=past.packed())
 
     def all_blocks(self) -> list[Block]:
         """Those that its calls are made in, whatever its own level is."""
@@ -212,15 +230,26 @@ class ClientSession:
                 if session.block is not None:
                     for told in (result.session.due, result.session.committed or {}):
                         session.block.came_back(transaction, told, result.failure is None)
-                sessions.join(session._seen.session, Session(session.level, "", result.session.seen))
+                session._seen.join(result.session.seen)
 
 
 class _Seen:
-    """What one session has seen, wherever it is entered: ``kept`` is what it reads again."""
+    """What one session has seen, wherever it is entered: ``kept`` is what it reads again, and ``changes``
+    how often ``session`` may have changed."""
 
-    __slots__ = ("floor", "kept", "session")
+    __slots__ = ("changes", "floor", "kept", "session")
 
     def __init__(self, level: str) -> None:
         self.floor: Vector = {}
         self.session = Session(level)
         self.kept: dict[str, Entry] = {}
+        self.changes = 0
+
+    def see(self, key: str, entry: Entry) -> None:
+        self.changes += 1
+        sessions.see(self.session, key, entry)
+
+    def join(self, seen: sessions.SeenByKey) -> None:
+        if seen:
+            self.changes += 1
+            sessions.see_all(self.session, seen)
