@@ -22,6 +22,8 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.values import encode
 from tests.test_client_core import PLANS, Bench, messages, outcomes
+from tests.test_pasts import replaced
+from tests.test_sessions import causal
 
 WIDTH = 2 * Config().executors_max
 BYTES_MAX = Config().window_bytes_max
@@ -107,9 +109,13 @@ def test_a_success_shows_that_the_keys_are_there_also_while_nobody_waits():
     assert [bool(begun(bench.tick())) for _ in range(10)] == [False] * 9 + [True]
 
 
-def test_calls_of_a_session_leave_with_what_that_has_seen_when_they_are_made():
-    bench, _ = crowded()
-    assert begun(bench.submit(999, "p", level="dsc", session=ClientSession("dsc"))) == [999]
+def test_calls_of_a_session_wait_too_and_leave_with_what_that_had_seen_when_they_were_made():
+    bench, _ = crowded(WIDTH)
+    session = ClientSession("dsc")
+    session.wrote("k", causal({"c1": 1}), {})
+    assert begun(bench.submit(999, "p", level="dsc", session=session)) == []
+    session.wrote("k", causal({"c1": 2}), {})
+    assert replaced(end(bench, 1)) == {"c1": 1}
 
 
 def test_those_that_are_given_up_together_do_not_begin_meanwhile():

@@ -68,8 +68,6 @@ class Windows:
 
     def admit(self, call: OwnedCall, now: Millis) -> bool:
         """Whether a call may begin, which then counts until it has `ended`; else it waits."""
-        if call.session is not None:  # it would take along what that does meanwhile, and replace those writes
-            return True
         window = self.open.get(key := _key_of(call))
         if window is None:
             window = self.open[key] = _Window(self._width_min, now + self._stall_ms)
