@@ -437,6 +437,31 @@ def test_an_executor_may_leave_once_no_call_needs_it(bench):
     assert messages(bench.tell("node", Revoke(9, [], leaving=["e1"]))) == [("node", Revoked(9))]
 
 
+@pytest.mark.parametrize("order", [list, reversed])
+@pytest.mark.parametrize("is_cancelled", [True, False])
+def test_while_executors_leave_each_call_is_looked_at_a_few_times(bench, monkeypatch, order, is_cancelled):
+    numbers, looks, needs = range(1, 201), [], OwnedCall.needs
+    bench.running(1)
+    for number in numbers[1:]:
+        bench.submit(number)
+    monkeypatch.setattr(OwnedCall, "needs", lambda call, name: looks.append(name) or needs(call, name))
+    bench.tell("node", Revoke(8, [], leaving=["e2", "e1"]))
+    ends = [bench.take(CancelCall(n)) if is_cancelled else bench.result(n) for n in order(numbers)]
+    assert [len(messages(effects, Revoked)) for effects in ends] == [0] * (len(numbers) - 1) + [1]
+    assert len(looks) <= 6 * len(numbers)
+
+
+def test_an_executor_that_leaves_waits_for_a_call_that_has_come_since_and_none_that_has_gone(bench):
+    bench.running(1)
+    bench.submit(2)
+    bench.running(3, "slow", places=("e2",))
+    bench.tell("node", Revoke(8, [], leaving=["e1"]))
+    bench.tell("e1", Moved(2, 0, 0, "e2", 1))
+    bench.tell("e2", Moved(3, 0, 0, "e1", 1))
+    assert messages(bench.result(1), Revoked) == []
+    assert messages(bench.result(3), Revoked) == [("node", Revoked(8))]
+
+
 # ---------------------------------------------------------------- arguments
 
 

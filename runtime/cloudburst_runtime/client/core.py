@@ -363,11 +363,7 @@ class ClientCore:
         return effects + self._make_changes(now)
 
     def _on_revoke(self, message: Revoke, now: Millis) -> Effects:
-        return self.leases.revoke(message, self._uses)
-
-    def _uses(self, executor: PeerName) -> bool:
-        """Whether an unfinished call needs this executor."""
-        return any(call.needs(executor) for call in self.calls.values())
+        return self.leases.revoke(message, self.calls)
 
     # ------------------------------------------------------------ outcomes
 
@@ -490,7 +486,7 @@ class ClientCore:
         if self.blocked:
             effects += self._unblock(result, now)
         if self.leases.drains:
-            effects += self.leases.drained(self._uses)
+            effects += self.leases.drained(self.calls)
         return effects
 
     def _unblock(self, result: Result, now: Millis) -> Effects:

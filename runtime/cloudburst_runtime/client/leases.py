@@ -11,7 +11,7 @@ its function. So any will do where that is not worth a question, and only the la
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable, Container, Mapping
+from collections.abc import Container, Mapping
 from typing import Any
 
 from msgspec.structs import replace
@@ -45,6 +45,25 @@ UNASKED_MS_MAX = 0.5
 """A call that takes longer would hardly have noticed the question, and may have missed its references."""
 
 
+class _Drain:
+    """Executors that are leaving, and the calls that needed them when all were last looked at, by number."""
+
+    def __init__(self, leaving: list[PeerName]) -> None:
+        self._leaving = leaving
+        self._users: list[int] = []
+
+    def is_over(self, calls: Mapping[int, OwnedCall]) -> bool:
+        """Whether none of these calls needs them. It is asked whenever one ends, so all are looked at only
+        when none is left that did: a task may have been handed over to them since."""
+        while self._users:
+            call = calls.get(self._users[-1])
+            if call is not None and any(map(call.needs, self._leaving)):
+                return False
+            self._users.pop()
+        self._users = [call.number for name in self._leaving for call in calls.values() if call.needs(name)]
+        return not self._users
+
+
 class Leases:
     """The leases of one client.
 
@@ -75,7 +94,7 @@ class Leases:
         self.held: dict[LeaseKey, Held] = {}
         self.placing: dict[LeaseKey, dict[int, OwnedCall]] = {}
         self.place_reqs: dict[int, LeaseKey] = {}
-        self.drains: dict[int, list[PeerName]] = {}
+        self.drains: dict[int, _Drain] = {}
         self.within: PeerName = ""
         self.revoked_until: dict[int, int] = {}
         self._warmth: dict[int, Warmth] = {}
@@ -178,20 +197,19 @@ class Leases:
 
     # ------------------------------------------------------------ taking back
 
-    def revoke(self, message: Revoke, uses: Callable[[PeerName], bool]) -> Effects:
-        """Give leases back; acknowledged at once, unless a call ``uses`` an executor that is leaving."""
+    def revoke(self, message: Revoke, calls: Mapping[int, OwnedCall]) -> Effects:
+        """Give leases back; acknowledged at once, unless a call needs an executor that is leaving."""
         for plan in message.plans:
             self.revoked_until[plan] = max(message.through, self.revoked_until.get(plan, 0))
         self.held = {key: held for key, held in self.held.items() if not self._void(held.lease)}
-        if any(map(uses, message.leaving)):
-            self.drains[message.req] = message.leaving
+        if not self.drains.setdefault(message.req, _Drain(message.leaving)).is_over(calls):
             return []
-        self.drains.pop(message.req, None)
+        del self.drains[message.req]
         return [Send(NODE, Revoked(message.req))]
 
-    def drained(self, uses: Callable[[PeerName], bool]) -> Effects:
+    def drained(self, calls: Mapping[int, OwnedCall]) -> Effects:
         """Acknowledge the revocations that waited for calls which are done now."""
-        done = [req for req, leaving in self.drains.items() if not any(map(uses, leaving))]
+        done = [req for req, drain in self.drains.items() if drain.is_over(calls)]
         for req in done:
             del self.drains[req]
         return [Send(NODE, Revoked(req)) for req in done]
