@@ -16,7 +16,7 @@ from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.calls import Dispatched, Held, OwnedCall
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.client.silence import Silence
-from cloudburst_runtime.client.starts import riding, starts, together
+from cloudburst_runtime.client.starts import starts, together
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
@@ -121,8 +121,7 @@ class Dispatcher:
             call.watched,
             _session_of(call, held, schedule, floor),
         )
-        header.riding = riding(call, held, self._riding_bytes_max)
-        sends = starts(call, header, held)
+        sends = starts(call, header, held, self._riding_bytes_max)
         call.held = held
         call.header = header
         call.turn = self._turn

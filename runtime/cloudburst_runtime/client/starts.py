@@ -24,35 +24,34 @@ RIDING_MAX = 16
 """The arguments of so many later steps may travel in the header, which each hop decodes."""
 
 
-def riding(call: OwnedCall, held: Held, bytes_max: int) -> dict[int, Args] | None:
-    """The fixed arguments of later nodes, if they are to come with their inputs.
-
-    That spares a message and a task that waits, and such a node can go `Along` with its source.
-    """
-    if held.simple or call.pinned or (len(call.args) == 1 and None in call.args):
-        return None
-    preds = held.topology.preds
-    later = {node: args for node, args in _args_by_node(call, held).items() if preds[node]}
-    size = 0
-    for args in later.values():
-        if args.inline or args.value.buffers or args.value.shared is not None:
-            return None
-        size += len(args.value.data) + sum(len(ref.key) for ref in args.refs)
-    return later if 0 < len(later) <= RIDING_MAX and size <= bytes_max else None
-
-
-def starts(call: OwnedCall, header: Header, held: Held) -> Effects:
+def starts(call: OwnedCall, header: Header, held: Held, riding_bytes_max: int | None = None) -> Effects:
     """A `Call` to each source, and to each other node that has fixed arguments unless these are ``riding``;
-    the header notes those."""
+    the header notes both. Without ``riding_bytes_max`` it was sent before, and what rides is decided."""
     sources = held.topology.sources
     if len(sources) == len(call.args) == 1 and None in call.args and (held.simple or not call.pinned):
         return [Send(header.place(sources[0]), Call(header.brief(), sources[0], call.args[None]))]
     by_node = _args_by_node(call, held)
     if call.pinned:
         return _starts_behind(call, header, held, by_node)
-    fixed = [] if header.riding else [node for node in by_node if held.topology.preds[node]]
+    later = [node for node in by_node if held.topology.preds[node]]
+    if riding_bytes_max is not None and 0 < len(later) <= RIDING_MAX:
+        header.riding = _riding({node: by_node[node] for node in later}, riding_bytes_max)
+    fixed = [] if header.riding else later
     header.fixed = as_bits(fixed)
     return _calls(header.brief(), [*sources, *fixed], by_node)
+
+
+def _riding(later: dict[int, Args], bytes_max: int) -> dict[int, Args] | None:
+    """The fixed arguments of later nodes, if they are small enough to come with their inputs.
+
+    That spares a message and a task that waits, and such a node can go `Along` with its source.
+    """
+    size = 0
+    for args in later.values():
+        if args.inline or args.value.buffers or args.value.shared is not None:
+            return None
+        size += len(args.value.data) + sum(len(ref.key) for ref in args.refs)
+    return later if size <= bytes_max else None
 
 
 def _calls(header: Header, nodes: list[int], by_node: dict[int, Args]) -> Effects:
