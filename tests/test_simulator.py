@@ -40,6 +40,7 @@ VERSIONS_SEEDS = 24
 FILLING_SEEDS = 12
 FULL_SEEDS = 3
 RACE_SEEDS = 10
+OVERTAKING_SEEDS = 4
 
 SHOWN_BY = {
     "atomic-record-early": 661,
@@ -178,6 +179,12 @@ def test_levels_keep_their_promise_in_races(level):
     for seed in range(RACE_SEEDS):
         check(seed, f"{level}/races")
     check(RACE_SEEDS, f"{level}/races/stores")
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_levels_keep_their_promise_when_a_session_overtakes_its_calls(level):
+    for seed in range(OVERTAKING_SEEDS):
+        check(seed, f"{level}/overtaking")
 
 
 @pytest.mark.parametrize("how", ["", "/blocks", "/restarts", "/ambush"])

@@ -8,7 +8,7 @@ a history must say what that was. At ``atomic``, some of these things go togethe
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TypeAlias
 
@@ -43,8 +43,10 @@ def drive_blocks(world: World) -> list[str]:
     return drive("atomic", _block, world)
 
 
-def drive(level: str, action: Action, world: World, set_up: Action = Visitor.set_up) -> list[str]:
-    """Run the scenario; what is wrong."""
+def drive(
+    level: str, action: Action, world: World, set_up: Action = Visitor.set_up, keys: Sequence[str] = KEYS
+) -> list[str]:
+    """Run the scenario, at the end of which these keys are read; what is wrong."""
     if world.faults.loss or world.faults.splits:
         world.history.note(world.now, "net", "lossy")
     world.start_node()
@@ -58,7 +60,7 @@ def drive(level: str, action: Action, world: World, set_up: Action = Visitor.set
     world.history.note(world.now, "net", HEALED)
     _act(world, made, action, MORE)
     world.run(world.now + REST_MS)
-    _last_reads(world, level)
+    _last_reads(world, level, keys)
     world.run(world.now + REST_MS)
     wrong = [*checkers.ends(world.history), *broken(world.history)]
     return [*wrong, *rest.pending(world), *rest.stale(world), *rest.of_two_minds(world)]
@@ -121,11 +123,11 @@ def _step(visitor: Visitor, key: str, write: bool) -> list[str | None]:
     return ["siblings" if visitor.level in CAUSAL else "get", key, None]
 
 
-def _last_reads(world: World, level: str) -> None:
+def _last_reads(world: World, level: str, keys: Sequence[str]) -> None:
     """New clients read everything, once nothing moves any more."""
     for number in (1, 2):
         client = world.start_client(f"z{number}")
         reader = Visitor(client, world.random(f"executions/{client.name}"), f"{FINAL}/{number}", level)
-        reader.to_do += [partial(reader.look, key) for key in KEYS]
+        reader.to_do += [partial(reader.look, key) for key in keys]
         reader.go()
         world.run(world.now + SESSIONS_MS, lambda reader=reader: reader.done)  # type: ignore[misc]

@@ -250,6 +250,11 @@ class _Amnesiac(ClientSession):
         return super().terms(key, floor, known)
 
 
+class _Hindsighted(ClientSession):
+    def onward(self, level: str, home: PeerName, past: Any = None) -> Any:
+        return super().onward(level, home, self.past())
+
+
 class _Hodgepodge(Block):
     def torn(self, key: str, entry: Entry) -> str | None:
         return None
@@ -529,6 +534,11 @@ MUTANTS: dict[str, Mutant] = {
     "race-keeps-failed": Mutant("a failed try is published", executor=_Lenient, scenario="atomic/races"),
     "race-moves-bare": Mutant("a moved race forgets its tries", executor=_Unpacked, scenario="atomic/races"),
     "session-forgets": Mutant("a session forgets what it has seen", session=_Amnesiac, scenario="sk"),
+    "session-as-sent": Mutant(
+        "a call replaces what its session wrote while it waited",
+        session=_Hindsighted,
+        scenario="sk/overtaking",
+    ),
     "block-torn": Mutant(
         "a block reads what was published with a key that it had read",
         session=_Assorting,

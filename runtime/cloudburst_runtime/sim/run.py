@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import LEVELS
-from cloudburst_runtime.sim import calls, executions, faults, filling, races, restarts, versions
+from cloudburst_runtime.sim import calls, executions, faults, filling, overtaking, races, restarts, versions
 from cloudburst_runtime.sim.faults import Faults
 from cloudburst_runtime.sim.mutant import HONEST, Mutant
 from cloudburst_runtime.sim.world import World
@@ -39,6 +39,9 @@ TIGHT = "/tight"
 
 RACES = "/races"
 """What is in the names of those in which the tries of MULTIEXEC steps read and write."""
+
+OVERTAKING = "/overtaking"
+"""How those end in which a session writes while its calls wait to be sent."""
 
 HEAVY = "/heavy"
 """What is in the names of those in which the record of each atomic call goes as early as it may."""
@@ -79,6 +82,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     FILLING + STORES: filling.drive,
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
+    **{level + OVERTAKING: overtaking.at(level) for level in LEVELS},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
     **{level + FULL: restarts.at(level, several=True) for level in LEVELS},
@@ -145,7 +149,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_hosts(seed, config)
     if scenario in (MANY, SILENT):
         config = faults.with_company(seed, config)
-    if scenario == BACKLOGS and seed % 2:
+    if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)
     if HEAVY in scenario:
         config = replace(config, records_bytes_max=0)
