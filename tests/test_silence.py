@@ -21,6 +21,7 @@ from cloudburst_runtime.messages import (
     Cancel,
     DagNode,
     ExecutorLost,
+    InRow,
     Lease,
     Load,
     Moved,
@@ -342,9 +343,7 @@ def test_calls_without_retries_stay_at_a_silent_executor(client: Client) -> None
 
 def test_so_do_those_that_it_may_have_run_together(client: Client) -> None:
     waits = Waits(client)
-    for _ in range(Config().together_after):
-        client.call("again")
-        waits.end(client.number)
+    client.tell(Received("e1", InRow("e1", 1, [1, 3, 5])))
     client.silent.add("e1")
     waits.look()
     waits.end(2, 4, 6)

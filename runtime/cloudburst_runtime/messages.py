@@ -1371,6 +1371,17 @@ class Returns(Wire, tag=95):
     intakes: list[Intake | None]
 
 
+class InRow(Wire, tag=170):
+    """Executor → client: the first attempts of these calls may all begin before any of them is told of.
+
+    It replaces what this executor has said with a lower ``serial``.
+    """
+
+    executor: PeerName
+    serial: int
+    numbers: list[int]
+
+
 class Cancel(Wire, tag=63):
     """Client → executors of a schedule: drop this attempt, interrupt it if it runs.
 
@@ -1907,6 +1918,7 @@ Message: TypeAlias = (
     | Cancel
     | Moved
     | Crowded
+    | InRow
     | Probe
     | Unknown
     | Gone

@@ -69,6 +69,7 @@ from cloudburst_runtime.messages import (
     Failure,
     Gone,
     Inline,
+    InRow,
     Kept,
     Leg,
     Moved,
@@ -147,9 +148,7 @@ class ClientCore:
         self.recovery = Recovery(
             name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
         )
-        self.relief = Relief(
-            config, self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place
-        )
+        self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
         self._deadlines: list[tuple[Millis, int]] = []
         self._tick_armed = False
         self._changes: list[Register | DefineDag | DeleteDag] = []
@@ -157,6 +156,7 @@ class ClientCore:
             Result: self._on_result,
             Results: lambda message, now: self._on_results(message.results, now),
             Returns: self._on_returns,
+            InRow: self.relief.on_row,
             Placed: self._on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,

@@ -7,6 +7,9 @@ now and then those that have several calls are *roused*, which they need only re
 a moment later is silent (`silence`). It is to drop what went elsewhere, once it reads that. If nothing can
 go elsewhere, the scheduler is told what runs and waits there, as the executor itself would do: so nobody
 else's calls go there either, and if need be there is soon another executor.
+
+What has begun follows from the order of the calls, and from what the executor has said of its row. How long
+other calls took says nothing: each executor goes by its own runs, also those for other clients.
 """
 
 from __future__ import annotations
@@ -18,10 +21,9 @@ from cloudburst_runtime.client.calls import LeaseKey, OwnedCall, plan_key
 from cloudburst_runtime.client.dispatch import Dispatcher, cancels
 from cloudburst_runtime.client.leases import Leases
 from cloudburst_runtime.client.recovery import may_be_spared, may_have_begun
-from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Rouse, Send, SetTimer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import STOLEN_MAX, Load, Unread
+from cloudburst_runtime.messages import STOLEN_MAX, InRow, Load, Unread
 
 Effects = list[Any]
 
@@ -38,8 +40,6 @@ class Relief:
 
     Parameters
     ----------
-    config
-        For ``row_max`` and ``together_after``: how many short calls an executor may run in a row.
     calls
         The client's calls, by number.
     leases, dispatcher
@@ -50,15 +50,13 @@ class Relief:
 
     def __init__(
         self,
-        config: Config,
         calls: dict[int, OwnedCall],
         leases: Leases,
         dispatcher: Dispatcher,
         begin_again: Callable[[OwnedCall, Millis, bool], Effects],
         place: Callable[[OwnedCall, Millis], Effects],
     ) -> None:
-        self._row_max = config.row_max
-        self._row_after = config.together_after
+        self._rows: dict[PeerName, InRow] = {}
         self._calls = calls
         self._leases = leases
         self._load = dispatcher.load
@@ -69,6 +67,15 @@ class Relief:
     def arm(self, now: Millis) -> SetTimer:
         """Look in a moment; less often where there is much to look at."""
         return SetTimer(TIMER, now + LOOK_MS * (1 + len(self._calls) // MANY))
+
+    def on_row(self, message: InRow, now: Millis) -> Effects:
+        """Keep the latest word of each executor; when a new one speaks, forget those that are gone."""
+        known = self._rows.get(message.executor)
+        if known is None:
+            self._rows = {peer: row for peer, row in self._rows.items() if peer in self._load}
+        if known is None or known.serial < message.serial:
+            self._rows[message.executor] = message
+        return []
 
     def look(self, now: Millis) -> Effects:
         """Relieve those that were found to be silent, and find out about others."""
@@ -102,7 +109,7 @@ class Relief:
         in_turn = [call for call in had if call.runs or not self._is_behind(call, peer)]
         if any(call.runs and _is_one_run(call) for call in had):
             in_turn = [call for call in in_turn if call.runs or not _is_one_run(call)]
-        begun = may_have_begun(in_turn, max(map(self._row, in_turn), default=1))
+        begun = may_have_begun(in_turn, 1) | self._row_at(peer)
         waiting = [call for call in had if call.number not in begun and may_be_spared(call)]
         moving = [call for call in waiting if self._has_room(call)]
         if not moving:
@@ -120,9 +127,10 @@ class Relief:
         assert call.header is not None
         return cancels(call.header, [name for name in self._load if name not in call.header.schedule])
 
-    def _row(self, call: OwnedCall) -> int:
-        """How many calls like this one an executor may have run and not told of yet."""
-        return self._row_max if call.held is not None and call.held.short >= self._row_after else 1
+    def _row_at(self, peer: PeerName) -> dict[int, None]:
+        """The calls of an executor's row, by number: it may have run them and not told of that yet."""
+        calls = map(self._calls.get, self._rows[peer].numbers if peer in self._rows else [])
+        return {call.number: None for call in calls if call is not None and call.attempt == 0}
 
     def _is_behind(self, call: OwnedCall, peer: PeerName) -> bool:
         """Whether a task was handed over to an executor that has not come to an end since."""

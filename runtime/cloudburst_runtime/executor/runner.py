@@ -7,7 +7,7 @@ To ask the core after each call what to run next costs more than a tiny call its
 each result. So when a function has run several times in a row, shortly each time, its next calls are run as a
 *row*: as many as should take no longer than results may wait. For one that turns out to take long there is
 a timer, which the shell fires even while user code runs: then the row ends with that one, and the others wait
-again.
+again. Clients are told beforehand what is in a row: once C code keeps the interpreter, it is too late.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Any
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
@@ -26,7 +26,7 @@ from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import FunctionSpec
+from cloudburst_runtime.messages import FunctionSpec, InRow
 
 Effects = list[Any]
 
@@ -90,6 +90,7 @@ class Runner:
         self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
         self._function: FunctionSpec | None = None
         self._short_runs = 0
+        self._rows_told = 0
         self._spent_ms: Millis = 0.0
         self._gathers = False
 
@@ -147,7 +148,7 @@ class Runner:
             row = self._row(task)
             if len(row) > 1:
                 self.running = row
-                return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
+                return [*self._tell_of_row({}), SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
         batch = [task]
         if task.batching:
             batch += self._companions(task)
@@ -176,6 +177,13 @@ class Runner:
         for task in row:
             task.state = "running"
         return row
+
+    def _tell_of_row(self, numbers: dict[PeerName, list[int]]) -> Effects:
+        """Tell clients which of their calls are in the row; those in ``numbers`` even if none is."""
+        for task in self.running:
+            numbers.setdefault(task.id.client, []).append(task.id.number)
+        self._rows_told += 1
+        return [Send(client, InRow(self._name, self._rows_told, own)) for client, own in numbers.items()]
 
     def _companions(self, first: Task) -> list[Task]:
         """Take the other waiting requests that make a batch with this one, up to its limit."""
@@ -224,7 +232,7 @@ class Runner:
         for task in wanted:
             task.state = "queued"
         self.queue.restore(wanted)
-        return self._waits(now)
+        return self._waits(now) + self._tell_of_row({task.id.client: [] for task in wanted})
 
     @property
     def moved_batch_max(self) -> int:
