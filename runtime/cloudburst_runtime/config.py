@@ -135,7 +135,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     has more (`fuse_ms_of`)."""
     fuse_after: int = 3
     """So many calls of it in a row were that short."""
-    short_run_ms: float = 0.1
+    short_run_ms: float = 0.3
     """Runs that take less than this are short."""
     batch_max: int = 20
     """The most waiting requests that one call of a batching function takes."""
