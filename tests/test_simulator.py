@@ -20,7 +20,7 @@ from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.__main__ import main
 from cloudburst_runtime.sim.mutants import MUTANTS
-from cloudburst_runtime.sim.run import ALONE, BACKLOGS, BLOCKS, FILLING, MANY, SILENT, VERSIONS, run
+from cloudburst_runtime.sim.run import ALONE, BACKLOGS, BLOCKS, FILLING, MANY, SILENT, SWAPS, VERSIONS, run
 
 ROOT = Path(__file__).resolve().parent.parent
 SEEDS = 120
@@ -34,6 +34,7 @@ RESTART_SEEDS = 24
 LEVEL_RESTART_SEEDS = 6
 MANY_SEEDS = 32
 SILENT_SEEDS = 16
+SWAPS_SEEDS = 16
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
 VERSIONS_SEEDS = 24
@@ -185,6 +186,12 @@ def test_levels_keep_their_promise_in_races(level):
 def test_levels_keep_their_promise_when_a_session_overtakes_its_calls(level):
     for seed in range(OVERTAKING_SEEDS):
         check(seed, f"{level}/overtaking")
+
+
+@pytest.mark.parametrize("first", range(0, SWAPS_SEEDS, 8))
+def test_calls_find_their_versions_however_few_are_kept(first):
+    for seed in range(first, first + 8):
+        check(seed, SWAPS)
 
 
 @pytest.mark.parametrize("how", ["", "/blocks", "/restarts", "/ambush"])

@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 20
+PROTOCOL = 21
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 THREAD_VARIABLES = (
@@ -142,6 +142,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     unanswered_max: int = 10
     """An executor that asked a client so often whether a call is under way, ten of the intervals above apart,
     and was never answered, gives the call up."""
+    function_versions_max: int = 1_000
+    """So many versions of a function are kept though no call needs them; fewer of large ones, but two."""
     outputs_kept_max: int = 512
     """Finished tasks whose outcome an executor keeps, to answer a repeated request."""
     output_kept_bytes_max: int = 65_536

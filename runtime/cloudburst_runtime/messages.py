@@ -646,6 +646,22 @@ class Revoked(Wire, tag=19):
     req: int
 
 
+class AskPlansDone(Wire, tag=171):
+    """Node → client: these plans are outdated, and their functions take room. Which does no call need?
+
+    Leases on those with a serial up to ``through`` are void: their `Revoke` may not have come yet.
+    """
+
+    plans: list[int]
+    through: int
+
+
+class PlansDone(Wire, tag=172):
+    """Client → node: no call needs these plans, and none will."""
+
+    plans: list[int]
+
+
 class Describe(Wire, tag=20):
     """Ask for a function or its kept versions (with the source, without the payload), for one version with
     its payload, for how often it ran, for a DAG, or for the names of all."""
@@ -1864,6 +1880,8 @@ Message: TypeAlias = (
     | Placed
     | Revoke
     | Revoked
+    | AskPlansDone
+    | PlansDone
     | Describe
     | Description
     | Status

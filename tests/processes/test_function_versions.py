@@ -90,6 +90,21 @@ def test_calls_that_wait_run_on_the_old_version_however_often_it_is_replaced():
     assert cb.get_function("edited")().get(LIMIT) == 11
 
 
+@pytest.mark.filterwarnings("ignore::cloudburst_nb.packaging.CapturedLargeValue")
+def test_so_do_those_of_a_large_function_of_which_few_versions_are_kept():
+    def make(version):
+        weights = bytes([version]) * 3_000_000
+        return cb.function(lambda x: weights[x], name="large")
+
+    gate = cb.function(lambda x: x, name="gate")(cb.ref("calls/gate"))
+    first = make(0)
+    waiting = [first(gate) for _ in range(6)]
+    for version in range(1, 25):
+        make(version)
+    cb.put("calls/gate", 0)
+    assert cb.gather(waiting, timeout=LIMIT) == [0] * len(waiting)
+
+
 def test_a_call_begins_where_its_function_was_registered_wherever_the_last_one_went():
     @cb.function
     def leave():

@@ -60,6 +60,7 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import (
     AskCallsEnded,
+    AskPlansDone,
     Astray,
     Crowded,
     DefineDag,
@@ -167,6 +168,7 @@ class ClientCore:
             Running: self.recovery.on_running,
             Kept: self.recovery.on_kept,
             AskCallsEnded: self.recovery.on_ask_ended,
+            AskPlansDone: lambda message, now: self.leases.on_ask_done(message, self.calls.values()),
             Astray: self.recovery.on_astray,
             Leg: self._on_leg,
             Produced: self._on_produced,

@@ -11,7 +11,7 @@ its function. So any will do where that is not worth a question, and only the la
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 
 from msgspec.structs import replace
@@ -21,11 +21,13 @@ from cloudburst_runtime.client.warmth import Warmth, is_slow_to_load
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import NODE, Millis, PeerName
 from cloudburst_runtime.messages import (
+    AskPlansDone,
     Crowded,
     DefineDag,
     DeleteDag,
     Lease,
     Place,
+    PlansDone,
     Register,
     Revoke,
     Revoked,
@@ -199,9 +201,7 @@ class Leases:
 
     def revoke(self, message: Revoke, calls: Mapping[int, OwnedCall]) -> Effects:
         """Give leases back; acknowledged at once, unless a call needs an executor that is leaving."""
-        for plan in message.plans:
-            self.revoked_until[plan] = max(message.through, self.revoked_until.get(plan, 0))
-        self.held = {key: held for key, held in self.held.items() if not self._void(held.lease)}
+        self._give_back(message.plans, message.through)
         if not self.drains.setdefault(message.req, _Drain(message.leaving)).is_over(calls):
             return []
         del self.drains[message.req]
@@ -216,6 +216,19 @@ class Leases:
 
     def _void(self, lease: Lease) -> bool:
         return lease.serial <= self.revoked_until.get(lease.plan.number, -1)
+
+    def _give_back(self, plans: list[int], through: int) -> None:
+        for plan in plans:
+            self.revoked_until[plan] = max(through, self.revoked_until.get(plan, 0))
+        self.held = {key: held for key, held in self.held.items() if not self._void(held.lease)}
+
+    def on_ask_done(self, message: AskPlansDone, calls: Iterable[OwnedCall]) -> Effects:
+        """Say which of some outdated plans none of the unfinished calls needs, and begin no more of them."""
+        plans = (call.plan or (call.held.lease.plan if call.held else None) for call in calls)
+        needed = {abs(plan.number) for plan in plans if plan is not None}  # a fused one has a minus
+        done = [number for number in message.plans if number not in needed]
+        self._give_back(done, message.through)
+        return [Send(NODE, PlansDone(done))] if done else []
 
     # ------------------------------------------------------------ losses
 

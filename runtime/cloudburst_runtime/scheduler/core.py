@@ -48,6 +48,7 @@ from cloudburst_runtime.messages import (
     Load,
     Message,
     Place,
+    PlansDone,
     Ran,
     Register,
     Registered,
@@ -72,6 +73,8 @@ from cloudburst_runtime.scheduler.pool import DOUBTED, LEAVING, READY, STARTING,
 from cloudburst_runtime.scheduler.questions import Stored, describe, status
 from cloudburst_runtime.scheduler.registry import Planned, Registry
 from cloudburst_runtime.scheduler.replies import Replies, refusal
+from cloudburst_runtime.scheduler.retention import TIMER as RETENTION_TIMER
+from cloudburst_runtime.scheduler.retention import Retention
 from cloudburst_runtime.scheduler.standstill import StandstillWatch
 from cloudburst_runtime.scheduler.stealing import Broker
 
@@ -128,7 +131,7 @@ class SchedulerCore:
         found: Recovered | None = None,
     ) -> None:
         self.config = config
-        self.registry = Registry()
+        self.registry = Registry(versions_max=config.function_versions_max)
         if found is not None:
             self.registry.restore(found)
         self.pool = Pool(config, 1 if found is None else found.life)
@@ -136,7 +139,8 @@ class SchedulerCore:
         self.bequest = Bequest(self.pool, config.resend_ms)
         self.leases = Leases(config)
         self.placing = Placing(config, self.registry, self.pool, holders, uniform)
-        self.grants = Grants(config, self.registry, self.pool, self.leases, self.placing)
+        self.retention = Retention(config.resend_ms, self.registry, self.pool, self.leases)
+        self.grants = Grants(config, self.registry, self.pool, self.leases, self.placing, self.retention)
         self.broker = Broker(self.placing.able_to_run, config.resend_ms)
         self.clients: dict[PeerName, None] = {}
         self._replies = Replies()
@@ -214,6 +218,8 @@ class SchedulerCore:
             return self.grants.give_up(now)
         if what == BEQUEST_TIMER:
             return self.bequest.offer(now)
+        if what == RETENTION_TIMER:
+            return self.retention.look(now, again=True)
         if what == "retell":
             return self._tell_again(now)
         if what == "avoid":
@@ -239,6 +245,7 @@ class SchedulerCore:
 
     def _register(self, client: PeerName, message: Register, now: Millis) -> list[Effect]:
         before, batchers = self.registry.found(message.function.name), self.registry.all_batchers()
+        surplus = len(self.registry.surplus)
         spec = self.registry.register(message.function)
         self.placing.changed(spec.name)
         outdated = self.placing.unpin(spec.name, spec.version - 1)
@@ -249,6 +256,8 @@ class SchedulerCore:
         effects = self._change(
             client, reply, lambda planned: spec.name in planned.functions, now, plans, outdated
         )
+        if len(self.registry.surplus) > surplus:
+            effects += self.retention.look(now)
         written = self._persist(function_place(spec.name), spec, before)
         moved = self.registry.all_batchers() != batchers  # they have executors of their own
         return written + pins + effects + (self.grants.refresh(now) if moved else [])
@@ -294,7 +303,7 @@ class SchedulerCore:
         failed = Failed(message.req, event.failure)
         self._replies.keep(client, message.req, failed)
         self.leases.forget_gate((client, message.req))
-        return [Send(client, failed), *self.grants.refresh(now)]
+        return [Send(client, failed), *self.grants.refresh(now), *self.retention.look(now)]
 
     def _change(
         self,
@@ -323,6 +332,9 @@ class SchedulerCore:
 
     def _revoked(self, client: PeerName, message: Revoked, now: Millis) -> list[Effect]:
         return self.leases.acknowledged(client, message.req)
+
+    def _plans_done(self, client: PeerName, message: PlansDone, now: Millis) -> list[Effect]:
+        return self.retention.done(client, message.plans)
 
     # ------------------------------------------------------------ executors
 
@@ -404,6 +416,7 @@ class SchedulerCore:
         self.grants.forget(name)
         self.broker.forget(name)
         effects = self.leases.forget(name) + self.pool.remove(name, reason, now, bool(running))
+        effects += self.retention.forget(name)
         if executor.seen:
             self._retell[name] = _Gone(reason, running)
             effects += self._tell(name, self._retell[name])
@@ -437,7 +450,7 @@ class SchedulerCore:
             self._lost_clients.popitem(last=False)
         self._replies.forget(client)
         self.grants.forget(client)
-        return self.leases.forget(client)
+        return self.leases.forget(client) + self.retention.forget(client)
 
     # ------------------------------------------------------------ questions
 
@@ -496,6 +509,7 @@ _FROM_CLIENTS: dict[type, Method] = {
     **_CHANGES,
     Place: SchedulerCore._place,
     Revoked: SchedulerCore._revoked,
+    PlansDone: SchedulerCore._plans_done,
     Describe: SchedulerCore._describe,
     Status: SchedulerCore._status,
     Unwanted: SchedulerCore._unwanted,

@@ -19,6 +19,7 @@ from cloudburst_runtime.scheduler.placing import Placing
 from cloudburst_runtime.scheduler.pool import Pool
 from cloudburst_runtime.scheduler.registry import Planned, Registry
 from cloudburst_runtime.scheduler.replies import refusal
+from cloudburst_runtime.scheduler.retention import Retention
 
 TIMER = "places"
 WAIT_MS = 10_000.0
@@ -30,13 +31,20 @@ class Grants:
     """Answers to `Place`."""
 
     def __init__(
-        self, config: Config, registry: Registry, pool: Pool, leases: Leases, placing: Placing
+        self,
+        config: Config,
+        registry: Registry,
+        pool: Pool,
+        leases: Leases,
+        placing: Placing,
+        retention: Retention,
     ) -> None:
         self._config = config
         self._registry = registry
         self._pool = pool
         self._leases = leases
         self._placing = placing
+        self._retention = retention
         self.waiting: OrderedDict[tuple[PeerName, int], tuple[Place, Millis]] = OrderedDict()
 
     def place(
@@ -57,6 +65,7 @@ class Grants:
         self.waiting.pop((client, message.req), None)
         pins = self._placing.pin_plan(planned, basis)
         serial = self._leases.grant(client, planned.plan.number, basis)
+        self._retention.leased(client, planned.plan.number)
         placement = self._placing.toward(planned, basis, message.refs)
         lease = Lease(planned.plan, placement, self._config.policy, serial)
         return [*dropped, *pins, Send(client, Placed(message.req, lease))]
@@ -97,6 +106,7 @@ class Grants:
     def drop_plans(self, now: Millis) -> list[Effect]:
         """Take back the leases on plans that the registry drops to stay within its bound."""
         dropped = dict.fromkeys(self._registry.trim())
+        self._retention.dropped(dropped)
         return self._leases.revoke(dropped.__contains__, now) if dropped else []
 
     def _basis(self, planned: Planned) -> Placement:

@@ -68,7 +68,7 @@ class Leases:
         self.granted: dict[int, Grant] = {}
         self.notices: dict[PeerName, dict[int, Notice]] = {}
         self.gates: dict[Hashable, Gate] = {}
-        self._serial = 0
+        self.serial = 0
         self._req = 0
         self._armed: Millis | None = None
 
@@ -78,8 +78,8 @@ class Leases:
         if grant is None:
             grant = self.granted[plan] = Grant(basis)
         grant.clients[client] = None
-        self._serial += 1
-        return self._serial
+        self.serial += 1
+        return self.serial
 
     def holds_back(self, key: Hashable) -> bool:
         """Whether what was given to `revoke` under ``key`` has still to wait."""
@@ -195,7 +195,7 @@ class Leases:
         if not leaving:
             plans = self._absorb(client, plans)
         self._req += 1
-        revoke = Revoke(self._req, plans, self._serial, leaving)
+        revoke = Revoke(self._req, plans, self.serial, leaving)
         notice = Notice(revoke, now + self._first_ms, self._first_ms)
         self.notices.setdefault(client, {})[self._req] = notice
         effects.append(Send(client, revoke))

@@ -6,9 +6,9 @@ then it is as it was, but for the place that it was registered from. Nothing her
 or time.
 
 A `Plan` is a DAG with its function versions fixed, numbered and immutable, so that a call in flight is
-not touched by a registration. The same plan is handed out as long as nothing in it changes. Old versions
-and plans are kept for the calls that still use them: of each function as many as fit into some megabytes,
-and the plans used most recently.
+not touched by a registration. The same plan is handed out as long as nothing in it changes. The plans used
+most recently are kept, and of each function as many versions as fit into some megabytes. Older ones are
+*surplus*: they can be had until `retention` finds that no call needs them.
 """
 
 from __future__ import annotations
@@ -30,10 +30,9 @@ if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered
 
 VERSIONS_KEPT_MAX = {32 << 20: 1_000, 1 << 30: 8}
-"""Of one function, by how many bytes these have at most: a call that waits needs its version, however often
-the function is replaced meanwhile."""
+"""Of one function, by how many bytes these have at most: to look at, and to roll back to."""
 VERSIONS_KEPT_MIN = 2
-"""However large they are: the newest, and the one that calls have that are under way."""
+"""However large they are: the newest, and the one that is the newest again if that is withdrawn."""
 PLANS_KEPT_MAX = 10_000
 
 
@@ -64,8 +63,9 @@ class _Part:
 class Registry:
     """The functions, DAGs and plans of one runtime."""
 
-    def __init__(self, plans_kept_max: int = PLANS_KEPT_MAX) -> None:
+    def __init__(self, plans_kept_max: int = PLANS_KEPT_MAX, versions_max: int = 1_000) -> None:
         self.functions: dict[str, dict[int, FunctionSpec]] = {}
+        self.surplus: dict[tuple[str, int], FunctionSpec] = {}
         self.dags: dict[str, DagSpec] = {}
         self.plans: OrderedDict[int, Planned] = OrderedDict()
         self.runs: dict[str, Runs] = {}
@@ -74,6 +74,7 @@ class Registry:
         """A line on each damage that was found on disk."""
         self._plans_of: dict[str, dict[int, None]] = {}
         self._plans_kept_max = plans_kept_max
+        self._versions_max = max(versions_max, VERSIONS_KEPT_MIN)
         self._found: dict[str, FunctionSpec] = {}  # from disk, and neither planned nor registered since
         self._batchers: dict[bool, list[str]] = {}
         """What `batchers` has said, until that may have changed."""
@@ -107,8 +108,16 @@ class Registry:
         if spec.batching or any(earlier.batching for earlier in versions.values()):
             self._batchers.clear()
         versions[spec.version] = spec
-        _trim(versions)
+        self._set_aside(versions)
         return spec
+
+    def _set_aside(self, versions: dict[int, FunctionSpec]) -> None:
+        """Make the oldest versions surplus: the larger they are together, the fewer stay."""
+        size = sum(len(spec.payload) for spec in versions.values())
+        while len(versions) > min(_kept_max(size), self._versions_max):
+            oldest = versions.pop(min(versions))
+            self.surplus[oldest.name, oldest.version] = oldest
+            size -= len(oldest.payload)
 
     def restore(self, found: Recovered) -> None:
         """Take over what an earlier runtime had registered."""
@@ -150,7 +159,7 @@ class Registry:
 
     def version(self, name: str, version: int) -> FunctionSpec | None:
         """One version of a function, if it is still kept."""
-        return self.functions.get(name, {}).get(version)
+        return self.functions.get(name, {}).get(version) or self.surplus.get((name, version))
 
     def batchers(self, gpu: bool) -> list[str]:
         """The batching functions (with or without a GPU), in the order of their first registration."""
@@ -266,6 +275,16 @@ class Registry:
         """The numbers of the plans with a function or DAG of this name, in any version."""
         return list(self._plans_of.get(name, ()))
 
+    def surplus_by_plan(self) -> dict[int, list[tuple[str, int]]]:
+        """The plans that have surplus versions, by number, and these."""
+        names, found = dict.fromkeys(name for name, _ in self.surplus), {}
+        for number in dict.fromkeys(number for name in names for number in self.plans_of(name)):
+            plan = self.plans[number].plan
+            keys = zip([node.function for node in plan.nodes], plan.versions, strict=True)
+            if surplus := [key for key in keys if key in self.surplus]:
+                found[number] = surplus
+        return found
+
     def current(self, limit: int) -> list[Plan]:
         """The plans used most recently, latest first, whose functions are all at their latest version."""
         recent = [self.plans[number].plan for number in itertools.islice(reversed(self.plans), limit)]
@@ -359,13 +378,6 @@ class Registry:
             runs = 1 if plan.nodes[node].invalid is None else len(preds) or 1  # a race: for each input
             ends[node] = runs * limit + max((ends[pred] for pred in preds), default=0.0)
         return ends[topology.sink]
-
-
-def _trim(versions: dict[int, FunctionSpec]) -> None:
-    """Drop the oldest versions: the larger they are together, the fewer are kept."""
-    size = sum(len(spec.payload) for spec in versions.values())
-    while len(versions) > _kept_max(size):
-        size -= len(versions.pop(min(versions)).payload)
 
 
 def _kept_max(size: int) -> int:

@@ -47,6 +47,11 @@ def drive_backlogs(world: World) -> list[str]:
     return _drive(world, sessions.fill_backlogs)
 
 
+def drive_swaps(world: World) -> list[str]:
+    """Run it with functions that are replaced while their calls wait."""
+    return _drive(world, sessions.fill_swaps)
+
+
 def _drive(
     world: World,
     fill: Callable[[Session], None],

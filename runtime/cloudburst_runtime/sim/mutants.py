@@ -30,6 +30,7 @@ from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     AskCallsEnded,
+    AskPlansDone,
     Calls,
     CallsEnded,
     Due,
@@ -386,6 +387,19 @@ class _Miscounting(ExecutorCore):
         self.cache.own.__class__ = _Uncounted
 
 
+class _Disowning(ClientCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is AskPlansDone:
+            return self.leases.on_ask_done(event.message, [])
+        return super().handle(event, now)
+
+
+class _NeverDone(ClientCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        is_asked = type(event) is Received and type(event.message) is AskPlansDone
+        return [] if is_asked else super().handle(event, now)
+
+
 class _Dismissing(ClientCore):
     def handle(self, event: Any, now: Millis) -> Any:
         if type(event) is Received and type(event.message) is AskCallsEnded:
@@ -562,6 +576,8 @@ MUTANTS: dict[str, Mutant] = {
         client=_LeftBehind,
         scenario="backlogs",
     ),
+    "client-disowns-plans": Mutant("a version goes that calls need", client=_Disowning, scenario="swaps"),
+    "client-keeps-plans": Mutant("a version stays that no call needs", client=_NeverDone, scenario="swaps"),
     "client-keeps-leases": Mutant("a client goes on using a revoked lease", client=_Clinging),
     "scheduler-rushes": Mutant("a registration is answered before leases are void", node=_Rushing),
 }

@@ -141,6 +141,7 @@ def _node(world: World) -> dict[str, object]:
         "executors over the minimum": ready if excess > 0 else None,
         "placements that wait": scheduler.grants.waiting,
         "notices": scheduler.leases.notices,
+        "surplus versions": list(scheduler.registry.surplus),
         "gates": scheduler.leases.gates,
         # a Forget is not repeated
         "parked reads": None if world.faults.loss else node.replica.watches.parked,

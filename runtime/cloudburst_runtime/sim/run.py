@@ -64,6 +64,9 @@ BACKLOGS = "backlogs"
 SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
+SWAPS = "swaps"
+"""The scenario of calls that need versions for which the registry has no room."""
+
 ALONE = "alone"
 """The scenario of keys that are entrusted to whoever writes them, alone or jointly."""
 
@@ -74,6 +77,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     MANY: calls.drive_many,
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
+    SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
     BLOCKS: executions.drive_blocks,
     VERSIONS: versions.drive,
@@ -151,6 +155,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_company(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)
+    if scenario == SWAPS:
+        config = replace(config, function_versions_max=2)
     if HEAVY in scenario:
         config = replace(config, records_bytes_max=0)
     return plan, config

@@ -74,6 +74,22 @@ def _backlog(session: Session) -> None:
         session.call(name, {None: [session.unique()]}, dag=True, cancel_after=cancel)
 
 
+def fill_swaps(session: Session) -> None:
+    """Give a session calls that wait while their functions are replaced again and again."""
+    fill(session)
+    for _ in range(3):
+        session.to_do.insert(session.random.randrange(len(session.to_do)), partial(_swaps, session))
+
+
+def _swaps(session: Session) -> None:
+    random = session.random
+    name = random.choice(("plain", "left"))
+    random.choice((_backlog, _burst, _late))(session)
+    slow = session.call("slow", {None: [session.unique()]})
+    session.call(name, {None: [Given("future", slow), session.unique()]})
+    session.to_do[:0] = [partial(session.register, name)] * random.randint(2, 4)
+
+
 def fill_alone(session: Session) -> None:
     """Give a session keys that it writes again and again, here or in one function, before others look."""
     kinds = {_row: 12, _jointly: 5, _own: 4, _store: 1, _function: 1, _hot_swap: 1}
