@@ -77,14 +77,18 @@ def test_what_several_add_is_all_there_whenever_somebody_looks(client: Client) -
         return trust is not None and trust.jointly
 
     look = cb.function(lambda cloudburst, key: cloudburst.get(key), name="look")
-    jointly = 0
+    # Begun here: an executor that made the first two puts would have the key to itself until another came.
+    cb.put("joint/sum", 1, lattice="counter")
+    cb.put("joint/words", {0: 1}, lattice="map[counter]")
+    cb.put("joint/seen", {0})
+    jointly = []
     for end in range(70, 701, 70):
-        jointly += sum(cb.gather(add.map(range(end - 70, end)), timeout=LIMIT))
+        jointly += cb.gather(add.map(range(max(end - 70, 1), end)), timeout=LIMIT)
         assert cb.get("joint/sum") == end
         assert cb.get("joint/seen") == set(range(end))
         if end > 500:  # from now on an executor holds it, and is to hear of each addition
             assert look("joint/words").get(LIMIT) == dict.fromkeys(range(7), end // 7)
-    assert jointly > 400
+    assert all(jointly[:559])  # until the first look
 
 
 def test_what_a_killed_executor_has_written_is_there(curious: Client) -> None:
