@@ -54,10 +54,22 @@ def test_only_so_many_frames_wait_however_much_room_there_is() -> None:
 def test_the_store_is_woken_now_and_then() -> None:
     writer, _ = ends()
     due = []
-    for _ in range(8):
-        assert writer.leave(bytes(DUE_BYTES // 4), 0)
-        due.append(writer.is_due(DUE_BYTES // 4))
-    assert due == [False, False, False, True] * 2
+    for _ in range(32):
+        assert writer.leave(bytes(DUE_BYTES // 16), 0)
+        due.append(writer.is_due(DUE_BYTES // 16))
+    assert due == [*[False] * 15, True] * 2
+
+
+@pytest.mark.parametrize(("size", "times"), [(50, 3), (8_000, 32), (40_000, 128), (100_000, 257)])
+def test_it_is_woken_before_the_buffer_is_full_and_not_for_each_small_array(size: int, times: int) -> None:
+    writer, store = ends()
+    woken = 0
+    for _ in range(FRAMES_MAX + 1):
+        assert writer.leave(bytes(size), 0)
+        if writer.is_due(size):
+            store.took(len(store.take()))
+            woken += 1
+    assert woken == times
 
 
 def test_something_is_kept_until_it_was_taken() -> None:

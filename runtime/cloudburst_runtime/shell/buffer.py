@@ -32,7 +32,9 @@ LOOKS_MAX = 10
 """After so many looks at all buffers it matters no more whether something was left amid the last one."""
 
 DUE_BYTES = 4096
-"""Each time that so much was left, the store is to be woken: it should not have to take all at once."""
+"""Each time that so much was left, the store is to be woken: it should not have to take all at once …"""
+DUE_FRAMES, URGENT_BYTES = 8, BUFFER_BYTES // 4
+"""… but for fewer frames than these only if they are so long: a wake-up takes longer than a small array."""
 
 
 class WriteBuffer:
@@ -61,7 +63,18 @@ class WriteBuffer:
     (False, 1)
     """
 
-    __slots__ = ("_ends", "_fence", "_first", "_memory", "_room", "_start", "_words", "kept")
+    __slots__ = (
+        "_ends",
+        "_fence",
+        "_first",
+        "_memory",
+        "_room",
+        "_start",
+        "_untold",
+        "_untold_bytes",
+        "_words",
+        "kept",
+    )
 
     def __init__(self, memory: mmap.mmap, words: memoryview[int], first: int) -> None:
         self._memory = memory
@@ -70,6 +83,7 @@ class WriteBuffer:
         self._start = (first + DATA) * WORD
         self._room = len(memory) - self._start
         self._ends = deque([0], FRAMES_MAX)  # of the frames that were left last
+        self._untold = self._untold_bytes = 0  # frames since the store was last woken
         self._fence = threading.Lock()
         self.kept: tuple[int, Any] | None = None
 
@@ -106,9 +120,13 @@ class WriteBuffer:
         return words[first + WITHDRAWN] == withdrawn
 
     def is_due(self, size: int) -> bool:
-        """Whether the store is to be woken after a frame of so many bytes."""
-        left = self._words[self._first]
-        return left // DUE_BYTES != (left - size) // DUE_BYTES
+        """Whether the store is to be woken after a frame of so many bytes; to be asked once for each."""
+        self._untold += 1
+        self._untold_bytes += size
+        if self._untold_bytes < (DUE_BYTES if self._untold >= DUE_FRAMES else URGENT_BYTES):
+            return False
+        self._untold = self._untold_bytes = 0
+        return True
 
     def keep(self, what: Any) -> None:
         """Let this live until the store has taken the last frame."""
