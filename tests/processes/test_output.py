@@ -55,6 +55,17 @@ def test_what_is_written_below_python_is_the_calls_too():
     assert second.stdout == future.stdout
 
 
+def test_what_a_shell_writes_to_a_stream_by_its_name_is_the_calls_too():
+    run = cb.function(lambda script: subprocess.run(script, shell=True).returncode, name="run")
+    for script, expected in [
+        ("echo alone > /dev/stderr", "alone\n"),
+        ("echo first >&2; echo second >> /dev/stderr; echo third >&2", "first\nsecond\nthird\n"),
+        ("true", ""),
+    ]:
+        future = run(script)
+        assert (future.get(LIMIT), future.stderr) == (0, expected)
+
+
 def test_what_short_steps_write_below_python_is_the_calls_too():
     @cb.function
     def low(n):

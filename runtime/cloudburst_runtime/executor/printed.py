@@ -6,11 +6,12 @@ that are looked at after each call. What is kept of one call is bounded: its beg
 
 from __future__ import annotations
 
+import fcntl
 import io
 import os
 import sys
 from collections.abc import Iterable
-from os import SEEK_CUR, lseek
+from os import SEEK_END, lseek
 
 from cloudburst_runtime.unnamed import unnamed_file
 
@@ -152,6 +153,8 @@ class Streams:
         """Become the process's stdout and stderr."""
         sys.stdout, sys.stderr = self.stdout, self.stderr
         self._files = {1: _memory_file(), 2: _memory_file()}
+        for file in self._files.values():  # who opens /dev/stderr has a position of its own there
+            fcntl.fcntl(file, fcntl.F_SETFL, os.O_APPEND)
         self._restore()
 
     def _restore(self) -> None:
@@ -165,7 +168,7 @@ class Streams:
         sys.stdout, sys.stderr = out, err
         if by_descriptor and self._files:
             try:
-                written = lseek(1, 0, SEEK_CUR) or lseek(2, 0, SEEK_CUR)
+                written = lseek(1, 0, SEEK_END) or lseek(2, 0, SEEK_END)
             except OSError:  # user code closed one
                 written = 1
             if written:
@@ -177,7 +180,7 @@ class Streams:
         return out.take(), err.take()
 
     def _take_raw(self, fd: int) -> str:
-        size, half = lseek(fd, 0, SEEK_CUR), self._bytes_max // 2
+        size, half = lseek(fd, 0, SEEK_END), self._bytes_max // 2
         if not size:
             return ""
         if size <= self._bytes_max:
@@ -187,7 +190,6 @@ class Streams:
             left_out = f"\n… {size - 2 * half} characters left out …\n"
             text = head.decode("utf-8", "replace") + left_out + tail.decode("utf-8", "replace")
         os.ftruncate(fd, 0)
-        lseek(fd, 0, os.SEEK_SET)
         return text
 
 
