@@ -10,9 +10,25 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from cloudburst_runtime.effects import Hand
+from cloudburst_runtime.effects import Hand, Timer
+from cloudburst_runtime.executor import releases
 from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran
-from cloudburst_runtime.messages import Args, Call, Handover, Header, Leg, Pin, Probe, Step, Trigger, as_bits
+from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.messages import (
+    Args,
+    Call,
+    Entry,
+    Handover,
+    Header,
+    Leg,
+    Pin,
+    Probe,
+    Result,
+    Session,
+    Step,
+    Trigger,
+    as_bits,
+)
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.trails import steps_of, trail_of
 from cloudburst_runtime.values import Value, decode, encode
@@ -104,6 +120,30 @@ def test_the_short_way_sends_and_repeats_what_the_long_one_does(
         sent.append((first, messages(bench.tell("c1", Probe(task.header, task.id.node, 0, 2)))))
     assert sent[0] == sent[1]
     assert [step.node for step in steps_of(sent[1][0][-1][1].trail)] == list(range(task.id.node + 1))
+
+
+@pytest.mark.parametrize("level", ["lww", "dsrr", "sk", "mk", "dsc"])
+@pytest.mark.parametrize(("node", "kind"), [(1, Trigger), (2, Result)])
+def test_in_a_session_it_hands_on_keeps_and_releases_the_same(level: str, node: int, kind: type) -> None:
+    schedule = ["e1" if place == node else "e2" for place in range(3)]
+    header = Header("c1", 1, 0, LONG, schedule, session=Session(level))
+    entry, outcome = Entry(0, LWW(1, "c1", encode(1)), {"node": 4}), Outcome(encode(7), None, 3.0, 4.0)
+    done = []
+    for early in (False, True):
+        bench = begun([Trigger(header, node - 1, node, encode(6), BEFORE)])
+        [task], operations = bench.core.running, bench.core.operations
+        operations.levels.see(task, "k", *operations.snapshots.own(task, ["k"], [entry]))
+        effects = bench.take(Gave(task, outcome)) if early else []
+        assert len(messages(effects, kind)) == early
+        effects += bench.take(Ran([task], [outcome])) + bench.take(Timer(releases.TIMER))
+        done.append((effects, bench.tell("c1", Probe(header, node, 0, 2)), operations.snapshots.kept))
+    assert done[0] == done[1]
+    assert bool(done[1][2]) == (level == "dsrr" and kind is Trigger)
+
+
+def test_at_atomic_a_step_takes_the_long_way() -> None:
+    [task] = begun([fed(header_of(session=Session("atomic")))]).core.running
+    assert not task.prompt_for
 
 
 @pytest.mark.parametrize("asked", [0, 3])
