@@ -20,11 +20,10 @@ asked of the node and the store. Each call gets exactly one `Resolve`, or is in 
 
 from __future__ import annotations
 
-import heapq
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.client import relief, sequels, silence, windows
+from cloudburst_runtime.client import deadlines, relief, sequels, silence, windows
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
@@ -150,7 +149,7 @@ class ClientCore:
             name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
         )
         self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
-        self._deadlines: list[tuple[Millis, int]] = []
+        self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
         self._changes: list[Register | DefineDag | DeleteDag] = []
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
@@ -267,7 +266,7 @@ class ClientCore:
             call.past = call.session.past()
         effects: Effects = []
         if call.timeout is not None:
-            effects += self._set_deadline(call)
+            effects += self._deadlines.add(call)
         if not call.depends:
             return effects + self._place(call, now)
         for number in call.depends:
@@ -319,7 +318,7 @@ class ClientCore:
                 call.retries = plan.retries
             if call.timeout is None and plan.timeout is not None:
                 call.timeout = plan.timeout
-                effects += self._set_deadline(call)
+                effects += self._deadlines.add(call)
         if call.args_by_node is not None:  # an earlier attempt was sent as one task
             call.args, call.args_by_node = call.args_by_node, None
         try:
@@ -611,12 +610,6 @@ class ClientCore:
         self._tick_armed = True
         return [SetTimer("tick", now + self.config.resend_ms), self.relief.arm(now)]
 
-    def _set_deadline(self, call: OwnedCall) -> Effects:
-        assert call.timeout is not None
-        call.deadline = call.submitted + call.timeout * 1000
-        heapq.heappush(self._deadlines, (call.deadline, call.number))
-        return [SetTimer("deadline", self._deadlines[0][0])]
-
     def _on_timer(self, event: Timer, now: Millis) -> Effects:
         if event.key == "tick":
             return self._on_tick(now)
@@ -629,7 +622,7 @@ class ClientCore:
         if event.key == silence.TIMER:
             effects = self.dispatcher.silence.on_timer(self.recovery.is_needed, now)
             return [*effects, self.relief.arm(now)] if effects else effects
-        if event.key == "deadline":
+        if event.key == deadlines.TIMER:
             return self._on_deadline(now)
         if event.key == WIDEN_TIMER:
             self.leases.widen()
@@ -640,19 +633,10 @@ class ClientCore:
 
     def _on_deadline(self, now: Millis) -> Effects:
         effects: Effects = []
-        while self._deadlines and self._deadlines[0][0] <= now:
-            due, number = heapq.heappop(self._deadlines)
-            call = self.calls.get(number)
-            if call is not None and call.deadline == due:
-                self.leases.leave(call)
-                message = (
-                    f"the call of {call.target!r} took longer than its timeout of {call.timeout:g} s, "
-                    "which counts from when it was made: it includes what the call waited behind others"
-                )
-                effects += self._resolve(call, Failure("CallTimeout", message), now)
-        if self._deadlines:
-            effects.append(SetTimer("deadline", self._deadlines[0][0]))
-        return effects
+        for call in self._deadlines.late(now):
+            self.leases.leave(call)
+            effects += self._resolve(call, deadlines.too_late(call), now)
+        return effects + self._deadlines.arm()
 
     def _on_tick(self, now: Millis) -> Effects:
         """Repeat unanswered requests and probe unanswered calls; sleep when there are none."""

@@ -40,17 +40,21 @@ class Timers:
 
     def set(self, key: str, due: Millis) -> None:
         """Set a timer, or move it."""
-        self._due[key] = due
+        if self._due.get(key) == due:
+            return
         if due < self.earliest:  # first, as a signal's handler may raise amid this
             self.earliest = due
         heapq.heappush(self._heap, (due, key))
+        self._due[key] = due
 
     def take(self, now: Millis) -> Iterator[str]:
         """The keys that are due, the earliest first; also those that are set meanwhile."""
         heap = self._heap
         while heap[0][0] <= now:
-            due, key = heapq.heappop(heap)
-            if self._due.get(key) == due:
-                del self._due[key]
+            due, key = heap[0]
+            if is_set := self._due.get(key) == due:
+                del self._due[key]  # first again: what is set is to be in the heap
+            heapq.heappop(heap)
+            if is_set:
                 yield key
         self.earliest = heap[0][0]
