@@ -51,11 +51,12 @@ host's one monotonic clock, read in both processes.
 The stages are of a traced call, which takes {traced}; one that is not traced takes {plain}, and one that is
 awaited {awaited}. Two processes that only answer each other need {two} across two cores and {one} on one.
 
-**request** and **reply** are the message on its way. Where the other end looks for it at that moment, it goes
-by way of memory that both share ([`shell/lines.py`](../runtime/cloudburst_runtime/shell/lines.py)), without a
-system call; else through a socket, as the machine's ping-pong does, and a process has to wake up. All the
-rest is Python at work in the client and the executor, one after the other, so it cannot be faster than the
-interpreter: a few dozen function calls in each process, every one run once, as fast as the caches allow.
+**request** and **reply** are the message on its way. Where the other end looks for it at that moment, or has
+just been woken for it, it goes by way of memory that both share
+([`shell/lines.py`](../runtime/cloudburst_runtime/shell/lines.py)), without a system call; else through a
+socket, as the machine's ping-pong does, and a process has to wake up. All the rest is Python at work in the
+client and the executor, one after the other, so it cannot be faster than the interpreter: a few dozen
+function calls in each process, every one run once, as fast as the caches allow.
 
 To be woken takes longer than any of that. So a client wakes the executor first, and encodes the call
 meanwhile: that system call is most of **encode**. And a caller looks for up to {spin} µs whether its answer

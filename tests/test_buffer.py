@@ -56,7 +56,7 @@ def test_the_store_is_woken_now_and_then() -> None:
     due = []
     for _ in range(32):
         assert writer.leave(bytes(DUE_BYTES // 16), 0)
-        due.append(writer.is_due(DUE_BYTES // 16))
+        due.append(writer.note_left(DUE_BYTES // 16))
     assert due == [*[False] * 15, True] * 2
 
 
@@ -66,7 +66,7 @@ def test_it_is_woken_before_the_buffer_is_full_and_not_for_each_small_array(size
     woken = 0
     for _ in range(FRAMES_MAX + 1):
         assert writer.leave(bytes(size), 0)
-        if writer.is_due(size):
+        if writer.note_left(size):
             store.took(len(store.take()))
             woken += 1
     assert woken == times

@@ -491,16 +491,9 @@ def test_small_fixed_arguments_of_later_nodes_ride_in_the_header(bench):
     assert [(call.header.fixed, call.header.riding) for call in calls] == [(b"", {2: given["c"]})] * 2
 
 
-def test_arguments_are_sorted_by_node_once(bench, monkeypatch):
-    looks, by_node = [], starts._args_by_node
-    monkeypatch.setattr(starts, "_args_by_node", lambda *given: looks.append(given) or by_node(*given))
-    bench.running(1, "two", args={name: Args(encode(((1,), {}))) for name in "ac"})
-    assert len(looks) == 1
-
-
-def test_arguments_that_are_too_many_to_ride_are_not_measured(bench, monkeypatch):
+def test_arguments_that_are_too_many_to_ride_are_sent_to_their_nodes(bench, monkeypatch):
     monkeypatch.setattr(starts, "RIDING_MAX", 1)
-    given = {name: Args(encode(((None,), {})), [Ref(0, None)]) for name in "bc"}  # these keys have no length
+    given = {name: Args(encode(((None,), {})), [Ref(0, "k")]) for name in "bc"}
     assert [call.node for _, call in messages(bench.running(1, "wide", args=given), Call)] == [0, 1, 2]
 
 

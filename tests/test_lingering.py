@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -61,6 +62,20 @@ def test_what_comes_later_is_found_in_its_order_by_the_next_wait(ends: tuple[Loo
     assert loop.wait(lambda: len(heard(loop)) == 2, now_ms() + 30_000, eager=False)
     assert heard(loop) == [Done(1), Done(2)]
     assert not is_looked_at(peer, "e1"), "who may sleep is to be rung"
+
+
+def test_an_event_loop_hears_of_what_was_announced_to_the_background_thread(
+    ends: tuple[Loop, Hub], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop, peer = ends
+    loop.watched = 1
+    peer.announce("e1")
+    monkeypatch.setattr(loop, "_read_in_background", lambda: loop._step(0.0))  # then a callback is due
+    loop._stand_in()
+    peer.send("e1", Done(1))
+    assert select.select([loop.hub], [], [], 0)[0]
+    loop.glance()
+    assert heard(loop) == [Done(1)]
 
 
 def test_a_thread_that_sleeps_on_the_sockets_hears_of_it(ends: tuple[Loop, Hub]) -> None:

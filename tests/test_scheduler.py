@@ -310,7 +310,7 @@ class TestPlace:
         assert failure(world.place("c1", "f"))[1] == "no function 'f' is registered; there are none yet"
 
     def test_plans_are_bounded_and_a_dropped_one_is_revoked(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(registry.Registry.__init__, "__defaults__", (2, 1_000))
+        monkeypatch.setattr(registry.Registry.__init__, "__defaults__", (2,))
         world = World(executors_min=1)
         world.hello("e1")
         world.register("c1", fn("a"), fn("b"), fn("c"))

@@ -55,7 +55,7 @@ class Past:
     def packed(self) -> bytes:
         """The same as `sessions.packed` has it."""
         if self._packed is None:
-            self._packed = sessions.packed(_both(self.made, self.given))
+            self._packed = sessions.packed(_both(self.made, self.given))  # `seen` would keep a dict as well
         return self._packed
 
 

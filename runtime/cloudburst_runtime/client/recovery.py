@@ -109,7 +109,10 @@ def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
 
 
 def _may_be_short(call: OwnedCall) -> bool:
-    """Whether a call may run in a row, as far as it is known how long others of the function took."""
+    """Whether a call may run in a row, as far as it is known how long others of the function took.
+
+    The last `InRow` of a lost executor says too little: word of its death may have overtaken a later one.
+    """
     return call.held is None or not call.held.last or call.held.short > 0
 
 

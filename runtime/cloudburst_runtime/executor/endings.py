@@ -106,8 +106,7 @@ class Endings:
         elif outcome.failure is not None:
             return []
         elif peer != task.header.client:
-            if task.own:
-                self._operations.snapshots.hand_on(task)
+            self._operations.snapshots.hand_on(task)
             given = task.given = link_trigger(task, outcome, self._name, clock, floor)
             return [sending(peer, given), *self._cut_trail(task, [given])]
         else:

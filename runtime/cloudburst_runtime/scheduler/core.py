@@ -2,7 +2,8 @@
 
 Law: the scheduler places, it does not relay: no call and no result passes through here. This file only
 routes; what is registered is in `registry`, which processes there are in `pool`, what is kept where in
-`placing`, who holds which placement in `leases`, and who still wants one in `grants`.
+`placing`, who holds which placement in `leases`, who still wants one in `grants`, and which old versions
+calls may need in `retention`.
 
 =====================  ============================================================================
 Register, DefineDag,   change the registry; take back the leases on what changed; answer when every

@@ -16,6 +16,7 @@ from __future__ import annotations
 import itertools
 from collections import OrderedDict
 from dataclasses import dataclass
+from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -29,7 +30,7 @@ from cloudburst_runtime.scheduler.names import suggest
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered
 
-VERSIONS_KEPT_MAX = {32 << 20: 1_000, 1 << 30: 8}
+VERSIONS_KEPT_MAX = {32 << 20: inf, 1 << 30: 8}
 """Of one function, by how many bytes these have at most: to look at, and to roll back to."""
 VERSIONS_KEPT_MIN = 2
 """However large they are: the newest, and the one that is the newest again if that is withdrawn."""
@@ -63,7 +64,7 @@ class _Part:
 class Registry:
     """The functions, DAGs and plans of one runtime."""
 
-    def __init__(self, plans_kept_max: int = PLANS_KEPT_MAX, versions_max: int = 1_000) -> None:
+    def __init__(self, plans_kept_max: int = PLANS_KEPT_MAX, *, versions_max: int) -> None:
         self.functions: dict[str, dict[int, FunctionSpec]] = {}
         self.surplus: dict[tuple[str, int], FunctionSpec] = {}
         self.dags: dict[str, DagSpec] = {}
@@ -380,7 +381,7 @@ class Registry:
         return ends[topology.sink]
 
 
-def _kept_max(size: int) -> int:
+def _kept_max(size: int) -> float:
     return next((count for limit, count in VERSIONS_KEPT_MAX.items() if size <= limit), VERSIONS_KEPT_MIN)
 
 

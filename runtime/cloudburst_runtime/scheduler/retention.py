@@ -1,7 +1,8 @@
 """Versions that the registry has no room for stay as long as calls may need them.
 
 Law: such a *surplus* version goes when each client that ever had a lease on a plan with it is lost, or has
-said that it is done with that plan. While there is no surplus, nothing is sent and no timer is set.
+said that it is done with that plan; or when the registry drops the plan. While there is no surplus, nothing
+is sent and no timer is set.
 
 No call passes through the scheduler, so it has to ask. A client that is done with an outdated plan stays so,
 for only a call that has the plan can ask for it again: an answer is true however late and often it comes.

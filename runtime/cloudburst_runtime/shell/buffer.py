@@ -119,11 +119,11 @@ class WriteBuffer:
             pass
         return words[first + WITHDRAWN] == withdrawn
 
-    def is_due(self, size: int) -> bool:
-        """Whether the store is to be woken after a frame of so many bytes; to be asked once for each."""
+    def note_left(self, size: int, large: bool = False) -> bool:
+        """A frame of so many bytes was left, ``large`` with shared memory: whether to wake the store."""
         self._untold += 1
         self._untold_bytes += size
-        if self._untold_bytes < (DUE_BYTES if self._untold >= DUE_FRAMES else URGENT_BYTES):
+        if not large and self._untold_bytes < (DUE_BYTES if self._untold >= DUE_FRAMES else URGENT_BYTES):
             return False
         self._untold = self._untold_bytes = 0
         return True

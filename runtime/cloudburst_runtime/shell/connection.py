@@ -107,7 +107,7 @@ class Connection:
         messages = self._receive()
         line = self.line
         if line is not None:
-            if (messages or line.words[line.into]) and (piece := line.take_last()):
+            if (messages or line.words[line.into]) and (piece := line.take_after_socket()):
                 messages = unframed(piece) + (messages or [])  # it was put there before these were sent
             if not self.rest and self.large is None:
                 line.took(self.read)

@@ -166,8 +166,8 @@ class Line:
 
     @property
     def is_rung(self) -> bool:
-        """Whether the other end counts on a look here. Who has read its ring owes that: `take_last`, or
-        `Lines.expect`."""
+        """Whether the other end counts on a look here. Who has read its ring owes that: by
+        `take_after_socket` or `Lines.expect`."""
         return self.words[self.into + LOOKS] == RUNG
 
     @property
@@ -202,7 +202,7 @@ class Line:
         words[into] = 0
         return data
 
-    def take_last(self) -> bytes:
+    def take_after_socket(self) -> bytes:
         """The same, by one who has read the socket and may not look again."""
         if self.is_rung:
             with self._fence:

@@ -501,7 +501,7 @@ class Loop:
             waiter.bell.ring()
 
     def _tell_watchers(self) -> None:
-        """An event loop may have begun to watch while this thread looked in passing: it ends the look."""
+        """This thread has looked in passing, or read an announcement: an event loop is to end the look."""
         if self.hub.looks:
             self.hub.wake()
 

@@ -365,7 +365,7 @@ class Hub:
             connection = self.peers[peer]
             if connection not in self._handing:
                 self._handing.append(connection)
-        if large or buffer.is_due(len(data)):
+        if buffer.note_left(len(data), large):
             self.rouse(peer)
         return True
 

@@ -196,9 +196,16 @@ class _Reverting(_AtLevel):
 
 
 class _Releasing(_AtLevel):
-    def _on_outcome(self, task: Task, *rest: Any) -> Any:
-        released = self.operations.snapshots.release((task.id.client, task.id.number, task.id.attempt))
-        return [*super()._on_outcome(task, *rest), *released]
+    def _on_ran(self, event: Any, now: Millis) -> Any:
+        release = self.operations.snapshots.release
+        released = [effect for task in event.tasks for effect in release(task.id[:3])]
+        return [*super()._on_ran(event, now), *released]
+
+
+class _Hurrying(_AtLevel):
+    def mutate(self, snapshots: Any) -> None:
+        hand_on = snapshots.hand_on
+        snapshots.hand_on = lambda task: task.prompt_for or hand_on(task)
 
 
 class _Mixing(_AtLevel):
@@ -538,6 +545,9 @@ MUTANTS: dict[str, Mutant] = {
         "where branches meet, an own write hides what came after it", executor=_Reverting, scenario="dsrr"
     ),
     "snapshot-released": Mutant("each step releases what is kept", executor=_Releasing, scenario="dsrr"),
+    "snapshot-not-handed-on": Mutant(
+        "a step that sends at once fixes nothing", executor=_Hurrying, scenario="dsrr"
+    ),
     "snapshot-not-released": Mutant("what is kept is never released", executor=_Hoarding, scenario="dsrr"),
     "atomic-mixed": Mutant("what is read need not go together", executor=_Mixing, scenario="atomic"),
     "atomic-too-early": Mutant("each step publishes what it wrote", executor=_Blurting, scenario="atomic"),
