@@ -1,5 +1,7 @@
 """An old version is kept as long as a client has a call that needs it, and no longer."""
 
+from collections import OrderedDict
+
 import pytest
 
 from cloudburst_runtime.client.calls import CancelCall, Submit
@@ -127,3 +129,22 @@ def test_a_lease_that_the_question_has_overtaken_is_not_used(scene):
     scene.carry(scene.replace(4))
     scene.carry(late)
     assert (scene.kept(), scene.client.calls[1].plan.versions) == ([5, 6], [6])
+
+
+def test_a_registration_looks_at_no_plan_of_versions_that_are_long_gone(scene):
+    class Counted(OrderedDict):
+        looks = 0
+
+        def __getitem__(self, number):
+            self.looks += 1
+            return super().__getitem__(number)
+
+    plans = scene.world.core.registry.plans = Counted(scene.world.core.registry.plans)
+    looks = []
+    for number in range(1, 100):
+        scene.tell(Submit(own(number)))
+        scene.tell(CancelCall(number))
+        plans.looks = 0
+        scene.carry(scene.replace(1))
+        looks.append(plans.looks)
+    assert looks[-1] == looks[10]

@@ -73,7 +73,7 @@ class Registry:
         """By function, since this runtime began."""
         self.damage: list[str] = []
         """A line on each damage that was found on disk."""
-        self._plans_of: dict[str, dict[int, None]] = {}
+        self._plans_of: dict[str | tuple[str, int], dict[int, None]] = {}
         self._plans_kept_max = plans_kept_max
         self._versions_max = max(versions_max, VERSIONS_KEPT_MIN)
         self._found: dict[str, FunctionSpec] = {}  # from disk, and neither planned nor registered since
@@ -265,7 +265,7 @@ class Registry:
         while len(self.plans) > self._plans_kept_max:
             number, planned = self.plans.popitem(last=False)
             del self._numbers[self._keys.pop(number)]
-            for name in planned.functions | planned.dags:
+            for name in _made_of(planned):
                 del self._plans_of[name][number]
                 if not self._plans_of[name]:  # its DAG may be gone
                     del self._plans_of[name]
@@ -278,12 +278,10 @@ class Registry:
 
     def surplus_by_plan(self) -> dict[int, list[tuple[str, int]]]:
         """The plans that have surplus versions, by number, and these."""
-        names, found = dict.fromkeys(name for name, _ in self.surplus), {}
-        for number in dict.fromkeys(number for name in names for number in self.plans_of(name)):
-            plan = self.plans[number].plan
-            keys = zip([node.function for node in plan.nodes], plan.versions, strict=True)
-            if surplus := [key for key in keys if key in self.surplus]:
-                found[number] = surplus
+        found: dict[int, list[tuple[str, int]]] = {}
+        for version in self.surplus:
+            for number in self._plans_of.get(version, ()):
+                found.setdefault(number, []).append(version)
         return found
 
     def current(self, limit: int) -> list[Plan]:
@@ -354,7 +352,7 @@ class Registry:
             groups=_groups(parts),
         )
         planned = self.plans[self._number]
-        for name in planned.functions | planned.dags:
+        for name in _made_of(planned):
             self._plans_of.setdefault(name, {})[self._number] = None
         self._numbers[key] = self._number
         self._keys[self._number] = key
@@ -379,6 +377,12 @@ class Registry:
             runs = 1 if plan.nodes[node].invalid is None else len(preds) or 1  # a race: for each input
             ends[node] = runs * limit + max((ends[pred] for pred in preds), default=0.0)
         return ends[topology.sink]
+
+
+def _made_of(planned: Planned) -> list[str | tuple[str, int]]:
+    """The names of a plan's functions and DAGs, and each function with its version."""
+    versions = zip([node.function for node in planned.plan.nodes], planned.plan.versions, strict=True)
+    return [*(planned.functions | planned.dags), *dict.fromkeys(versions)]
 
 
 def _kept_max(size: int) -> float:
