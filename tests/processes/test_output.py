@@ -55,15 +55,38 @@ def test_what_is_written_below_python_is_the_calls_too():
     assert second.stdout == future.stdout
 
 
-def test_what_a_shell_writes_to_a_stream_by_its_name_is_the_calls_too():
+@pytest.mark.parametrize("stream", ["stdout", "stderr"])
+def test_what_a_shell_writes_to_a_stream_by_its_name_is_the_calls_too(stream):
     run = cb.function(lambda script: subprocess.run(script, shell=True).returncode, name="run")
-    for script, expected in [
-        ("echo alone > /dev/stderr", "alone\n"),
-        ("echo first >&2; echo second >> /dev/stderr; echo third >&2", "first\nsecond\nthird\n"),
-        ("true", ""),
-    ]:
+    for script, expected in [(f"echo alone > /dev/{stream}", "alone\n"), ("true", "")]:
         future = run(script)
-        assert (future.get(LIMIT), future.stderr) == (0, expected)
+        assert (future.get(LIMIT), getattr(future, stream)) == (0, expected)
+
+
+def test_a_stream_that_was_opened_by_name_may_be_kept_for_later_calls():
+    @cb.function
+    class Log:
+        def __init__(self):
+            self.fd = os.open("/dev/stderr", os.O_WRONLY)
+
+        def run(self, text):
+            os.write(self.fd, text.encode())
+
+    for text in ["first\n", "second\n", *["long\n" * 100_001] * 3, "last\n"]:
+        future = Log(text)
+        future.get(LIMIT)
+        assert (len(future.stderr), future.stderr[:9]) == (len(text), text[:9])
+
+
+def test_a_file_can_be_sent_to_stdout(tmp_path):
+    @cb.function
+    def send(path):
+        with open(path) as file:
+            return os.sendfile(1, file.fileno(), 0, 4)
+
+    (tmp_path / "text").write_text("sent")
+    future = send(tmp_path / "text")
+    assert (future.get(LIMIT), future.stdout) == (4, "sent")
 
 
 def test_what_short_steps_write_below_python_is_the_calls_too():

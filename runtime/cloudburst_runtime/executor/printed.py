@@ -6,7 +6,6 @@ that are looked at after each call. What is kept of one call is bounded: its beg
 
 from __future__ import annotations
 
-import fcntl
 import io
 import os
 import sys
@@ -14,6 +13,9 @@ from collections.abc import Iterable
 from os import SEEK_END, lseek
 
 from cloudburst_runtime.unnamed import unnamed_file
+
+PAGE_BYTES_MAX = 65_536
+"""The system knows holes in a file by the page."""
 
 
 def sendable(text: str) -> str:
@@ -153,8 +155,6 @@ class Streams:
         """Become the process's stdout and stderr."""
         sys.stdout, sys.stderr = self.stdout, self.stderr
         self._files = {1: _memory_file(), 2: _memory_file()}
-        for file in self._files.values():  # who opens /dev/stderr has a position of its own there
-            fcntl.fcntl(file, fcntl.F_SETFL, os.O_APPEND)
         self._restore()
 
     def _restore(self) -> None:
@@ -180,17 +180,31 @@ class Streams:
         return out.take(), err.take()
 
     def _take_raw(self, fd: int) -> str:
-        size, half = lseek(fd, 0, SEEK_END), self._bytes_max // 2
-        if not size:
+        end, half = lseek(fd, 0, SEEK_END), self._bytes_max // 2
+        if not end:
             return ""
+        start = _after_hole(fd)
+        size = max(0, end - start)
         if size <= self._bytes_max:
-            text = os.pread(fd, size, 0).decode("utf-8", "replace")
+            text = os.pread(fd, size, start).decode("utf-8", "replace")
         else:
-            head, tail = os.pread(fd, half, 0), os.pread(fd, half, size - half)
+            head, tail = os.pread(fd, half, start), os.pread(fd, half, end - half)
             left_out = f"\n… {size - 2 * half} characters left out …\n"
             text = head.decode("utf-8", "replace") + left_out + tail.decode("utf-8", "replace")
         os.ftruncate(fd, 0)
+        lseek(fd, 0, os.SEEK_SET)
         return text
+
+
+def _after_hole(fd: int) -> int:
+    """Where the text begins. Who has opened ``/dev/stderr`` has a position of its own there, and writes on
+    from that after the file was emptied."""
+    try:
+        start = lseek(fd, 0, os.SEEK_DATA)
+    except OSError:  # there is none, or the system does not say
+        start = 0
+    first = os.pread(fd, PAGE_BYTES_MAX, start)
+    return start + len(first) - len(first.lstrip(b"\0"))
 
 
 def _memory_file() -> int:
