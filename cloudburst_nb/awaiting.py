@@ -29,6 +29,8 @@ class Watch:
         self._events = events
         self._loop = loop
         self.count = 0
+        self.reads = False
+        """Whether the event loop reads, and so is awake: a signal handler may read while it sleeps."""
         self._watching = -1
         self._beat: asyncio.TimerHandle | None = None
         self._looks_soon = False
@@ -43,7 +45,7 @@ class Watch:
             fd = self._loop.hub.fileno()
             if fd >= 0:
                 with contextlib.suppress(NotImplementedError, OSError):
-                    self._events.add_reader(fd, self._loop.glance)
+                    self._events.add_reader(fd, self._read)
                     self._watching = fd
                     self._loop.watched += 1
                     self._loop.glance()  # for what came before that
@@ -71,7 +73,14 @@ class Watch:
 
     def _look(self) -> None:
         self._looks_soon = False
-        self._loop.glance()
+        self._read()
+
+    def _read(self) -> None:
+        self.reads = True
+        try:
+            self._loop.glance()
+        finally:
+            self.reads = False
 
     def _again(self) -> None:
         """Turn the event loop, and let the client's timers fire, now and then."""
@@ -127,7 +136,7 @@ class Arrival:
 
     def _tell(self, _: CloudburstFuture) -> None:
         with contextlib.suppress(RuntimeError):  # that event loop is closed: nobody waits there any more
-            if threading.get_ident() == self._thread:
+            if self._watch.reads and threading.get_ident() == self._thread:
                 self._settle()
             else:
                 self._events.call_soon_threadsafe(self._settle)

@@ -1,0 +1,46 @@
+"""An event loop hears of what it awaits, whoever has read that."""
+
+import asyncio
+import signal
+import threading
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb import awaiting
+
+pytestmark = pytest.mark.processes
+
+LIMIT = 30
+
+
+def test_it_is_woken_when_a_signal_handler_has_read_the_result(monkeypatch):
+    monkeypatch.setattr(awaiting, "BEAT_SECONDS", 10 * LIMIT)
+    sender = threading.Timer(0.01, signal.pthread_kill, [threading.get_ident(), signal.SIGUSR2])
+    overslept = []
+
+    async def wait(future):
+        events = asyncio.get_running_loop()
+        monkeypatch.setattr(events, "add_reader", lambda *_: None)  # the handler may leave nothing to read
+        events.call_soon(sender.start)
+        events.call_later(LIMIT, overslept.append, True)
+        result = await future
+        await asyncio.sleep(0)
+        return result
+
+    with cb.up(executors=1):
+        same = cb.function(lambda x: x, name="same")
+        same(0).get(LIMIT)
+        future = same(cb.ref("later"))
+
+        def finish(*_):
+            cb.put("later", 7)
+            if not future._client._shell.loop.amid():  # there it could not wait
+                future.get(LIMIT)
+
+        before = signal.signal(signal.SIGUSR2, finish)
+        try:
+            assert (asyncio.run(wait(future)), overslept) == (7, [])
+        finally:
+            sender.join()
+            signal.signal(signal.SIGUSR2, before)
