@@ -57,4 +57,6 @@ class Timers:
             heapq.heappop(heap)
             if is_set:
                 yield key
+        while heap[0][0] < inf and self._due.get(heap[0][1]) != heap[0][0]:
+            heapq.heappop(heap)  # it was moved: nobody is to wake up for it
         self.earliest = heap[0][0]
