@@ -9,6 +9,7 @@ import pytest
 
 from cloudburst_runtime.anna.transactions import record_key
 from cloudburst_runtime.effects import PeerLost
+from cloudburst_runtime.executor.atomic import RECORD_KEPT_MS
 from cloudburst_runtime.executor.atomic import TIMER as RECORDS_TIMER
 from cloudburst_runtime.executor.leftovers import TIMER as LEFT_TIMER
 from cloudburst_runtime.lattices import Atomic
@@ -63,6 +64,25 @@ def test_of_records_that_take_much_room_the_older_go_when_their_calls_have_ended
     assert kept() == [3]
     cluster.fire("e3", RECORDS_TIMER)
     assert kept() == []
+
+
+@pytest.mark.parametrize(("apart_ms", "wake_ups_max"), [(1, 5), (100, 11), (290, 26)])
+def test_records_go_some_at_a_time_never_early_and_a_second_late_at_most(cluster, apart_ms, wake_ups_max):
+    due, wake_ups = {}, 0
+    for number in range(1, 101):
+        cluster.now += apart_ms
+        due[record_key(f"c1.{number}")] = cluster.now + RECORD_KEPT_MS
+        cluster.start("atomic", number=number)
+        cluster.put("e1", "x", number)
+        for name in ("e1", "e2", "e3"):
+            cluster.end(name, settles=False)
+    while due:
+        cluster.fire("e3", RECORDS_TIMER)
+        wake_ups += 1
+        late = [cluster.now - due.pop(key) for key in list(due) if cluster.stored(key).lattice is None]
+        assert len(late) <= 32
+        assert all(0 <= each <= 1000 for each in late)
+    assert wake_ups <= wake_ups_max
 
 
 def test_records_that_blocks_may_want_to_read_have_more_room():

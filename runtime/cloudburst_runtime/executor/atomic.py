@@ -19,6 +19,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable
+from itertools import islice
 from typing import Any, NamedTuple, TypeAlias
 
 from cloudburst_runtime.anna import transactions
@@ -44,6 +45,11 @@ Published: TypeAlias = Callable[[Value | Failure, int, Millis], Effects]
 RECORD_KEPT_MS = 30_000.0
 """How long a record outlives the publishing of its writes, unless records take much room and its call is
 known to have ended; after as long the rest is tried again."""
+
+TOGETHER_MAX = 32
+LATE_MAX_MS = 1_000.0
+"""So many records wait for each other to be deleted, for so long at most. One by one, each would wake an
+executor and a store at rest; all of a second at once would hold up calls."""
 
 SEVERAL_TIMES = 16
 """Records of several keys may hold so many times as much as others: a block that has read one of the keys
@@ -307,10 +313,14 @@ class Publishing:
         while self._kept:
             due, rest = next(iter(self._kept.values()))
             if due > now:
-                return [*effects, SetTimer(TIMER, due)]
+                return [*effects, SetTimer(TIMER, min(self._several_due(), due + LATE_MAX_MS))]
             self._forget(rest.key)
             effects += self._try_rest(rest, now) if rest.parts else self._delete(rest.key, now)
         return effects
+
+    def _several_due(self) -> Millis:
+        """When the time of so many records is over as go together."""
+        return max(due for due, _ in islice(self._kept.values(), TOGETHER_MAX))
 
     def on_ended(self, message: CallsEnded, now: Millis) -> Effects:
         """No other attempt will look for the records of these calls."""
