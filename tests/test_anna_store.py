@@ -496,6 +496,22 @@ def test_much_that_has_changed_is_compared_bit_by_bit_and_all_of_it() -> None:
     assert all(later - earlier >= PAUSE_MS for earlier, later in pairwise(turns))
 
 
+def test_what_has_changed_little_by_little_is_compared_once_a_second() -> None:
+    bench, due, turns = Bench("s2"), {}, []
+    for number in range(300):
+        bench.now += 10.0
+        bench.tell("c1", Put(1, f"k{number}", Max(7)))
+        due.setdefault(partition_of(f"k{number}"), bench.now + CONFIG.anti_entropy_ms)
+    while (now := bench.store.reconciler.due) is not None:
+        turns.append(now)
+        [(_, asked)] = sent(bench.store.reconciler.overdue(now), Compare)
+        assert all(0 <= now - due.pop(part) <= 1000 for part in asked.parts)
+        bench.now = now
+        bench.tell("s2", Compared(bench.epoch, asked.parts, []))
+    assert not due
+    assert all(later - earlier >= 1000 for earlier, later in pairwise(turns))
+
+
 @given(steps=st.lists(st.tuples(st.sampled_from(["put", "delete", "digest", "apart"]), st.integers(0, 3))))
 def test_a_digest_that_was_kept_up_is_the_one_that_would_be_made_anew(steps: list[tuple[str, int]]) -> None:
     keys = list(islice((key for n in count() if partition_of(key := f"k{n}") == 7), 4))

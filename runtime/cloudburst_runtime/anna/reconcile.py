@@ -33,6 +33,9 @@ from cloudburst_runtime.messages import Compare, Compared, Earlier, Entry, Want,
 HASHED_MAX, PAUSE_MS = 500, 10.0
 """So many keys are hashed for a comparison at rest; then requests have so long, here and elsewhere."""
 
+TURNS_MAX = 10
+"""Else it begins comparisons so many times in ``anti_entropy_ms``: each wakes all owners."""
+
 Effects = list[Any]
 Absorb = Callable[[int, Iterable[str], Iterable[Entry | None], Millis, Mapping[str, Origin]], Effects]
 
@@ -212,6 +215,7 @@ class Reconciler:
             if effort >= HASHED_MAX:
                 self._pauses_until = now + PAUSE_MS
                 break
+            self._pauses_until = now + self._after_ms / TURNS_MAX
             effort += self._arcs.effort(part)
             del self._touched[part]
             owners = self._ring().keep(part)
