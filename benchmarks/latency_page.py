@@ -171,7 +171,7 @@ WHY = {
     "is, in processes whose code and data 80 MB have driven out of the processors' caches. No "
     "stage stands out: each takes several times what it does of a no-op, and the client, which does not spin "
     "for milliseconds, has to be woken (in **pack**). Plain Python, with one message each way and no future, "
-    "takes most of the goal for that (the table on what the machine leaves)",
+    "takes a part of the goal for that (the table on what the machine leaves)",
     "its p99": "the slowest of a hundred calls is slow for what else the machine does meanwhile, and a call "
     "has more time than a ping-pong to meet it",
     "with `await`": "it is the call that `.get()` waits for, and a turn of the event loop",
