@@ -23,7 +23,7 @@ from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Done, Hello, Put
-from cloudburst_runtime.shell import lines
+from cloudburst_runtime.shell import doorbell, lines
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.shell.transport import COPIED_BYTES_MAX, Hub
@@ -36,8 +36,16 @@ PATIENCE_MS = 10_000.0
 Pair = tuple[Hub, Hub]
 
 
-@pytest.fixture
-def pair(tmp_path: Path) -> Iterator[Pair]:
+@pytest.fixture(params=["doorbell", "socket"])
+def pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Iterator[Pair]:
+    """Two that ring in one way or the other."""
+    monkeypatch.setattr(doorbell, "DOORBELLS_MAX", 1000 if request.param == "doorbell" else 0)
+    with acquainted(tmp_path) as hubs:
+        yield hubs
+
+
+@contextlib.contextmanager
+def acquainted(tmp_path: Path) -> Iterator[Pair]:
     """Two hubs that have spoken to each other."""
     here, there = (Hub(str(tmp_path), Hello(name, "test")) for name in (NODE, "c1"))
     here.listen()
@@ -62,7 +70,7 @@ def is_looked_at(hub: Hub, peer: str) -> bool:
 
 
 def arrive(hub: Hub, count: int) -> list[Any]:
-    hub.break_off()
+    hub._poller.lines.break_off()
     events: list[Any] = []
     while len(events) < count:
         ready = hub.wait(PATIENCE_MS)
@@ -78,10 +86,12 @@ def leave(hub: Hub, message: Any, withdrawn: int, large: bool = False) -> bool:
 
 
 def through_sockets(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
-    """What this hub sends through sockets from now on."""
+    """What this hub sends through sockets from now on; the ring of a doorbell counts as one there."""
     sent: list[bytes] = []
     for connection in hub.connections.values():
         sock: Any = connection.sock
+        if connection.line is not None and (bell := connection.line.bell) is not None:
+            monkeypatch.setattr(bell, "ring", lambda ring=bell.ring: (sent.append(lines.RING), ring()))
 
         class Watched:
             def __init__(self, sock: socket.socket) -> None:
@@ -173,8 +183,9 @@ def test_who_puts_something_there_rings_if_nobody_looks_any_more(
         line.words[line.out + lines.LOOKS] = 0  # as the other end does it, just after the piece was put there
         yield
 
-    monkeypatch.setattr(line, "_fence", stop_looking())
-    there.send(NODE, Done(1))
+    with monkeypatch.context() as patched:
+        patched.setattr(line, "_fence", stop_looking())
+        there.send(NODE, Done(1))
     assert sent == [lines.RING]
     assert arrive(here, 1) == [Received("c1", Done(1))]
     there.send(NODE, Done(2))
@@ -413,15 +424,15 @@ def test_what_has_come_is_news_until_it_is_taken(pair: Pair) -> None:
 
 
 def test_memory_is_shared_also_by_a_python_that_was_built_for_older_systems(
-    monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.delattr(os, "memfd_create", raising=False)
-    here, there = request.getfixturevalue("pair")
-    line = there.peers[NODE].line
-    look(here)
-    there.send(NODE, Done(2))
-    assert line.words[line.out]
-    assert arrive(here, 1) == [Received("c1", Done(2))]
+    with acquainted(tmp_path) as (here, there):
+        line = there.peers[NODE].line
+        look(here)
+        there.send(NODE, Done(2))
+        assert line.words[line.out]
+        assert arrive(here, 1) == [Received("c1", Done(2))]
 
 
 def test_memory_is_there_before_it_is_written() -> None:

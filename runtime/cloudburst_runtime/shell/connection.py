@@ -1,4 +1,4 @@
-"""One connection: messages in frames, through a stream socket or, where both ends look, memory (`lines`).
+"""One connection: messages in frames, through a stream socket or, if they are small, memory (`lines`).
 
 Law: each message arrives once, in the order of sending, and sending never blocks: what the kernel does not
 take stays in a buffer until it does. A frame is four bytes of length, little-endian, and a packed message.

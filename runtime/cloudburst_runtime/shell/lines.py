@@ -1,4 +1,4 @@
-"""Small messages by way of memory that two processes share, while the one who waits for them looks.
+"""Small messages by way of memory that two processes share.
 
 Law: a connection's bytes arrive in the order in which they were sent, each once, whichever way they go.
 
@@ -8,10 +8,13 @@ whoever has a small message for it puts it there. Back and forth that takes 2 µ
 that has handed a step on says the same until it has nothing to do, and looks just once (`Loop.linger`).
 
 Who stops looking says so, and then looks once more; who has put something there looks afterwards whether
-somebody still looks, and *rings* if not: an empty message through the socket. So one of the two notices, as
-in Dekker's algorithm (E. W. Dijkstra, "Cooperating sequential processes", 1965). That needs processors that
-let others see their writes in order, as those of PCs do, and a fence between a write and the read that
-follows. Elsewhere there are no lines, and all goes through the socket.
+somebody still looks, and *rings* if not. So one of the two notices, as in Dekker's algorithm (E. W. Dijkstra,
+"Cooperating sequential processes", 1965). That needs processors that let others see their writes in order, as
+those of PCs do, and a fence between a write and the read that follows. Elsewhere there are no lines, and all
+goes through the socket.
+
+If the other end hears a `doorbell`, that is what rings, and small messages go by way of memory also while
+nobody looks. Without one, a ring is an empty message through the socket, which is no cheaper than a full one.
 
 Who rings ahead of a message says in the other end's stead that it looks (`Line.announce`): it will, when it
 reads the ring. So that message takes no second system call at either end.
@@ -32,16 +35,17 @@ import threading
 import weakref
 from collections.abc import Callable
 
+from cloudburst_runtime.shell import doorbell
 from cloudburst_runtime.shell.buffer import BUFFER_BYTES, HEAD_BYTES, WriteBuffer
 from cloudburst_runtime.unnamed import unnamed_file
 
 POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
 """Whether this machine's processors write in order, and memory can be shared without a name."""
 
-SIZE, LOOKS, TAKEN, PIECE = 0, 8, 9, 16
+SIZE, LOOKS, TAKEN, HEARS, PIECE = 0, 8, 9, 10, 16
 """Where things stand in one way's part, in words of eight bytes: the size of the piece of the stream that is
-there, whether somebody looks for one (and where), how many bytes were taken out of the socket, and the piece.
-What the two ends write lies in different lines of their processors' caches."""
+there, whether somebody looks for one (and where), how many bytes were taken out of the socket, whether a
+doorbell is heard, and the piece. What the two ends write lies in different lines of their caches."""
 ON_PROCESSOR = 2
 """Who looks writes this plus the number of its processor; that is -1 if it does not say."""
 RUNG = 1 << 32
@@ -81,6 +85,8 @@ class Line:
         The connection's descriptor.
     begins
         Whether this end has made the connection.
+    bell
+        This end's, if there is one.
 
     Attributes
     ----------
@@ -88,7 +94,7 @@ class Line:
         How many bytes went through the socket; rings are not counted.
     near
         Whether it is among those that are looked at.
-    begins, buffer
+    begins, bell, buffer
         As given, and where the end that has begun leaves writes for the other one.
 
     Examples
@@ -106,11 +112,13 @@ class Line:
         "__weakref__",
         "_begin",
         "_fence",
+        "_hears",
         "_looks",
         "_memory",
         "_start",
         "_taken",
         "begins",
+        "bell",
         "buffer",
         "fd",
         "into",
@@ -120,12 +128,15 @@ class Line:
         "words",
     )
 
-    def __init__(self, memory: mmap.mmap, fd: int, begins: bool) -> None:
+    def __init__(
+        self, memory: mmap.mmap, fd: int, begins: bool, bell: doorbell.Doorbell | None = None
+    ) -> None:
+        self.bell = bell
         self._memory = memory
         self.words = memoryview(memory).cast("Q")  # whoever reads one finds it whole
         self.fd = fd
         self.out, self.into = (0, WAY_WORDS) if begins else (WAY_WORDS, 0)
-        self._looks, self._taken = self.out + LOOKS, self.out + TAKEN
+        self._looks, self._taken, self._hears = self.out + LOOKS, self.out + TAKEN, self.out + HEARS
         self._start, self._begin = (self.out + PIECE) * WORD, (self.into + PIECE) * WORD
         self.sent = 0
         self.near = False
@@ -140,8 +151,9 @@ class Line:
         """Put a piece of the stream there; what is returned is to go through the socket: nothing if the other
         end surely finds the piece, a ring if it may have stopped looking, or the piece itself."""
         words, size = self.words, len(data)
+        bell = self.bell if words[self._hears] else None
         if (
-            not words[self._looks]
+            (bell is None and not words[self._looks])
             or words[self.out]
             or size > PIECE_BYTES_MAX
             or words[self._taken] != self.sent
@@ -151,23 +163,31 @@ class Line:
         words[self.out] = size
         with self._fence:  # not by `acquire`: an interrupt after that would leave it locked for good
             pass
-        return b"" if words[self._looks] else RING
+        if words[self._looks]:
+            return b""
+        if bell is None:
+            return RING
+        bell.ring()
+        return b""
 
     def announce(self, send: Callable[[bytes], object]) -> None:
-        """A piece will be put in a moment: ring now by ``send``, unless the other end is sure to look."""
+        """A piece will be put in a moment: ring now, if need be by ``send``, unless the other end looks."""
         if self.words[self._looks]:
             return
         try:
             self.words[self._looks] = RUNG
-            send(RING)
+            if self.bell is not None and self.words[self._hears]:
+                self.bell.ring()
+            else:
+                send(RING)
         except BaseException:
             self.words[self._looks] = 0
             raise
 
     @property
     def is_rung(self) -> bool:
-        """Whether the other end counts on a look here. Who has read its ring owes that: by
-        `take_after_socket` or `Lines.expect`."""
+        """Whether the other end counts on a look here. Who has heard its ring owes that: by taking a piece,
+        by `take_after_socket` or by `Lines.expect`."""
         return self.words[self.into + LOOKS] == RUNG
 
     @property
@@ -192,6 +212,10 @@ class Line:
         """Say whether this end looks for pieces."""
         self.words[self.into + LOOKS] = looks
 
+    def hear(self) -> None:
+        """Say that this end's bell wakes it from now on."""
+        self.words[self.into + HEARS] = 1
+
     def take(self) -> bytes:
         """The piece that there is; empty if there is none."""
         words, into = self.words, self.into
@@ -199,6 +223,8 @@ class Line:
         if not size:
             return b""
         data = self._memory[self._begin : self._begin + size]
+        if words[into + LOOKS] == RUNG:  # before there is room for the next, which is to ring
+            words[into + LOOKS] = 0
         words[into] = 0
         return data
 
@@ -228,8 +254,8 @@ def offer(sock: socket.socket, greeting: bytes, size: int = BYTES) -> Line | Non
             fd = unnamed_file("cloudburst-line")
             try:
                 os.posix_fallocate(fd, 0, size)  # a page that could not be had would be fatal later
-                line = Line(mmap.mmap(fd, size), sock.fileno(), begins=True)
-                socket.send_fds(sock, [greeting], [fd])
+                line = Line(mmap.mmap(fd, size), sock.fileno(), True, bell := doorbell.make())
+                socket.send_fds(sock, [greeting], [fd] if bell is None else [fd, bell.chime, bell.button])
                 line.sent = len(greeting)
                 return line
             finally:
@@ -246,13 +272,13 @@ def accept(sock: socket.socket, bytes_max: int) -> tuple[bytes, Line | None]:
     BlockingIOError, OSError
         As ``sock.recv``.
     """
-    data, fds, _, _ = socket.recv_fds(sock, bytes_max, 1, getattr(socket, "MSG_CMSG_CLOEXEC", 0))
-    line = None
-    for fd in fds:
+    data, fds, _, _ = socket.recv_fds(sock, bytes_max, 3, getattr(socket, "MSG_CMSG_CLOEXEC", 0))
+    line, bell = None, doorbell.adopt(fds[1:])
+    for fd in fds[:1]:
         with contextlib.suppress(OSError, ValueError):  # no memory, or less than there should be
             if POSSIBLE and len(_alive) < LINES_MAX:
                 size = BYTES if os.fstat(fd).st_size <= BYTES else BUFFERED_BYTES
-                line = Line(mmap.mmap(fd, size), sock.fileno(), begins=False)
+                line = Line(mmap.mmap(fd, size), sock.fileno(), False, bell)
         os.close(fd)
     return data, line
 

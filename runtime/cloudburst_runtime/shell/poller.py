@@ -8,18 +8,20 @@ from __future__ import annotations
 import select
 
 from cloudburst_runtime.shell import processors, threads
+from cloudburst_runtime.shell.doorbell import Doorbell
 from cloudburst_runtime.shell.lines import Lines
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
 
 
 class Poller:
-    """epoll where there is one, poll elsewhere; both level-triggered."""
+    """epoll where there is one, poll elsewhere; both level-triggered, but for doorbells."""
 
     def __init__(self) -> None:
         self._epoll = select.epoll() if hasattr(select, "epoll") and not threads.are_green() else None
         self._masks: dict[int, int] = {}
         """What is waited for, by descriptor, where there is no epoll."""
+        self._bells: dict[int, Doorbell] = {}
         self._spin: Spin | None = None
         self.lines = Lines()
 
@@ -52,6 +54,14 @@ class Poller:
         else:
             self._epoll.register(fd, select.POLLIN)
 
+    def add_bell(self, bell: Doorbell) -> bool:
+        """Have its chime be ready once after each ring; False where that cannot be had."""
+        if self._epoll is None:
+            return False
+        self._bells[bell.chime] = bell
+        self._epoll.register(bell.chime, select.EPOLLIN | select.EPOLLET)
+        return True
+
     def want_write(self, fd: int, wanted: bool) -> None:
         mask = select.POLLIN | select.POLLOUT if wanted else select.POLLIN
         if self._epoll is None:
@@ -64,6 +74,7 @@ class Poller:
             del self._masks[fd]
         else:
             self._epoll.unregister(fd)
+            self._bells.pop(fd, None)
 
     def poll(self, timeout_ms: float | None, eager: bool = False) -> list[tuple[int, int]]:
         if self.lines.left:
@@ -82,11 +93,18 @@ class Poller:
 
     def has_news(self) -> bool:
         """Whether a `poll` might find something now; from any thread."""
-        return self._epoll is None or self.lines.has_piece() or bool(self._epoll.poll(0, 1))
+        if self._epoll is None or self.lines.has_piece():
+            return True
+        ready = self._epoll.poll(0, 1)
+        if ready and (bell := self._bells.get(ready[0][0])) is not None:
+            bell.repeat()
+        return bool(ready)
 
     def break_off(self) -> None:
         """A `poll` was interrupted: what it had found, the next one finds."""
         self.lines.break_off()
+        for bell in list(self._bells.values()):
+            bell.repeat()
         processors.free()
 
     def fileno(self) -> int:
@@ -94,5 +112,6 @@ class Poller:
 
     def close(self) -> None:
         self.lines.forget_all()
+        self._bells.clear()
         if self._epoll is not None:
             self._epoll.close()

@@ -64,6 +64,7 @@ class Hub:
         self.listener: socket.socket | None = None
         self.connections: dict[int, Connection] = {}
         self.peers: dict[PeerName, Connection] = {}
+        self._chimes: dict[int, Connection] = {}
         self.held: dict[PeerName, list[bytes]] = {}
         self.lost: list[PeerLost] = []
         self._refusing: set[PeerName] = set()
@@ -173,8 +174,12 @@ class Hub:
     def _named(self, connection: Connection) -> None:
         peer = connection.peer
         self.peers[peer] = connection
-        if connection.line is not None and not connection.line.begins:
-            self._leaving[peer] = connection
+        if (line := connection.line) is not None:
+            if not line.begins:
+                self._leaving[peer] = connection
+            if line.bell is not None and self._poller.add_bell(line.bell):
+                self._chimes[line.bell.chime] = connection
+                line.hear()
         for data in self.held.pop(peer, []):
             self.send_on(connection, data)
 
@@ -195,8 +200,10 @@ class Hub:
             return
         self._poller.remove(fd)
         connection.sock.close()
-        if connection.line is not None:
-            self._poller.lines.forget(connection.line)
+        if (line := connection.line) is not None:
+            self._poller.lines.forget(line)
+            if line.bell is not None and self._chimes.pop(line.bell.chime, None) is not None:
+                self._poller.remove(line.bell.chime)
         if connection.peer and self.peers.get(connection.peer) is connection:
             del self.peers[connection.peer]
             self.lost.append(PeerLost(connection.peer, reason, self._listens(connection.peer)))
@@ -215,6 +222,8 @@ class Hub:
             connection.sock.close()
         self.connections.clear()
         self.peers.clear()
+        self._chimes.clear()
+        self._leaving.clear()
         if self.listener is not None:
             self.listener.close()
         os.close(self._wake_r)
@@ -467,7 +476,8 @@ class Hub:
         connection = self.peers.get(peer)
         if connection is None or connection.rest or connection.large is not None:
             return True
-        return self._poller.has_news()
+        line = connection.line  # another thread may have heard its ring, and wait for the lock
+        return (line is not None and line.words[line.into] != 0) or self._poller.has_news()
 
     def break_off(self) -> None:
         """A `wait` was interrupted: what it had found, the next one finds."""
@@ -486,8 +496,9 @@ class Hub:
         """The events of these ready descriptors: `Received`, `PeerLost` and `Unreached`."""
         events: list[Any] = []
         for fd, flags in ready:
-            connection = self.connections.get(fd)
-            if connection is None:
+            if fd in self._chimes:
+                self._receive(self._chimes[fd], lines.IN_MEMORY, events)
+            elif (connection := self.connections.get(fd)) is None:
                 self._other(fd, events)
             elif flags <= READABLE or self._flushed(connection, flags):
                 self._receive(connection, flags, events)
@@ -514,7 +525,7 @@ class Hub:
         if messages is None:
             self.drop(connection, "the process ended")
             return
-        if not messages and flags != lines.IN_MEMORY and (line := connection.line) and line.is_rung:
+        if not messages and (line := connection.line) and line.is_rung:
             self._poller.lines.expect(line)
         peer = connection.peer
         for message in messages:
