@@ -6,14 +6,14 @@ import pytest
 
 from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.messages import Failure
-from cloudburst_runtime.shell.courtesy import TIMES_MAX, Courtesy
+from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.values import encode
 from tests.test_executor_core import CHAIN, SINGLE, Bench
 
 STEP_US = 50.0
 
 
-def share_lost(away_us: float, waits: bool = False) -> tuple[float, int]:
+def share_lost(away_us: float) -> tuple[float, int]:
     """Of 100,000 steps: the share of the time that an executor is away, and how often it is."""
     now, times = 1.0, 0
 
@@ -21,10 +21,10 @@ def share_lost(away_us: float, waits: bool = False) -> tuple[float, int]:
         nonlocal now, times
         now, times = now + away_us, times + 1
 
-    courtesy = Courtesy(lambda peer: waits, lambda: now, give_way)
+    courtesy = Courtesy(lambda: now, give_way)
     for _ in range(100_000):
         now += STEP_US
-        courtesy.step_aside("e2")
+        courtesy.step_aside()
     return times * away_us / now, times
 
 
@@ -32,16 +32,8 @@ def test_who_is_back_soon_steps_aside_each_time() -> None:
     assert share_lost(STEP_US)[1] == 100_000
 
 
-@pytest.mark.parametrize(("refused", "times"), [(0, 1), (5, 6), (1000, TIMES_MAX)])
-def test_it_asks_again_while_the_other_one_waits_for_this_processor(refused: int, times: int) -> None:
-    asked: list[None] = []
-    Courtesy(lambda peer: len(asked) <= refused, lambda: 1.0, lambda: asked.append(None)).step_aside("e2")
-    assert len(asked) == times
-
-
-@pytest.mark.parametrize("waits", [False, True])
-def test_beside_a_process_that_computes_little_time_is_lost(waits: bool) -> None:
-    share, times = share_lost(3000.0, waits)
+def test_beside_a_process_that_computes_little_time_is_lost() -> None:
+    share, times = share_lost(3000.0)
     assert share < 0.02
     assert times > 10, "it finds out when that one is done"
 

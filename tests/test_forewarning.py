@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
-
 import pytest
 from msgspec.structs import replace
 
-from cloudburst_runtime.client.calls import HOPS_MIN
-from cloudburst_runtime.messages import Call, DagNode, Intake, Lease, Place, Placed, Plan, Result, Step
+from cloudburst_runtime.messages import Call, Intake, Lease, Place, Placed, Result, Step
 from cloudburst_runtime.values import encode
 from tests.test_client_core import PLANS, Bench, one
 
@@ -78,25 +75,3 @@ def test_nobody_is_woken_for_a_function_that_goes_where_it_is_loaded() -> None:
     step = Step(0, "e1", 0.0, 5000.0, 5000.1, intake=Intake(load_ms=5000.0))
     bench.tell("e1", Result(2, 0, encode(1), [step]))
     assert bench.core.to_wake("function", "f") is None
-
-
-@pytest.mark.parametrize(
-    ("edges", "executors", "policy", "expected"),
-    [
-        (list(pairwise(range(HOPS_MIN + 1))), ["e1", "e2"], "round-robin", True),
-        (list(pairwise(range(HOPS_MIN + 1))), ["e1", "e2"], "random", True),
-        (list(pairwise(range(HOPS_MIN + 1))), ["e1", "e2"], "locality", False),
-        (list(pairwise(range(HOPS_MIN + 1))), ["e1"], "round-robin", False),
-        (list(pairwise(range(HOPS_MIN))), ["e1", "e2"], "round-robin", False),
-        ([(node, 20) for node in range(20)], ["e1", "e2"], "round-robin", False),
-    ],
-)
-def test_a_long_chain_hops_much_unless_it_stays_where_it_is(
-    edges: list[tuple[int, int]], executors: list[str], policy: str, expected: bool
-) -> None:
-    count = len(edges) + 1
-    bench, plan = Bench(), Plan(9, "p", [DagNode("f")] * count, [1] * count, edges)
-    _, place = one(bench.submit(1, "p"), Place)
-    assert not bench.core.hops_much("dag", "p")
-    bench.tell("node", Placed(place.req, Lease(plan, [executors] * count, policy, 1)))
-    assert bench.core.hops_much("dag", "p") == expected

@@ -107,28 +107,11 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
         assert shell.hub.spin.tries._misses == misses
 
 
-@pytest.mark.parametrize(("hops_much", "brief"), [(True, True), (True, False), (False, True)])
-def test_a_client_never_stops_looking_for_a_long_chain_of_brief_functions(
-    alone, monkeypatch, hops_much, brief
-):
-    with cb.up(executors=1) as client:
-        shell, tries = client._shell, client._shell.hub.spin.tries
-        monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
-        monkeypatch.setattr(shell.core, "hops_much", lambda kind, target: hops_much)
-        monkeypatch.setattr(shell.core, "to_wake", lambda kind, target: "e1")
-        for _ in range(10 * spinning.EXCUSES_MAX):
-            tries.missed()
-            shell.begin("dag", "chain")
-        assert tries.has_missed != (hops_much and brief)
-        tries.missed()
-        assert tries.may_excuse == hops_much, "other calls have their excuses still"
-
-
 def steps_aside_so_far(*given):
     """How often this process has stepped aside since it was first asked, and what it was given."""
     if not hasattr(courtesy, "taken"):
         courtesy.taken = []
-        courtesy.Courtesy.step_aside = lambda self, peer: courtesy.taken.append(1)
+        courtesy.Courtesy.step_aside = lambda self: courtesy.taken.append(1)
     return sum(given) + len(courtesy.taken)
 
 

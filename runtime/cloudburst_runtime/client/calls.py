@@ -42,11 +42,6 @@ LeaseKey: TypeAlias = tuple[str, str, str | None, tuple[str, ...]]
 """(kind, target, continuation, keys referred to): what a lease was asked for, as in `Place`."""
 
 
-HOPS_MIN = 7
-"""A chain with so many hops is a long one (`Held.hops_much`). Of four, a look in vain cost as much as it
-gained."""
-
-
 class Held(msgspec.Struct):
     """A lease in use, with what is looked up in its plan on every call."""
 
@@ -60,8 +55,6 @@ class Held(msgspec.Struct):
     """Nodes by function name; the first, if a continuation has it again."""
     executors: list[PeerName]
     """All that some node may run on."""
-    hops_much: bool
-    """It is a long chain, whose steps go from one executor to another."""
     differences: list[int] = []
     """By how much the loads of these were above the least when ``schedule`` was made, which is used again."""
     schedule: list[PeerName] = []
@@ -95,11 +88,7 @@ class Held(msgspec.Struct):
         executors = list(dict.fromkeys(name for places in lease.placement for name in places))
         simple = len(nodes) == 1
         nearest = lease.placement[0] if simple and lease.policy == "locality" else None
-        topology = Topology.of(lease.plan)
-        is_apart = lease.policy != "locality" and len(executors) > 1
-        is_chain = topology.depth[topology.sink] == len(nodes) - 1
-        hops_much = is_apart and is_chain and len(nodes) > HOPS_MIN
-        return cls(lease, topology, simple, multiexec, names, executors, hops_much, nearest=nearest)
+        return cls(lease, Topology.of(lease.plan), simple, multiexec, names, executors, nearest=nearest)
 
     def put_last(self, executor: PeerName) -> None:
         """Wherever this one is the first choice, let it be the last."""

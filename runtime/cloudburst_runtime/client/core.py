@@ -204,11 +204,6 @@ class ClientCore:
         held = self.leases.usual(kind, target)
         return held is not None and each_is_brief(held.last)
 
-    def hops_much(self, kind: str, target: str) -> bool:
-        """Whether it is a long chain, whose steps go from one executor to another."""
-        held = self.leases.usual(kind, target)
-        return held is not None and held.hops_much
-
     def start(self, now: Millis) -> Effects:
         """A client begins with nothing to do."""
         return []

@@ -192,22 +192,15 @@ class ClientShell:
         """A number for a call that is being made; its executor wakes up while the arguments are encoded.
 
         If its functions took no time the last time, an answer may have been late only as processors slept:
-        that is no reason yet to stop looking, which would keep them asleep. Nor is it ever, for a long chain
-        of such: as long as this processor is taken, the kernel puts its executors on one other, where they
-        stay, and where a hop takes half the time (`shell.courtesy`).
+        that is no reason yet to stop looking, which would keep them asleep.
         """
         number, spin = self.new_number(), self.hub.spin
         if spin is None or (peer := self.core.to_wake(kind, target)) is None:
             return number
         if spin.has_room and not (self.closed_because or self.loop.amid()):
             self.loop.announce(peer)
-        tries, core = spin.tries, self.core
-        if not tries.has_missed:
-            return number
-        if core.hops_much(kind, target) and core.was_brief(kind, target):
-            tries.forget()
-        elif tries.may_excuse and core.was_brief(kind, target):
-            tries.excuse()
+        if spin.tries.may_excuse and self.core.was_brief(kind, target):
+            spin.tries.excuse()
         return number
 
     def settled(self, value: Value) -> Value:

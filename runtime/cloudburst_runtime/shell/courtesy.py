@@ -4,11 +4,6 @@ Where no other processor is free, the kernel wakes the executor of the next step
 It would wait there until this one has put its own task away, which nobody waits for, and which takes a third
 as long as a short step. So this one steps aside. If the next one is elsewhere, that takes a microsecond.
 
-Two that take turns so never sleep, and stay where their caches are. But the kernel shares a processor out by
-what each has had of it, and may give it straight back several times. If this one went to sleep then, it would
-be woken on another processor, and so would both from then on: a hop takes twice as long. So it asks again, as
-long as it knows that the other one waits for this very processor.
-
 Law: who steps aside may be gone for as long as the kernel lets others compute; so what is lost that way is
 rationed, as for looks (`spinning.Patience`).
 """
@@ -18,11 +13,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 
-from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.shell.spinning import BREAK_US_MAX, Patience, clock_us
-
-TIMES_MAX = 32
-"""So often it asks at most, a microsecond each: the other one may have been moved, or stopped."""
 
 
 class Courtesy:
@@ -30,8 +21,6 @@ class Courtesy:
 
     Parameters
     ----------
-    waits_here
-        Whether a peer that was given something still waits for this processor.
     clock
         The time in microseconds.
     give_way
@@ -40,25 +29,20 @@ class Courtesy:
 
     def __init__(
         self,
-        waits_here: Callable[[PeerName], bool],
         clock: Callable[[], float] = clock_us,
         give_way: Callable[[], None] = os.sched_yield,
     ) -> None:
-        self._waits_here = waits_here
         self._clock = clock
         self._give_way = give_way
         self._patience = Patience()
 
-    def step_aside(self, peer: PeerName) -> None:
-        """This peer has just been given something to do."""
+    def step_aside(self) -> None:
+        """Another process has just been given something to do."""
         began = self._clock()
         if not self._patience.may_look(began):
             return
-        for _ in range(TIMES_MAX):
-            self._give_way()
-            now = self._clock()
-            if now - began > BREAK_US_MAX or not self._waits_here(peer):
-                break
+        self._give_way()
+        now = self._clock()
         if now - began > BREAK_US_MAX:
             self._patience.lost(now - began, now)
         else:

@@ -148,7 +148,7 @@ class ExecutorProcess:
         self._rests_at: Millis | None = None
         self._shown = ("", "")
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
-        self._courtesy = Courtesy(self.hub.waits_here)
+        self._courtesy = Courtesy()
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
@@ -227,24 +227,12 @@ class ExecutorProcess:
             self._sentry.begin()
             outcomes = self.sandbox.run(tasks)
             self._sentry.end()
-        if len(tasks) > 1 or not task.prompt_for:
-            self.loop.post(Ran(tasks, outcomes))
-        elif task.plain or not self.core.hands_on(task, outcomes[0]):
+        if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
-            self.loop.post(Ran(tasks, outcomes))
-        else:
-            self._hand_on(task, Ran(tasks, outcomes))
+            if not task.plain and self.core.hands_on(task, outcomes[0]):
+                self._courtesy.step_aside()
+        self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
-
-    def _hand_on(self, task: Task, ran: Ran) -> None:
-        """End a step that another executor goes on with; that may have the next one for this in a moment."""
-        loop = self.loop
-        loop.linger()
-        loop.post(Gave(task, ran.outcomes[0]))
-        if not self.hub.in_memory():  # else there is more to do, as when the kernel let the other go first
-            self._courtesy.step_aside(task.prompt_for)
-        loop.post(ran)
-        loop.pick_up()
 
     def _run_row(self, tasks: list[Task]) -> None:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""

@@ -4,8 +4,7 @@ Law: a connection's bytes arrive in the order in which they were sent, each once
 
 A message through a socket takes system calls at both ends, and each of them microseconds. So a process that
 looks for messages before it sleeps (`spinning`) also looks at memory that it shares with the peer, and
-whoever has a small message for it puts it there. Back and forth that takes 2 µs instead of 17. An executor
-that has handed a step on says the same until it has nothing to do, and looks just once (`Loop.linger`).
+whoever has a small message for it puts it there. Back and forth that takes 2 µs instead of 17.
 
 Who stops looking says so, and then looks once more; who has put something there looks afterwards whether
 somebody still looks, and *rings* if not. So one of the two notices, as in Dekker's algorithm (E. W. Dijkstra,
@@ -44,12 +43,10 @@ POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
 
 SIZE, LOOKS, TAKEN, HEARS, PIECE = 0, 8, 9, 10, 16
 """Where things stand in one way's part, in words of eight bytes: the size of the piece of the stream that is
-there, whether somebody looks for one (and where), how many bytes were taken out of the socket, whether a
+there, whether somebody looks for one, how many bytes were taken out of the socket, whether a
 doorbell is heard, and the piece. What the two ends write lies in different lines of their caches."""
-ON_PROCESSOR = 2
-"""Who looks writes this plus the number of its processor; that is -1 if it does not say."""
-RUNG = 1 << 32
-"""What the other end writes there, who rings ahead of a message."""
+RUNG = 2
+"""Who looks writes 1; this is what the other end writes there, who rings ahead of a message."""
 WORD = 8
 WAY_WORDS = 2048
 PIECE_BYTES_MAX = (WAY_WORDS - PIECE) * WORD
@@ -195,10 +192,6 @@ class Line:
         """Whether the other end has this memory, too: it may have no room for it, or not know of it yet."""
         return not self.begins or self.buffer.is_open
 
-    def is_looked_at_from(self, processor: int) -> bool:
-        """Whether the other end has said that it looks for pieces on this processor."""
-        return processor >= 0 and self.words[self._looks] == ON_PROCESSOR + processor
-
     @property
     def was_taken(self) -> bool:
         """Whether the other end has what was put there last."""
@@ -324,15 +317,15 @@ class Lines:
         self._places = tuple((line.words, line.into) for line in near) * (LOOKS_MAX // max(1, len(near)))
         self.near = near
 
-    def begin(self, processor: int = -1) -> None:
-        """From now on others need not ring; they are told on which processor this runs, if that is known."""
+    def begin(self) -> None:
+        """From now on others need not ring."""
         near = self.near
         with self._lock:  # not by `acquire`: an interrupt after that would leave it locked for good
             if self.open and self.open is not near:  # who has been told stays among them until `end`
                 near += tuple(line for line in self.open if line not in near)
             self.open = near
             for line in near:
-                line.words[line.into + LOOKS] = ON_PROCESSOR + processor
+                line.words[line.into + LOOKS] = 1
             self.open = near  # again, as a finalizer that waits may have called `end` meanwhile
 
     def expect(self, line: Line) -> None:

@@ -7,7 +7,7 @@ thread waits, and user code runs, a background thread reads instead, so that a b
 Two locks: the *role* is held by the one thread that polls; the *lock* guards core and hub and is held only
 while an event is handled, never while waiting. The `background` thread takes the role when the foreground
 has been away for a while, and gives it back as soon as a foreground thread waits, or has glanced in vain
-`REFUSED_MAX` times. What lies in shared memory already may be picked up without the role: that is no poll.
+`REFUSED_MAX` times.
 
 An interrupt (SIGINT) must not cut a core's transition in two: `interrupts` has it wait until that is over.
 
@@ -183,23 +183,6 @@ class Loop:
         """Wake a peer that will have a message in a moment."""
         with self.lock:
             self.hub.announce(peer)
-        self.settle()
-
-    def linger(self) -> None:
-        """This thread will `pick_up` or wait in a moment: who has a message until then need not ring."""
-        self.hub.linger()
-        if self._polling:  # another thread sleeps, and would not hear of what is left in memory
-            self.hub.wake()
-
-    def pick_up(self) -> None:
-        """Handle what was left in memory since `linger`, unless another thread reads; it is one look, without
-        a system call. The sockets are for the next `wait` or `glance`."""
-        ready = self.hub.in_memory()
-        if not ready or self._reader:
-            return
-        with self.lock:  # should a reader have come meanwhile, one of the two finds nothing
-            if not self.closed:
-                self._handle(ready, now_ms())
         self.settle()
 
     def settle(self) -> None:

@@ -10,8 +10,7 @@ No wait looks for longer than `Config.spin_us`, which is about what it costs a p
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
 spin, and one that mostly looks in vain soon looks only now and then, or a little later if the functions that
-it waits for take no time (`Tries.excuse`). For a long chain of such it looks each time, as that keeps the
-chain on one processor (`ClientShell.begin`).
+it waits for take no time (`Tries.excuse`).
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
 try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
@@ -157,22 +156,13 @@ class Tries:
             self._misses -= 1
 
     @property
-    def has_missed(self) -> bool:
-        """Whether looks were in vain of late."""
-        return self._misses > 0
-
-    @property
     def may_excuse(self) -> bool:
         """Whether there are looks in vain to `excuse`, and not too many were."""
-        return self.has_missed and self._excuses > 0
+        return self._misses > 0 and self._excuses > 0
 
     def excuse(self) -> None:
-        """The same as `forget`, of which there are only so many."""
-        self._excuses -= 1
-        self.forget()
-
-    def forget(self) -> None:
         """Those so far say nothing of the next."""
+        self._excuses -= 1
         self._misses = self._skips = 0
         self._rests_until = 0.0
 

@@ -232,14 +232,9 @@ class ExecutorTrace(_Traced):
 
     def __init__(self, process: ExecutorProcess) -> None:
         super().__init__(process.core, process.hub)
-        self._run, self._find = process.sandbox.run, process.hub.in_memory
-        process.hub.in_memory = self._found  # type: ignore[method-assign]
+        self._run = process.sandbox.run
         process.sandbox.run = self._ran  # type: ignore[method-assign]
         process.loop.core = self
-
-    def _found(self) -> list[tuple[int, int]]:
-        self.woken = clock()
-        return self._find()
 
     def _ran(self, tasks: list[Task]) -> list[Outcome]:
         running = clock()

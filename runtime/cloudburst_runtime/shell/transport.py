@@ -5,7 +5,7 @@ can do without its value and is not to be overtaken. A peer is a name, and the n
 runtime's directory, which only the user can enter; besides, the kernel is asked for the uid of who connects.
 
 A `Hub` is one process's end of all its connections. It is not thread-safe: the loop's lock guards it,
-but for `wait`, `catch` and what only looks at shared memory (`linger`, `waits_here`, `in_memory`).
+but for `wait` and `catch`.
 Sending never blocks: what the kernel does not take stays in the connection's buffer until it does. What is
 sent to a peer that cannot be connected to (a client listens nowhere) waits for that peer to connect.
 """
@@ -26,7 +26,7 @@ import msgspec
 from cloudburst_runtime.effects import PeerLost, Received, Unreached
 from cloudburst_runtime.ids import NODE, PeerName, is_client
 from cloudburst_runtime.messages import Hello, Update
-from cloudburst_runtime.shell import descriptors, lines, processors
+from cloudburst_runtime.shell import descriptors, lines
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
@@ -442,25 +442,6 @@ class Hub:
     def catch(self) -> list[tuple[int, int]]:
         """What an eager `wait` would find within some microseconds; nothing: then wait."""
         return self._poller.catch()
-
-    def linger(self) -> None:
-        """Until the next `wait`, others may leave their messages in memory, where `in_memory` finds them."""
-        own = self._poller.lines
-        if own.open is not own.near:
-            own.begin(processors.here())
-
-    def waits_here(self, peer: PeerName) -> bool:
-        """Whether a peer has yet to take what was left for it, and began to `linger` on this very processor:
-        mostly it waits for that, then. One that spins for work never says where."""
-        connection = self.peers.get(peer)
-        line = None if connection is None else connection.line
-        return line is not None and not line.was_taken and line.is_looked_at_from(processors.here())
-
-    def in_memory(self) -> list[tuple[int, int]]:
-        """What lies in memory now, as of `wait`; it takes no system call."""
-        ready: list[tuple[int, int]] = []
-        self._poller.lines.add_found(ready)
-        return ready
 
     @property
     def looks(self) -> bool:
