@@ -8,7 +8,7 @@ import pytest
 
 from cloudburst_runtime.client.calls import CancelCall, OwnedCall, SendNow, Submit, SubmitAll
 from cloudburst_runtime.client.core import ClientCore
-from cloudburst_runtime.client.relief import LOOK_MS
+from cloudburst_runtime.client.relief import LOOK_MS, RECLAIM_MS, RECLAIM_TIMER
 from cloudburst_runtime.client.relief import TIMER as RELIEF_TIMER
 from cloudburst_runtime.client.silence import PATIENCE_MS, TIMER
 from cloudburst_runtime.config import Config
@@ -28,6 +28,7 @@ from cloudburst_runtime.messages import (
     Place,
     Placed,
     Plan,
+    Reclaim,
     Result,
     Revoke,
     Step,
@@ -66,6 +67,13 @@ class Client:
                 plan = next(plan for plan in PLANS.values() if target in (plan.target, str(plan.number)))
                 lease = Lease(plan, [self.executors] * len(plan.nodes), "locality", self.serial)
                 return effects + self.tell(Received("node", Placed(effect.message.req, lease)), now)
+        return effects
+
+    def look(self, now: float) -> list[Any]:
+        """Look for silent executors, and wait in vain for what is reclaimed."""
+        effects = self.tell(Timer(RELIEF_TIMER), now)
+        if SetTimer(RECLAIM_TIMER, now + RECLAIM_MS) in effects:
+            effects += self.tell(Timer(RECLAIM_TIMER), now + RECLAIM_MS)
         return effects
 
     def made(self, target: str = "f") -> OwnedCall:
@@ -243,7 +251,7 @@ class Waits:
 
     def look(self) -> list[Any]:
         self.now += LOOK_MS
-        return self.client.tell(Timer(RELIEF_TIMER), self.now)
+        return self.client.look(self.now)
 
     def at(self, peer: str) -> list[int]:
         """The calls that an executor has."""
@@ -393,7 +401,7 @@ def test_nobody_is_to_take_over_what_is_made_elsewhere(client: Client) -> None:
     client.silent.add("e1")
     waits.look()
     waits.end(2, 4, 6)
-    assert Send("e2", Cancel("c1", 3, 0, 1)) in waits.look()
+    assert Send("e2", Reclaim([Cancel("c1", 3, 0, 1)])) in waits.look()
 
 
 def test_whose_calls_go_elsewhere_may_go_on_with_its_own(client: Client) -> None:

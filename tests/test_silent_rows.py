@@ -4,7 +4,7 @@ import pytest
 
 from cloudburst_runtime.client import relief
 from cloudburst_runtime.client.calls import SubmitAll
-from cloudburst_runtime.effects import Received, Timer
+from cloudburst_runtime.effects import Received
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.messages import Result, Revoke, Step
 from cloudburst_runtime.values import encode
@@ -48,7 +48,7 @@ class Scene:
         self.client.silent.add("e1")
         for look in range(1, 10):
             self.end_elsewhere(elsewhere_ms)
-            self.client.tell(Timer(relief.TIMER), look * relief.LOOK_MS)
+            self.client.look(look * relief.LOOK_MS)
         return self.at("e1")
 
 

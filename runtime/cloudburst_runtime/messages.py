@@ -1410,6 +1410,19 @@ class Cancel(Wire, tag=63):
     nodes: int = 0
 
 
+class Reclaim(Wire, tag=173):
+    """Client → executor: drop those of these attempts that have not begun, and do not take them over."""
+
+    attempts: list[Cancel]
+
+
+class Reclaimed(Wire, tag=174):
+    """Executor → client: these of them were here, or have just been handed over, and will not begin."""
+
+    executor: PeerName
+    attempts: list[Cancel]
+
+
 class Moved(Wire, tag=64):
     """Executor → client: a waiting task went to another executor, by its handover number ``hops``.
 
@@ -1937,6 +1950,8 @@ Message: TypeAlias = (
     | Moved
     | Crowded
     | InRow
+    | Reclaim
+    | Reclaimed
     | Probe
     | Unknown
     | Gone

@@ -75,6 +75,7 @@ from cloudburst_runtime.messages import (
     Moved,
     Placed,
     Produced,
+    Reclaimed,
     Register,
     Result,
     Results,
@@ -157,6 +158,7 @@ class ClientCore:
             Results: lambda message, now: self._on_results(message.results, now),
             Returns: self._on_returns,
             InRow: self.relief.on_row,
+            Reclaimed: self.relief.on_reclaimed,
             Placed: self._on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
@@ -614,6 +616,8 @@ class ClientCore:
             return self._let_in(now)
         if event.key == relief.TIMER:
             return self.relief.look(now)
+        if event.key == relief.RECLAIM_TIMER:
+            return self.relief.relieve(now)
         if event.key == silence.TIMER:
             effects = self.dispatcher.silence.on_timer(self.recovery.is_needed, now)
             return [*effects, self.relief.arm(now)] if effects else effects

@@ -4,9 +4,13 @@ Law: only what has not begun goes elsewhere, and only if it may be made again.
 
 An executor that is busy lets others have what waits there. While C code keeps its interpreter, it cannot. So
 now and then those that have several calls are *roused*, which they need only read; who has not even done that
-a moment later is silent (`silence`). It is to drop what went elsewhere, once it reads that. If nothing can
-go elsewhere, the scheduler is told what runs and waits there, as the executor itself would do: so nobody
-else's calls go there either, and if need be there is soon another executor.
+a moment later is silent (`silence`). If nothing can go elsewhere, the scheduler is told what runs and waits
+there, as the executor itself would do: so nobody else's calls go there either, and if need be there is soon
+another executor.
+
+One that seems silent may wake this very moment, or be only busy. So its calls are *reclaimed* first. If it
+reads that, it says which of them it gives back. If that is still unread a while later, all that it had said
+before has come, and it will read before it begins anything: then they are taken.
 
 What has begun follows from the order of the calls, and from what the executor has said of its row. How long
 other calls took says nothing: each executor goes by its own runs, also those for other clients.
@@ -15,21 +19,26 @@ other calls took says nothing: each executor goes by its own runs, also those fo
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import Any
 
 from cloudburst_runtime.client.calls import LeaseKey, OwnedCall, plan_key
-from cloudburst_runtime.client.dispatch import Dispatcher, cancels
+from cloudburst_runtime.client.dispatch import Dispatcher
 from cloudburst_runtime.client.leases import Leases
 from cloudburst_runtime.client.recovery import may_be_spared, may_have_begun
 from cloudburst_runtime.effects import Rouse, Send, SetTimer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import STOLEN_MAX, InRow, Load, Unread
+from cloudburst_runtime.messages import Cancel, InRow, Load, Reclaim, Reclaimed, Unread
 
 Effects = list[Any]
 
 TIMER = "relief"
 LOOK_MS = 200.0
 """How long an executor may take to read, and its client's first call there to be done, before others help."""
+
+RECLAIM_TIMER = "reclaim"
+RECLAIM_MS = 100.0
+"""An executor that has read nothing for so long reads before it begins another task (`shell.executor`)."""
 
 MANY = 1_000
 """So many calls are looked at in a millisecond or so."""
@@ -57,6 +66,8 @@ class Relief:
         place: Callable[[OwnedCall, Millis], Effects],
     ) -> None:
         self._rows: dict[PeerName, InRow] = {}
+        self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
+        """By executor, number and attempt: from when on a call is taken without an answer."""
         self._calls = calls
         self._leases = leases
         self._load = dispatcher.load
@@ -77,6 +88,12 @@ class Relief:
             self._rows[message.executor] = message
         return []
 
+    def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
+        """An executor reads after all: what it gives back is made again, and the rest stays."""
+        self._reclaimed.pop(message.executor, None)
+        calls = [(self._calls.get(each.number), each.attempt) for each in message.attempts]
+        return self._make_again([call for call, attempt in calls if call and call.attempt == attempt], now)
+
     def look(self, now: Millis) -> Effects:
         """Relieve those that were found to be silent, and find out about others."""
         effects = self.relieve(now)
@@ -91,6 +108,8 @@ class Relief:
     def relieve(self, now: Millis) -> Effects:
         """Have calls of silent executors made elsewhere, if somebody has time."""
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
+        doubted = self._silence.doubted
+        self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
         return [effect for peer in silent for effect in self._relieve(peer, now)]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
@@ -115,17 +134,33 @@ class Relief:
         if not moving:
             unknown = dict.fromkeys(key for key in map(_key, waiting) if key not in self._leases.held)
             return self._ask(unknown, now) if unknown else [Send(NODE, Unread(peer, _load(had, waiting)))]
-        moving = moving[: (len(moving) + 1) // 2]
-        effects = [cancel for call in moving[:STOLEN_MAX] for cancel in self._forestall(call)]
-        for call in moving:
-            call.spared += 1
-            effects += self._begin_again(call, now, False)
-        return effects
+        moving, asked = moving[: (len(moving) + 1) // 2], self._reclaimed.get(peer, {})
+        due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= now]
+        if due:
+            return self._forestall(peer, due[:MANY]) + self._make_again(due, now)
+        return self._reclaim(peer, [call for call in moving if (call.number, call.attempt) not in asked], now)
 
-    def _forestall(self, call: OwnedCall) -> Effects:
-        """An executor may have fallen silent just as it was handing a task over: nobody is to take that."""
-        assert call.header is not None
-        return cancels(call.header, [name for name in self._load if name not in call.header.schedule])
+    def _reclaim(self, peer: PeerName, calls: list[OwnedCall], now: Millis) -> Effects:
+        """In pieces: who wakes is to know of the next calls before it has read of all."""
+        due = now + RECLAIM_MS
+        self._reclaimed.setdefault(peer, {}).update({(call.number, call.attempt): due for call in calls})
+        sends = [Send(peer, _reclaim_of(calls[start : start + MANY])) for start in range(0, len(calls), MANY)]
+        # Who is handed one step of several cannot tell whether others have run.
+        whole = [call for call in calls[:MANY] if call.header and len(call.header.schedule) == 1]
+        return [*sends, *self._forestall(peer, whole), SetTimer(RECLAIM_TIMER, due)] if sends else []
+
+    def _forestall(self, peer: PeerName, calls: list[OwnedCall]) -> Effects:
+        """An executor that wakes may hand tasks over before it reads its client: nobody is to take those."""
+        if not calls:
+            return []
+        keys, message = dict.fromkeys(map(_key, calls)), _reclaim_of(calls)
+        leased = [name for key in keys for name in self._leases.held[key].executors]
+        return [Send(name, message) for name in dict.fromkeys([*self._load, *leased]) if name != peer]
+
+    def _make_again(self, calls: list[OwnedCall], now: Millis) -> Effects:
+        for call in calls:
+            call.spared += 1
+        return [effect for call in calls for effect in self._begin_again(call, now, False)]
 
     def _row_at(self, peer: PeerName) -> dict[int, None]:
         """The calls of an executor's row, by number: it may have run them and not told of that yet."""
@@ -147,6 +182,11 @@ class Relief:
         new = [key for key in keys if key not in self._leases.placing]
         nobody = [OwnedCall(0, kind, target, {}) for kind, target, _, _ in new]
         return [effect for call in nobody for effect in self._place(call, now)]
+
+
+def _reclaim_of(calls: list[OwnedCall]) -> Reclaim:
+    headers = [call.header for call in calls if call.header is not None]
+    return Reclaim([Cancel(each.client, each.number, each.attempt, len(each.schedule)) for each in headers])
 
 
 def _is_one_run(call: OwnedCall) -> bool:

@@ -22,7 +22,7 @@ from typing import Any
 
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import Cancel, Probe, Unwanted
+from cloudburst_runtime.messages import Cancel, Probe, Reclaim, Unwanted
 
 SILENT_LOAD = 1_000_000
 """How many tasks a silent executor seems to have."""
@@ -31,7 +31,7 @@ TIMER = "silence"
 PATIENCE_MS = 2_000.0
 """How long an executor may go on with what was cancelled, before it is ended."""
 
-READ_AT_ONCE = (Cancel, Probe)
+READ_AT_ONCE = (Cancel, Probe, Reclaim)
 """Whoever is sent these is doubted, and so is who is roused."""
 
 

@@ -19,7 +19,7 @@ finished task has its outcome sent again. A task in the queue can be handed over
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from itertools import takewhile
 from operator import attrgetter
 from typing import Any
@@ -59,6 +59,7 @@ from cloudburst_runtime.executor.outgoing import (
 )
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.reception import Reception
+from cloudburst_runtime.executor.reclaiming import unbegun
 from cloudburst_runtime.executor.releases import Releases
 from cloudburst_runtime.executor.runner import Runner
 from cloudburst_runtime.executor.stealing import Stealing
@@ -98,6 +99,8 @@ from cloudburst_runtime.messages import (
     Probe,
     Recall,
     Recalled,
+    Reclaim,
+    Reclaimed,
     Release,
     Retire,
     Shed,
@@ -149,6 +152,8 @@ class ExecutorCore:
         self.clock = clock
         self.tasks: dict[TaskId, Task] = {}
         self.past = Past(config.outputs_kept_max)
+        self.upcoming: Callable[[], Container[list[Task]]] = list
+        """Set by the shell: what it was told to `Execute` and has not begun, for it reads first."""
         self._own: deque[Message] = deque()
         """Messages to itself that `_deliver` has yet to take."""
         self._delivers = False
@@ -204,6 +209,7 @@ class ExecutorCore:
             Handover: self.reception.on_handover,
             Handovers: self.reception.on_handovers,
             Cancel: self._on_cancel,
+            Reclaim: self._on_reclaim,
             Probe: self.reception.on_probe,
             AskLeg: self.endings.on_ask_leg,
             Mail: self.operations.on_mail,
@@ -373,6 +379,15 @@ class ExecutorCore:
         else:
             dropped = self._drop([task for task in tasks.values() if task.id[:3] == attempt], now)
         return dropped + self.operations.snapshots.release(attempt)
+
+    def _on_reclaim(self, message: Reclaim, now: Millis) -> Effects:
+        given, effects = [], []
+        for each in message.attempts:
+            if (tasks := unbegun(each, self.tasks, self.past, self.upcoming())) is not None:
+                effects += self._drop(tasks, now)
+                self.past.reclaimed[each.client, each.number, each.attempt] = True
+                given += [each] if tasks else []
+        return [*effects, Send(message.attempts[0].client, Reclaimed(self.name, given))]
 
     def _on_under_way(self, message: UnderWay, now: Millis) -> Effects:
         keeping = self.operations.snapshots.keeping

@@ -45,6 +45,9 @@ DROPPED = Finished(None)
 MOVES_MAX = 1 << 18
 """So many moves are kept at most, should clients not answer."""
 
+RECLAIMED_MIN = 1 << 14
+"""So many attempts are remembered that clients have reclaimed."""
+
 
 class Past:
     """The memory of one executor.
@@ -72,6 +75,8 @@ class Past:
         self._asks_at = 2 * entries_min
         self.legs: BoundedDict[TaskId, Trail] = BoundedDict(entries_min)
         """What tasks have sent their clients of the steps up to them."""
+        self.reclaimed: BoundedDict[Attempt, bool] = BoundedDict(RECLAIMED_MIN)
+        """These are not to be taken over. Their client may send them again, if it was not told."""
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._ended: BoundedDict[PeerName, int] = BoundedDict(entries_min)

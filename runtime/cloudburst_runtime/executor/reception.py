@@ -26,12 +26,14 @@ from cloudburst_runtime.messages import (
     Args,
     Call,
     Calls,
+    Cancel,
     Gone,
     Handover,
     Handovers,
     Header,
     Moved,
     Probe,
+    Reclaimed,
     Trigger,
     Triggers,
     Unknown,
@@ -270,6 +272,8 @@ class Reception:
             answer = self._answer(task_id, message.header, 0, now)
             if answer is not None:
                 return answer
+            if task_id[:3] in self._past.reclaimed:
+                return [Send(task_id.client, Reclaimed(self._name, [Cancel(*task_id[:3])]))]
             task = self._new_task(task_id, message.header)
         elif task.started:
             return []

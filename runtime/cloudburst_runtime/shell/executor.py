@@ -141,6 +141,7 @@ class ExecutorProcess:
         )
         inplace.library = self.sandbox.library_in_place
         self.todo: deque[list[Task]] = deque()
+        self.core.upcoming = self.todo.copy
         self._row = Row(())
         self._replies: dict[int, Any] = {}
         self._numbers = itertools.count(1)

@@ -300,6 +300,7 @@ class ExecutorProcess(Process):
         self.core = world.mutant.executor(
             world.config, name, self.clock, at_rest, lambda: world.peers_of(name)
         )
+        self.core.upcoming = self._upcoming
         self.code: UserCode | None = None
         self._row = Row(())
         self._rest: Iterator[Task] = iter(())
@@ -321,6 +322,13 @@ class ExecutorProcess(Process):
         super().take(event)
         if self.code is not None:
             self.code.look()
+
+    def _upcoming(self) -> list[list[Task]]:
+        if self.code is None or self.code.has_begun:
+            return []
+        if self._walk is None:
+            return [self.code.tasks]
+        return [] if self._walk.values else [[self._walk.whole]]
 
     def _measured(self, share: float) -> Measured:
         """Often there is memory for few more."""

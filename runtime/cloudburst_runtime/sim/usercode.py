@@ -43,6 +43,11 @@ class UserCode:
         self._listening = False
         self._over = False
 
+    @property
+    def has_begun(self) -> bool:
+        """Whether the program was started."""
+        return self._steps is not None
+
     def begin(self) -> None:
         """Start the program."""
         if all(task.cancelled for task in self.tasks):

@@ -1,0 +1,166 @@
+"""What is taken from behind C code runs once, whenever its executor reads again."""
+
+import pytest
+
+from cloudburst_runtime.client.calls import SendNow, SubmitAll
+from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
+from cloudburst_runtime.messages import Cancel, FunctionSpec, Pin, Reclaim, Reclaimed, Revoke, Shed
+from tests.test_silence import PLANS, Client
+from tests.test_together import Executor
+
+PLAN = PLANS["again"]
+
+
+class Scene:
+    """Cores and their mail. ``e1`` runs the first of some calls and was roused; ``e2`` has just come."""
+
+    def __init__(self, count):
+        self.client, self.now, self.timers = Client(), 0.0, {}
+        self.executors = {name: Executor(name, row_max=1) for name in ("e1", "e2")}
+        self.mail = {"c1": [], "e1": [], "e2": [], "node": []}
+        self.numbers, self.begun = list(range(1, count + 1)), []
+        for executor in self.executors.values():
+            executor.tell(Pin([FunctionSpec("again", 1, b"")], [PLAN]), "node")
+            executor.core.upcoming = lambda core=executor.core: self.upcoming(core)
+        self.client.executors = ["e1"]
+        self.tell(SubmitAll([self.client.made("again") for _ in self.numbers]))
+        self.tell(SendNow())
+        self.read("e1")
+        self.begin("e1")
+        self.wait_for_mail("e1")
+        self.client.executors, self.client.serial = ["e1", "e2"], 2
+        self.tell(Received("node", Revoke(1, [PLAN.number], 1)))
+
+    def upcoming(self, core):
+        return [[task] for task in core.running if task.id not in self.begun]
+
+    def tell(self, event):
+        self.client.silent = {name for name in self.executors if self.mail[name]}
+        self.carry("c1", self.client.tell(event, self.now))
+
+    def carry(self, sender, effects):
+        for effect in effects:
+            if isinstance(effect, Send | Rouse):
+                self.mail[effect.peer].append(Received(sender, getattr(effect, "message", None)))
+            elif isinstance(effect, SetTimer) and sender == "c1":
+                self.timers[effect.key] = effect.due
+
+    def wait_for_mail(self, name):
+        """Let the client's time pass until it sends something there."""
+        count = len(self.mail[name])
+        while len(self.mail[name]) == count:
+            key = min(self.timers, key=self.timers.get)
+            self.now = self.timers.pop(key)
+            self.tell(Timer(key))
+
+    def take_mail(self, name, start=0):
+        mail, self.mail[name] = self.mail[name][start:], self.mail[name][:start]
+        return mail
+
+    def read(self, name):
+        for event in self.take_mail(name):
+            if name == "c1":
+                self.tell(event)
+            elif event.message is not None:
+                self.carry(name, self.executors[name].take(event))
+
+    def begin(self, name):
+        self.begun += [task.id for [task] in self.upcoming(self.executors[name].core) if not task.cancelled]
+
+    def run(self, name, most):
+        for _ in range(most):
+            if self.executors[name].core.running:
+                self.begin(name)
+                self.carry(name, self.executors[name].ran())
+
+    def settle(self):
+        while any(self.mail[name] for name in ("c1", *self.executors)):
+            for name in self.executors:
+                self.read(name)
+                self.run(name, 2 * len(self.numbers))
+            self.read("c1")
+
+    def assert_each_runs_once(self):
+        self.settle()
+        assert sorted(task.number for task in self.begun) == self.numbers
+        assert not self.client.core.calls
+
+
+@pytest.mark.parametrize("done", [1, 2, 9])
+def test_an_executor_wakes_while_its_client_decides(done):
+    scene = Scene(9)
+    scene.wait_for_mail("e1")
+    scene.run("e1", done)
+    scene.begin("e1")
+    scene.assert_each_runs_once()
+
+
+def test_an_executor_is_only_busy_and_a_lease_comes_just_after_it_was_roused():
+    scene = Scene(9)
+    scene.run("e1", 3)
+    scene.numbers.append(10)
+    scene.tell(SubmitAll([scene.client.made("again")]))
+    scene.read("e2")
+    scene.run("e2", 1)
+    scene.tell(scene.mail["c1"].pop())
+    scene.carry("c1", scene.client.core.relief.relieve(scene.now))
+    scene.assert_each_runs_once()
+
+
+@pytest.mark.parametrize("shed", [0, 1, 70])
+@pytest.mark.parametrize("is_overtaken", [False, True])
+def test_an_executor_wakes_as_the_new_attempts_leave_and_first_obeys_the_scheduler(shed, is_overtaken):
+    scene = Scene(200)
+    while not scene.client.core.calls[2].attempt:
+        early = {name: len(scene.mail[name]) for name in scene.executors}
+        scene.wait_for_mail("e1")
+    late = {name: scene.take_mail(name, early[name]) for name in early if is_overtaken}
+    scene.run("e1", 1)  # to its core, the second call runs now
+    scene.mail["e1"].insert(0, Received("node", Shed(["e2"] * shed)))
+    scene.settle()
+    scene.mail.update(late)
+    scene.assert_each_runs_once()
+
+
+def test_what_is_handed_over_while_it_is_reclaimed_goes_back_to_its_client():
+    scene = Scene(9)
+    scene.wait_for_mail("e1")
+    scene.mail["e1"].insert(0, Received("node", Shed(["e2"] * 2)))
+    scene.assert_each_runs_once()
+
+
+def test_a_dag_is_given_back_only_if_no_step_has_begun():
+    executor, attempt = Executor(), Cancel("c1", 1, 0, 4)
+    executor.join(sink="e1")
+    executor.ran()
+    executor.core.upcoming = lambda: [executor.core.running]
+    assert executor.tell(Reclaim([attempt])) == [Send("c1", Reclaimed("e1", []))]
+    executor = Executor()
+    executor.calls(7)
+    executor.join(sink="e1")
+    assert executor.tell(Reclaim([attempt])) == [Send("c1", Reclaimed("e1", [attempt]))]
+    assert executor.queue() == []
+
+
+def test_calls_are_not_lost_with_the_word_that_they_were_given_back():
+    scene = Scene(9)
+    scene.wait_for_mail("e1")
+    scene.read("e1")
+    scene.take_mail("c1")
+    scene.run("e1", 9)
+    scene.settle()
+    while scene.client.core.calls and scene.now < 10_000.0:
+        scene.wait_for_mail("e1")
+        scene.settle()
+    scene.assert_each_runs_once()
+
+
+def test_a_call_is_not_taken_over_where_it_had_been_before_either():
+    scene = Scene(3)
+    scene.executors["e2"].calls(7, client="c2")
+    scene.carry("e1", scene.executors["e1"].tell(Shed(["e2"]), "node"))
+    scene.read("e2")
+    scene.executors["e1"].tell(Reclaim([Cancel("c1", 2, 0, 1)]))
+    scene.carry("e2", scene.executors["e2"].tell(Shed(["e1"]), "node"))
+    scene.read("e1")
+    assert scene.executors["e1"].queue() == [3]
