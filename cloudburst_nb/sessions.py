@@ -69,7 +69,7 @@ class Session:
         if self._seen.block is not None:
             with self._client._shell.loop.lock:
                 if not self._inside:
-                    self._seen.block.begin()
+                    self._client._shell.core.begin_block(self._seen.block)
                 self._inside += 1
         around = current(self._client)
         seen = self._seen if around is None else self._seen.within(around)

@@ -3,12 +3,14 @@
 import pytest
 
 from cloudburst_runtime.anna import sessions
+from cloudburst_runtime.client.blocks import DUE_MAX
 from cloudburst_runtime.client.pasts import SEEN_SENT_MAX
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import Args, Call, Due, Gone, Result, Session
+from cloudburst_runtime.messages import Args, Call, Due, Entry, Gone, Result, Session
 from cloudburst_runtime.values import encode
+from tests.blocks_world import part
 from tests.test_client_core import Bench, messages, one
 from tests.test_sessions import causal
 
@@ -137,3 +139,16 @@ def test_what_an_atomic_call_is_to_read_at_least_is_as_of_when_it_is_sent():
     notebook.call(2, 1)
     _, call = one(notebook.result(1, session=Session("atomic", due=due), floor={"node": 9}), Call)
     assert (call.header.session.due, call.header.floor) == (due, {"node": 9})
+
+
+def test_a_call_that_waits_is_told_all_that_is_due_though_its_session_was_entered_again():
+    notebook = Notebook(ClientSession("atomic"))
+    block, keys = notebook.session.block, [f"k{number}" for number in range(DUE_MAX + 9)]
+    notebook.session.read(keys[-1], Entry(0, part(7, *keys)))
+    notebook.call(1, level="lww", session=None)
+    notebook.call(2, 1)
+    notebook.core.begin_block(block)
+    assert set(one(notebook.result(1), Call)[1].header.session.due) == set(keys)
+    notebook.result(2)
+    notebook.core.begin_block(block)
+    assert len(block.due) == DUE_MAX

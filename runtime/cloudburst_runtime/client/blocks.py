@@ -14,7 +14,7 @@ the block: no block reads backwards.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 
 from cloudburst_runtime.anna.transactions import dues, order_of, owe, published
@@ -23,7 +23,8 @@ from cloudburst_runtime.lattices.causal import Order
 from cloudburst_runtime.messages import Due, Entry
 
 DUE_MAX = 1024
-"""Keys of which a session remembers what they were due in the blocks before: the latest."""
+"""Keys of which a session remembers what they were due in the blocks before: the latest. And, until its
+calls have ended, all that may not be in the store yet."""
 
 DOUBTED_MAX = 256
 """Keys that are looked up at once."""
@@ -66,12 +67,15 @@ class Block:
         self._whole: dict[Order, None] = {}
         """Transactions of which all is due, and nothing was read as it was before."""
 
-    def begin(self) -> None:
+    def begin(self, has_calls: Callable[[], bool] = lambda: False) -> None:
         """The session is entered: what was read before is not repeated."""
         for key, due in self._after.items():
             self._owe(key, due)
-        self.due = dict(list(self.due.items())[-DUE_MAX:])
-        self._unsure = {key: None for key in self._unsure if key in self.due}
+        old = list(self.due)[:-DUE_MAX]
+        if any(key in self._unsure for key in old) and has_calls():  # each attempt is told of these
+            old = [key for key in old if key not in self._unsure]
+        for key in old:
+            self.excuse(key)
         self.kept, self._first, self._own, self._after, self._whole = {}, {}, {}, {}, {}
 
     # ------------------------------------------------------------ what may be read

@@ -24,6 +24,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.client import deadlines, relief, sequels, silence, windows
+from cloudburst_runtime.client.blocks import Block
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
@@ -186,6 +187,11 @@ class ClientCore:
     def held(self, keys: list[str]) -> list[AnyLattice | None] | None:
         """What is read of keys without a session, if it is known here (`Requests.held`)."""
         return self.requests.held(keys, self.floor)
+
+    def begin_block(self, block: Block) -> None:
+        """An atomic session is entered; calls that were made in it may have yet to be sent, or sent again."""
+        sessions = (call.session for call in self.calls.values() if call.session is not None)
+        block.begin(lambda: any(block in session.all_blocks() for session in sessions))
 
     def to_wake(self, kind: str, target: str) -> PeerName | None:
         """Who is worth waking for a call that is being made, if anybody; it changes nothing.

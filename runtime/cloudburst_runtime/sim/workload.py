@@ -161,7 +161,7 @@ class Session:
         if self.session is not None and self.session.block is not None:
             self._blocks += 1
             self.block = f"{self.label}#{self._blocks}"
-            self.session.block.begin()
+            self.client.core.begin_block(self.session.block)
 
     def unique(self) -> str:
         """A value that nobody else writes."""
