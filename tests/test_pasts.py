@@ -4,7 +4,7 @@ import pytest
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.blocks import DUE_MAX
-from cloudburst_runtime.client.pasts import SEEN_SENT_MAX
+from cloudburst_runtime.client.pasts import CARRIED_MAX, NO_PAST, SEEN_SENT_MAX
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.levels import CAUSAL
@@ -152,3 +152,26 @@ def test_a_call_that_waits_is_told_all_that_is_due_though_its_session_was_entere
     notebook.result(2)
     notebook.core.begin_block(block)
     assert len(block.due) == DUE_MAX
+
+
+@pytest.mark.parametrize("level", ["lww", "sk"])
+def test_what_an_argument_wrote_goes_through_calls_outside_the_session_and_is_not_told_them(notebook, level):
+    outside = {"level": level, "session": None if level == "lww" else ClientSession(level)}
+    notebook.call(1)
+    notebook.call(2)
+    notebook.call(3, 1, 2, **outside)
+    notebook.call(4, 3, **outside)
+    notebook.call(5, 4)
+    notebook.put(2)
+    notebook.ended(1, k={"e1": 1})
+    sent = notebook.ended(2, k={"e2": 1})
+    assert level == "lww" or replaced(sent) == {}
+    notebook.ended(3, k={"e3": 1})
+    assert replaced(notebook.ended(4)) == {"c1": 1, "e1": 1, "e2": 1}
+
+
+def test_a_call_carries_that_for_the_latest_sessions():
+    past, others = NO_PAST, [ClientSession("sk") for _ in range(CARRIED_MAX + 1)]
+    for other in others:
+        past = past.carrying(other, {"k": (0, Context({"e1": 1}))})
+    assert list(past.carried) == others[1:]

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 import msgspec
 
+from cloudburst_runtime.anna.sessions import SeenByKey
 from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.pasts import NO_PAST, Past
 from cloudburst_runtime.client.session import ClientSession
@@ -271,16 +272,22 @@ def plan_key(plan: Plan) -> LeaseKey:
 def pass_on_past(ended: OwnedCall, result: Result, waiting: list[OwnedCall]) -> None:
     """What a call was given, saw and wrote comes before those of its session that wait for it.
 
-    Not before others, which would not know of it either had it ended before they were made.
+    Not before others, which would not know of it either had it ended before they were made: they carry it on.
     """
-    assert ended.session is not None
-    given = (ended.past if result.session is None else ended.past.after(result.session.seen)).given
-    later: dict[Past, Past] = {}
+    for session, given in ended.past.carried.items():
+        _pass_on(session, given, waiting)
+    if ended.session is not None:
+        past = ended.past if result.session is None else ended.past.after(result.session.seen)
+        _pass_on(ended.session, past.given, waiting)
+
+
+def _pass_on(session: ClientSession, given: SeenByKey, waiting: list[OwnedCall]) -> None:
+    later: dict[tuple[Past, bool], Past] = {}
     for call in waiting if given else ():
-        if call.session is not None and call.session.hears_of(ended.session):
-            if call.past not in later:
-                later[call.past] = call.past.after(given)
-            call.past = later[call.past]
+        past, hears = call.past, call.session is not None and call.session.hears_of(session)
+        if (past, hears) not in later:
+            later[past, hears] = past.after(given) if hears else past.carrying(session, given)
+        call.past = later[past, hears]
 
 
 def is_plain(call: OwnedCall) -> bool:

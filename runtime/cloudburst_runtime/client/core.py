@@ -409,8 +409,6 @@ class ClientCore:
         effects: Effects = [Resolve(call.number, message)]
         if call.session is not None:
             call.session.came_back(message, str(CallId(header.client, header.number)))
-            if call.number in self.blocked:
-                pass_on_past(call, message, self.blocked[call.number])
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple and (message.failure is not None or held.multiexec):
             effects += cancels(header, call.involved)
@@ -419,6 +417,7 @@ class ClientCore:
         if not (self.blocked or self.leases.drains):
             return effects
         if waiting := self.blocked.get(call.number):
+            pass_on_past(call, message, waiting)
             sequels.note(call, message, waiting, self.load)
         return self._after(effects, message, now)
 

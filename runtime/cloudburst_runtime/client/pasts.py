@@ -8,9 +8,16 @@ A past never changes, so many calls may have the same one.
 from __future__ import annotations
 
 from itertools import islice
+from typing import TYPE_CHECKING
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.anna.sessions import SeenByKey
+
+if TYPE_CHECKING:
+    from cloudburst_runtime.client.session import ClientSession
+
+CARRIED_MAX = 8
+"""Other sessions for which a call carries something on: the latest."""
 
 SEEN_SENT_MAX = 64
 """Keys of which a call is told what was seen before it: the latest."""
@@ -25,6 +32,8 @@ class Past:
         What their session had seen when they were made.
     given
         What has come with their arguments since.
+    carried
+        The same of arguments from other sessions: not for these calls, but for those that wait for them.
 
     Examples
     --------
@@ -34,9 +43,12 @@ class Past:
     {'c1': 1, 'e1': 1}
     """
 
-    __slots__ = ("_packed", "_seen", "given", "made")
+    __slots__ = ("_packed", "_seen", "carried", "given", "made")
 
-    def __init__(self, made: SeenByKey, given: SeenByKey) -> None:
+    def __init__(
+        self, made: SeenByKey, given: SeenByKey, carried: dict[ClientSession, SeenByKey] | None = None
+    ) -> None:
+        self.carried = carried or {}
         self.made = made
         self.given = given
         self._seen: SeenByKey | None = None
@@ -44,7 +56,13 @@ class Past:
 
     def after(self, given: SeenByKey) -> Past:
         """The same once an argument has come with this."""
-        return Past(self.made, _both(self.given, given))
+        return Past(self.made, _both(self.given, given), self.carried)
+
+    def carrying(self, session: ClientSession, given: SeenByKey) -> Past:
+        """The same once an argument has come with this from another session."""
+        carried = dict(self.carried)
+        carried[session] = _both(carried.pop(session, {}), given)
+        return Past(self.made, self.given, dict(list(carried.items())[-CARRIED_MAX:]))
 
     def seen(self) -> SeenByKey:
         """All of it; not to be changed."""
