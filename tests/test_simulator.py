@@ -16,11 +16,22 @@ import pytest
 
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.levels import LEVELS
+from cloudburst_runtime.levels import CAUSAL, LEVELS
 from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.__main__ import main
 from cloudburst_runtime.sim.mutants import MUTANTS
-from cloudburst_runtime.sim.run import ALONE, BACKLOGS, BLOCKS, FILLING, MANY, SILENT, SWAPS, VERSIONS, run
+from cloudburst_runtime.sim.run import (
+    ALONE,
+    BACKLOGS,
+    BLOCKS,
+    FILLING,
+    MANY,
+    RELIEF,
+    SILENT,
+    SWAPS,
+    VERSIONS,
+    run,
+)
 
 ROOT = Path(__file__).resolve().parent.parent
 SEEDS = 120
@@ -42,6 +53,7 @@ FILLING_SEEDS = 12
 FULL_SEEDS = 3
 RACE_SEEDS = 10
 OVERTAKING_SEEDS = 4
+CHAINS_SEEDS = 4
 
 SHOWN_BY = {
     "atomic-record-early": 661,
@@ -295,6 +307,17 @@ def test_calls_end_though_executors_read_nothing_for_a_while(first):
     for seed in range(first, first + 8):
         check(seed, SILENT)
     assert sum(ran(seed, SILENT).met["silent"] for seed in range(first, first + 8)) > 20
+
+
+def test_no_call_begins_twice_because_an_executor_reads_nothing_for_a_while():
+    for seed in range(SILENT_SEEDS):
+        check(seed, RELIEF)
+
+
+@pytest.mark.parametrize("level", sorted(CAUSAL))
+def test_a_call_replaces_what_those_wrote_that_it_has_waited_for(level):
+    for seed in range(CHAINS_SEEDS):
+        check(seed, f"{level}/chains")
 
 
 @pytest.mark.parametrize("first", range(0, ALONE_SEEDS, 8))

@@ -42,6 +42,11 @@ def drive_many(world: World) -> list[str]:
     return _drive(world, sessions.fill_many, [partial(Session.define, name=WIDE, variant=0)])
 
 
+def drive_relief(world: World) -> list[str]:
+    """Run it with volleys alone, of which no call is to begin twice."""
+    return [*_drive(world, sessions.fill_volleys), *checkers.begun_once(world.begun)]
+
+
 def drive_backlogs(world: World) -> list[str]:
     """Run it with many calls of one DAG."""
     return _drive(world, sessions.fill_backlogs)

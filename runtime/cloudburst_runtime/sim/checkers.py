@@ -20,6 +20,7 @@ the store only moves forward, so there must be no cycle. A value that nobody wro
 from __future__ import annotations
 
 import itertools
+from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
@@ -391,6 +392,13 @@ def once(executions: list[Execution]) -> list[str]:
             )
         seen[key] = execution.executor
     return violations
+
+
+def begun_once(begun: list[tuple[str, int]]) -> list[str]:
+    """The function of no call begins twice, in whichever attempts."""
+    return [
+        f"begun once: call {call} began {times} times" for call, times in Counter(begun).items() if times > 1
+    ]
 
 
 def steps(ended: list[Result]) -> list[str]:

@@ -8,7 +8,7 @@ a history must say what that was. At ``atomic``, some of these things go togethe
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TypeAlias
 
@@ -17,6 +17,7 @@ from cloudburst_runtime.sim import checkers, crashes, rest
 from cloudburst_runtime.sim.consistency.judge import broken
 from cloudburst_runtime.sim.consistency.record import FINAL
 from cloudburst_runtime.sim.consistency.survival import HEALED
+from cloudburst_runtime.sim.history import History
 from cloudburst_runtime.sim.visits import SHAPES, Script, Visitor, size
 from cloudburst_runtime.sim.world import World
 
@@ -44,7 +45,12 @@ def drive_blocks(world: World) -> list[str]:
 
 
 def drive(
-    level: str, action: Action, world: World, set_up: Action = Visitor.set_up, keys: Sequence[str] = KEYS
+    level: str,
+    action: Action,
+    world: World,
+    set_up: Action = Visitor.set_up,
+    keys: Sequence[str] = KEYS,
+    judge: Callable[[History], Iterable[str]] = broken,
 ) -> list[str]:
     """Run the scenario, at the end of which these keys are read; what is wrong."""
     if world.faults.loss or world.faults.splits:
@@ -62,7 +68,7 @@ def drive(
     world.run(world.now + REST_MS)
     _last_reads(world, level, keys)
     world.run(world.now + REST_MS)
-    wrong = [*checkers.ends(world.history), *broken(world.history)]
+    wrong = [*checkers.ends(world.history), *judge(world.history)]
     return [*wrong, *rest.pending(world), *rest.stale(world), *rest.of_two_minds(world)]
 
 

@@ -35,6 +35,7 @@ from cloudburst_runtime.messages import (
     CallsEnded,
     Due,
     Entry,
+    InRow,
     Moved,
     Results,
     Returns,
@@ -339,6 +340,29 @@ class _Dropping(ClientCore):
         self.relief._begin_again = self.dispatcher.give_up
 
 
+class _RowBlind(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._handlers[InRow] = lambda message, now: []
+
+
+class _RowBound(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._handlers[InRow] = lambda message, now: self.relief.on_row(replace(message, serial=0), now)
+
+
+class _Disinheriting(ClientSession):
+    def hears_of(self, other: ClientSession) -> bool:
+        return False
+
+
+class _EmptyHanded(ClientCore):
+    def _dispatch(self, call: OwnedCall, held: Any, now: Millis) -> Any:
+        call.past.carried.clear()
+        return super()._dispatch(call, held, now)
+
+
 class _Clinging(ClientCore):
     def _on_revoke(self, message: Any, now: Millis) -> Any:
         leases = self.leases
@@ -580,6 +604,16 @@ MUTANTS: dict[str, Mutant] = {
     "client-never-retries": Mutant("a client does not run lost calls again", client=_Giving),
     "client-drops-calls": Mutant(
         "what is taken back from a silent executor is not made again", client=_Dropping, scenario="silent"
+    ),
+    "client-ignores-rows": Mutant(
+        "what has run in a row is made elsewhere", client=_RowBlind, scenario="relief"
+    ),
+    "client-keeps-first-row": Mutant("word of later rows is ignored", client=_RowBound, scenario="relief"),
+    "past-not-passed-on": Mutant(
+        "a call does not replace what its argument wrote", session=_Disinheriting, scenario="sk/chains"
+    ),
+    "past-not-carried": Mutant(
+        "a past ends at a call outside its session", client=_EmptyHanded, scenario="sk/chains"
     ),
     "client-overlooks-along": Mutant(
         "a client looks for steps where they were before they went along",

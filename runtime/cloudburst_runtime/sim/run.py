@@ -4,14 +4,25 @@ from __future__ import annotations
 
 import traceback
 from collections.abc import Callable
+from functools import partial
 from pathlib import PurePath
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.levels import LEVELS
-from cloudburst_runtime.sim import calls, executions, faults, filling, overtaking, races, restarts, versions
+from cloudburst_runtime.levels import CAUSAL, LEVELS
+from cloudburst_runtime.sim import (
+    calls,
+    chains,
+    executions,
+    faults,
+    filling,
+    overtaking,
+    races,
+    restarts,
+    versions,
+)
 from cloudburst_runtime.sim.faults import Faults
 from cloudburst_runtime.sim.mutant import HONEST, Mutant
 from cloudburst_runtime.sim.world import World
@@ -43,6 +54,9 @@ RACES = "/races"
 OVERTAKING = "/overtaking"
 """How those end in which a session writes while its calls wait to be sent."""
 
+CHAINS = "/chains"
+"""How those end in which futures order the writes of calls."""
+
 HEAVY = "/heavy"
 """What is in the names of those in which the record of each atomic call goes as early as it may."""
 
@@ -64,6 +78,9 @@ BACKLOGS = "backlogs"
 SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
+RELIEF = "relief"
+"""The scenario in which nothing else goes wrong and nothing is handed over: no call is to begin twice."""
+
 SWAPS = "swaps"
 """The scenario of calls that need versions for which the registry has no room."""
 
@@ -77,6 +94,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     MANY: calls.drive_many,
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
+    RELIEF: calls.drive_relief,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
     BLOCKS: executions.drive_blocks,
@@ -87,6 +105,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
     **{level + OVERTAKING: overtaking.at(level) for level in LEVELS},
+    **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
     **{level + FULL: restarts.at(level, several=True) for level in LEVELS},
@@ -132,7 +151,9 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.in_ambush(seed, plan)
     if scenario.endswith(ESTATES):
         plan = faults.dying(seed, plan)
-    if scenario == SILENT:
+    if scenario == RELIEF:
+        plan = faults.plan(seed, "calm")
+    if scenario in (SILENT, RELIEF):
         plan = faults.silencing(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
@@ -151,10 +172,12 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, SILENT):
+    if scenario in (MANY, SILENT, RELIEF):
         config = faults.with_company(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)
+    if scenario == RELIEF:  # with handovers, a call may still begin twice: see Limits in the README
+        config = replace(config, steal_after_ms=1e4, pressure_after_ms=1e4)
     if scenario == SWAPS:
         config = replace(config, function_versions_max=2)
     if HEAVY in scenario:

@@ -58,6 +58,15 @@ def fill_many(session: Session) -> None:
         session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
 
 
+def fill_volleys(session: Session) -> None:
+    """Give a session volleys of short calls, one after the other, and nothing else."""
+
+    def volley() -> None:
+        session.call_all("plain", [[session.unique()] for _ in range(session.random.randint(4, 24))])
+
+    session.to_do += [volley, session.wait] * (VOLLEYS // 2)
+
+
 def fill_backlogs(session: Session) -> None:
     """Give a session so many calls of one DAG at a time that they are handed over before they begin."""
     fill(session)

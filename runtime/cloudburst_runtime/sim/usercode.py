@@ -53,6 +53,7 @@ class UserCode:
         if all(task.cancelled for task in self.tasks):
             self.interrupt()
             return
+        self.world.begun += [task.id[:2] for task in self.tasks]
         address = self.process.core.mail_id(self.tasks[0])
         self._steps = programs.begin(self.tasks, address)
         self._resume(self._turn, None)

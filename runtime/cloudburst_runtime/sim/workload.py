@@ -286,19 +286,21 @@ class Session:
         timeout: float | None = None,
         output_key: str | None = None,
         cancel_after: Millis | None = None,
+        outside: bool = False,
     ) -> int:
-        """Call a function or a DAG; return the operation's number."""
+        """Call a function or a DAG, perhaps ``outside`` the session; return the operation's number."""
+        level, session = ("lww", None) if outside else (self.level, self.session)
         number = self.client.new_number()
         known_as = f"{self.client.name}.{number}"
-        act = Act("call", name, args, dag, timeout, output_key, call=known_as, level=self.level)
+        act = Act("call", name, args, dag, timeout, output_key, call=known_as, level=level)
         op = self._invoke(act, number)
         kind = "dag" if dag else "function"
         call = OwnedCall(number, kind, name, {}, depends={}, output_key=output_key, timeout=timeout)
-        call.level, call.session = self.level, self.session
+        call.level, call.session = level, session
         refs: dict[str, None] = {}
         for node, given in args.items():
             call.args[node] = self._packed(given, call, refs)
-        if number % 2 and self.level == "lww" and None not in args and not (refs or call.depends):
+        if number % 2 and level == "lww" and None not in args and not (refs or call.depends):
             # as numbers go that are given by name; the core does not look at what they are
             call.args, call.numbers = {}, {str(node): tuple(given) for node, given in args.items()}
         call.refs = tuple(refs)
