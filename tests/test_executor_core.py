@@ -274,6 +274,14 @@ def test_a_call_of_what_is_no_longer_kept_fails(bench):
     assert result.failure.kind == "DagNotFound"
 
 
+def test_a_task_that_has_outlived_its_plan_does_not_ask_for_its_function_for_ever(bench):
+    bench.tell("node", Pin([], [plan(9, ["new"])]))
+    bench.call(1, plan=9)
+    bench.tell("node", Unpin([("new", 1)], [9]))
+    _, result = one(bench.tell("node", Pin(missing=["new@1"])), Result)
+    assert result.failure.kind == "FunctionNotFound"
+
+
 def test_a_dropped_function_is_needed_as_long_as_there_is_a_call_of_it(bench):
     bench.call(1)
     bench.tell("node", Unpin([("f", 1)]))

@@ -511,6 +511,14 @@ def test_functions_that_are_dropped_are_not_kept_in_a_whole(executor: executors.
     assert -JOIN not in executor.core.catalog.plans
 
 
+def test_a_whole_goes_with_its_plan(executor: executors.Bench) -> None:
+    call_whole(executor, 1)
+    run_whole(executor)
+    executor.tell("node", Unpin([], [JOIN]))
+    assert list(executor.core.catalog.functions.values()) == executors.FUNCTIONS
+    assert executors.one(call_whole(executor, 2), Fetch)[1] == Fetch([], [JOIN])
+
+
 def test_a_whole_dag_can_go_elsewhere_and_is_named_by_its_functions(executor: executors.Bench) -> None:
     call_whole(executor, 1, 2, 3)
     effects = executors.shed(executor, "e4", "e5")

@@ -1,6 +1,4 @@
-"""An old version is kept as long as a client has a call that needs it, and no longer."""
-
-from collections import OrderedDict
+"""An old version or plan is kept as long as a client has a call that needs it, and no longer."""
 
 import pytest
 
@@ -8,8 +6,9 @@ from cloudburst_runtime.client.calls import CancelCall, Submit
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
+from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.messages import Fetch, Pin, Result, Step, Unpin
+from cloudburst_runtime.messages import AskPlansDone, DeleteDag, Fetch, Pin, PlansDone, Result, Step, Unpin
 from cloudburst_runtime.scheduler import registry
 from cloudburst_runtime.values import encode
 from tests.scheduling import World, dag, fn, sent
@@ -90,7 +89,8 @@ def test_a_version_stays_until_its_call_has_ended_and_then_all_is_at_rest(scene,
     scene.world.effects.clear()
     scene.wait()
     assert scene.kept() == [5, 6]
-    assert sent(scene.world.effects, Unpin) == [Unpin([("f", 1)])] * 2  # they may have fetched it again
+    unpinned = [each.functions for each in sent(scene.world.effects, Unpin)]
+    assert unpinned == [[("f", 1)]] * 2  # they may have fetched it again
     scene.wait()
     assert not scene.world.timers
 
@@ -131,20 +131,65 @@ def test_a_lease_that_the_question_has_overtaken_is_not_used(scene):
     assert (scene.kept(), scene.client.calls[1].plan.versions) == ([5, 6], [6])
 
 
-def test_a_registration_looks_at_no_plan_of_versions_that_are_long_gone(scene):
-    class Counted(OrderedDict):
-        looks = 0
+def other_dags(scene, count):
+    for number in range(count):
+        scene.carry(scene.world.define("c2", dag(f"other {number}", "g")))
 
-        def __getitem__(self, number):
-            self.looks += 1
-            return super().__getitem__(number)
 
-    plans = scene.world.core.registry.plans = Counted(scene.world.core.registry.plans)
-    looks = []
-    for number in range(1, 100):
-        scene.tell(Submit(own(number)))
-        scene.tell(CancelCall(number))
-        plans.looks = 0
-        scene.carry(scene.replace(1))
-        looks.append(plans.looks)
-    assert looks[-1] == looks[10]
+def test_a_waiting_call_outlasts_more_plans_than_there_is_room_for(scene):
+    behind_a_future(scene)
+    other_dags(scene, registry.PLANS_KEPT_MAX + 200)
+    scene.tell(Received("e1", Result(1, 0, encode(1), [Step(0, "e1", 0.0, 0.0, 0.01)])))
+    number = scene.client.calls[9].header.plan
+    [pin] = sent(scene.world.say("e1", Fetch([], [number])), Pin)
+    assert [plan.target for plan in pin.plans] == ["f"]
+    assert len(scene.world.core.registry.plans) < registry.PLANS_KEPT_MAX + 100
+
+
+def test_a_late_answer_is_not_taken_for_a_plan_that_is_in_use_again(scene):
+    old = scene.world.lease("c1", "f").plan.number
+    other_dags(scene, registry.PLANS_KEPT_MAX)
+    new = scene.world.lease("c1", "f").plan.number
+    scene.world.say("c1", PlansDone([old]))
+    assert scene.world.lease("c1", str(new), "plan").plan.number == new != old
+
+
+def another_version(world, number):
+    return "function", "f", world.register("c2", fn("f"))
+
+
+def another_shape(world, number):
+    return "dag", "d", world.define("c2", dag("d", "fg", "fg" if number % 2 else "gf"))
+
+
+def another_name(world, number):
+    deleted = world.say("c2", DeleteDag(world.next_req(), f"d{number - 1}"))
+    return "dag", f"d{number}", deleted + world.define("c2", dag(f"d{number}", "fg", "fg"))
+
+
+@pytest.mark.parametrize("change", [another_version, another_shape, another_name])
+def test_plans_do_not_pile_up_but_one_that_a_call_needs_stays(change):
+    scene = Scene()
+    for number in range(1, 300):
+        kind, target, effects = change(scene.world, number)
+        scene.carry(effects)
+        call = own(number, target=target)
+        call.kind = kind
+        scene.tell(Submit(call))
+        if number > 1:
+            scene.tell(CancelCall(number))
+    executor = ExecutorCore(Config(), "e1", HybridClock(0))
+    for message in sent(scene.world.effects, Pin | Unpin, to="e1"):
+        executor.handle(Received("node", message), 0.0)
+    for plans in (scene.world.core.registry.plans, executor.catalog.plans):
+        assert scene.client.calls[1].plan.number in plans
+        assert len(plans) < 100
+    scene.wait()
+    assert not scene.world.timers
+
+
+def test_a_client_that_needs_many_old_plans_is_asked_ever_more_seldom(scene):
+    for number in range(2_000):
+        scene.world.acknowledge(another_shape(scene.world, number)[2])
+        scene.world.lease("c1", "d", "dag")
+    assert 0 < sum(len(each.plans) for each in sent(scene.world.effects, AskPlansDone)) < 4_000

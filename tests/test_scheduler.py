@@ -318,7 +318,7 @@ class TestPlace:
         world.place("c1", "b")
         (revoke,) = sent(world.place("c1", "c"), Revoke)
         assert revoke.plans == [first]
-        assert len(world.core.registry.plans) == 2
+        assert list(world.core.registry.outdated) == [first]
         world.core.validate()
 
 

@@ -647,7 +647,7 @@ class Revoked(Wire, tag=19):
 
 
 class AskPlansDone(Wire, tag=171):
-    """Node → client: these plans are outdated, and their functions take room. Which does no call need?
+    """Node → client: these plans are outdated, and take room. Which does no call need?
 
     Leases on those with a serial up to ``through`` are void: their `Revoke` may not have come yet.
     """
@@ -1712,9 +1712,11 @@ class Pin(Wire, tag=80):
 
 
 class Unpin(Wire, tag=81):
-    """Functions of these names and versions may be forgotten once no call uses them."""
+    """Functions of these names and versions may be forgotten once no call uses them; no call needs these
+    plans any more."""
 
     functions: list[tuple[str, int]]
+    plans: list[int] = []
 
 
 class Fetch(Wire, tag=82):

@@ -62,6 +62,8 @@ class Catalog:
         self._fuse_ms_of = config.fuse_ms_of
         self.plans: dict[int, Known] = {}
         self.functions: dict[FunctionKey, FunctionSpec] = {}
+        self._fused: dict[int, list[FunctionKey]] = {}
+        """The fused plans, and what they are made of."""
         self._ready: dict[int, Ready | None] = {}
         self._steps: dict[tuple[int, int, int], Ready | None] = {}
         self._asked: dict[int | FunctionKey, None] = {}
@@ -114,6 +116,7 @@ class Catalog:
         plan = fused(whole.plan)
         apart_ms = APART_SHARE * self._fuse_ms_of(len(found))
         self.functions[(plan.target, number)] = Fused.of(whole, found, self._name, apart_ms)
+        self._fused[number] = _keys(whole.plan)
         known = self.plans[number] = Known.of(plan)
         return known
 
@@ -152,15 +155,18 @@ class Catalog:
             self.plans[plan.number] = Known.of(plan)
 
     def on_unpin(self, message: Unpin, now: Millis) -> list[Any]:
-        """Drop functions that nothing new needs."""
+        """Drop functions and plans that nothing new needs."""
         self._ready.clear()
         self._steps.clear()
         for key in message.functions:
             self.functions.pop(key, None)
             self._dropped[key] = None
-        for number in [number for number in self.plans if number < 0]:
-            if not self.functions.keys() >= set(_keys(self.plans[-number].plan)):
-                self.functions.pop((self.plans.pop(number).plan.target, number), None)
+        for number in message.plans:
+            self.plans.pop(number, None)
+        for number, keys in list(self._fused.items()):
+            if -number not in self.plans or not all(key in self.functions for key in keys):
+                del self._fused[number]
+                del self.functions[self.plans.pop(number).plan.target, number]
         return []
 
     def take_dropped(self, plans: Iterable[int]) -> list[FunctionKey]:
@@ -179,7 +185,7 @@ class Catalog:
         number = abs(task.header.plan)
         if f"#{number}" in missing:
             return Failure("DagNotFound", "what this call was to run is no longer known: make it again")
-        known = self.plans.get(number)
+        known = self.plans.get(number, task.known)  # a task may outlive its call, and so the plan
         if known is None:
             return None
         needed = _keys(known.plan) if task.header.plan < 0 else [_keys(known.plan)[task.id.node]]

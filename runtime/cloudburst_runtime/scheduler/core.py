@@ -3,7 +3,7 @@
 Law: the scheduler places, it does not relay: no call and no result passes through here. This file only
 routes; what is registered is in `registry`, which processes there are in `pool`, what is kept where in
 `placing`, who holds which placement in `leases`, who still wants one in `grants`, and which old versions
-calls may need in `retention`.
+and plans calls may need in `retention`.
 
 =====================  ============================================================================
 Register, DefineDag,   change the registry; take back the leases on what changed; answer when every
@@ -20,7 +20,7 @@ others may be repeated as they are.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -248,6 +248,7 @@ class SchedulerCore:
         before, batchers = self.registry.found(message.function.name), self.registry.all_batchers()
         surplus = len(self.registry.surplus)
         spec = self.registry.register(message.function)
+        sets_aside = len(self.registry.surplus) > surplus
         self.placing.changed(spec.name)
         outdated = self.placing.unpin(spec.name, spec.version - 1)
         self.placing.forget(spec)
@@ -257,8 +258,8 @@ class SchedulerCore:
         effects = self._change(
             client, reply, lambda planned: spec.name in planned.functions, now, plans, outdated
         )
-        if len(self.registry.surplus) > surplus:
-            effects += self.retention.look(now)
+        if sets_aside:
+            effects += self.retention.set_aside(now)
         written = self._persist(function_place(spec.name), spec, before)
         moved = self.registry.all_batchers() != batchers  # they have executors of their own
         return written + pins + effects + (self.grants.refresh(now) if moved else [])
@@ -312,19 +313,21 @@ class SchedulerCore:
         reply: Registered | Done,
         outdated: Callable[[Planned], bool],
         now: Millis,
-        among: Iterable[int],
+        among: Sequence[int],
         then: Sequence[Effect] = (),
     ) -> list[Effect]:
         """Answer once nobody holds a lease on an outdated plan. ``among``: as of `Leases.revoke`."""
-        plans = self.registry.plans
+        plans, earlier = self.registry.plans, self.registry.outdated
+        self.registry.outdate(number for number in among if number not in earlier and outdated(plans[number]))
         self._replies.keep(client, reply.req, reply)
-        return self.leases.revoke(
+        effects = self.leases.revoke(
             lambda number: number not in plans or outdated(plans[number]),
             now,
             key=(client, reply.req),
             then=[Send(client, reply), *then],
             among=among,
         )
+        return effects + self.retention.tidy(now)
 
     # ------------------------------------------------------------ leases
 

@@ -104,10 +104,11 @@ class Grants:
             del self.waiting[key]
 
     def drop_plans(self, now: Millis) -> list[Effect]:
-        """Take back the leases on plans that the registry drops to stay within its bound."""
-        dropped = dict.fromkeys(self._registry.trim())
-        self._retention.dropped(dropped)
-        return self._leases.revoke(dropped.__contains__, now) if dropped else []
+        """Take back the leases on plans that the registry outdates to stay within its bound."""
+        plans = self._registry.trim()
+        if not plans:
+            return []
+        return self._leases.revoke(plans.__contains__, now, among=plans) + self._retention.tidy(now)
 
     def _basis(self, planned: Planned) -> Placement:
         try:

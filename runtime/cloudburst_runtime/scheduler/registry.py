@@ -6,15 +6,17 @@ then it is as it was, but for the place that it was registered from. Nothing her
 or time.
 
 A `Plan` is a DAG with its function versions fixed, numbered and immutable, so that a call in flight is
-not touched by a registration. The same plan is handed out as long as nothing in it changes. The plans used
-most recently are kept, and of each function as many versions as fit into some megabytes. Older ones are
-*surplus*: they can be had until `retention` finds that no call needs them.
+not touched by a registration. The same plan is handed out as long as nothing in it changes. Then, or when
+it is not among those used most recently, it is *outdated* for good: it can be had only by its number. Of each
+function as many versions are kept as fit into some megabytes; older ones are *surplus*. Both stay until
+`retention` finds that no call needs them.
 """
 
 from __future__ import annotations
 
 import itertools
 from collections import OrderedDict
+from collections.abc import Iterable
 from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
@@ -68,7 +70,8 @@ class Registry:
         self.functions: dict[str, dict[int, FunctionSpec]] = {}
         self.surplus: dict[tuple[str, int], FunctionSpec] = {}
         self.dags: dict[str, DagSpec] = {}
-        self.plans: OrderedDict[int, Planned] = OrderedDict()
+        self.plans: dict[int, Planned] = {}
+        self.outdated: dict[int, None] = {}
         self.runs: dict[str, Runs] = {}
         """By function, since this runtime began."""
         self.damage: list[str] = []
@@ -82,7 +85,8 @@ class Registry:
         self._revisions: dict[str, int] = {}
         self._revision = 0
         self._numbers: dict[tuple[object, ...], int] = {}
-        self._keys: dict[int, tuple[object, ...]] = {}
+        self._keys: OrderedDict[int, tuple[object, ...]] = OrderedDict()
+        """Of the plans that are not outdated, the one that was not used for longest first."""
         self._number = 0
 
     # ------------------------------------------------------------ functions
@@ -256,37 +260,44 @@ class Registry:
     def _kept(self, number: int) -> Planned:
         if number not in self.plans:
             raise DagNotFound("what this call was to run is no longer known: make it again")
-        self.plans.move_to_end(number)
+        if number in self._keys:
+            self._keys.move_to_end(number)
         return self.plans[number]
 
     def trim(self) -> list[int]:
-        """Drop the plans that were not used for longest, over the limit; return their numbers."""
-        dropped = []
-        while len(self.plans) > self._plans_kept_max:
-            number, planned = self.plans.popitem(last=False)
+        """Outdate the plans that were not used for longest, over the limit; return their numbers."""
+        numbers = list(itertools.islice(self._keys, max(0, len(self._keys) - self._plans_kept_max)))
+        self.outdate(numbers)
+        return numbers
+
+    def outdate(self, numbers: Iterable[int]) -> None:
+        """Hand these plans out no more, but to who asks by number."""
+        for number in numbers:
             del self._numbers[self._keys.pop(number)]
-            for name in _made_of(planned):
-                del self._plans_of[name][number]
-                if not self._plans_of[name]:  # its DAG may be gone
-                    del self._plans_of[name]
-            dropped.append(number)
-        return dropped
+            self.outdated[number] = None
+
+    def drop(self, number: int) -> None:
+        """Forget an outdated plan."""
+        del self.outdated[number]
+        for name in _made_of(self.plans.pop(number)):
+            del self._plans_of[name][number]
+            if not self._plans_of[name]:
+                del self._plans_of[name]
+
+    def drop_surplus(self) -> list[tuple[str, int]]:
+        """Forget the surplus versions that are in no plan, and return them."""
+        versions = [version for version in self.surplus if version not in self._plans_of]
+        for version in versions:
+            del self.surplus[version]
+        return versions
 
     def plans_of(self, name: str) -> list[int]:
         """The numbers of the plans with a function or DAG of this name, in any version."""
         return list(self._plans_of.get(name, ()))
 
-    def surplus_by_plan(self) -> dict[int, list[tuple[str, int]]]:
-        """The plans that have surplus versions, by number, and these."""
-        found: dict[int, list[tuple[str, int]]] = {}
-        for version in self.surplus:
-            for number in self._plans_of.get(version, ()):
-                found.setdefault(number, []).append(version)
-        return found
-
     def current(self, limit: int) -> list[Plan]:
         """The plans used most recently, latest first, whose functions are all at their latest version."""
-        recent = [self.plans[number].plan for number in itertools.islice(reversed(self.plans), limit)]
+        recent = [self.plans[number].plan for number in itertools.islice(reversed(self._keys), limit)]
         return [
             plan
             for plan in recent
