@@ -282,6 +282,11 @@ def test_a_task_that_has_outlived_its_plan_does_not_ask_for_its_function_for_eve
     assert result.failure.kind == "FunctionNotFound"
 
 
+def test_a_dropped_function_that_was_never_called_is_not_remembered(bench):
+    bench.tell("node", Unpin([("f", 1)]))
+    assert bench.core.dropped() == []
+
+
 def test_a_dropped_function_is_needed_as_long_as_there_is_a_call_of_it(bench):
     bench.call(1)
     bench.tell("node", Unpin([("f", 1)]))

@@ -507,6 +507,7 @@ def test_functions_that_are_dropped_are_not_kept_in_a_whole(executor: executors.
     call_whole(executor, 1)
     run_whole(executor)
     executor.tell("node", Unpin([("g", 1)]))
+    assert executor.core.dropped() == [("g", 1)]
     assert executors.one(call_whole(executor, 2), Fetch)[1] == Fetch([("g", 1)], [])
     assert -JOIN not in executor.core.catalog.plans
 

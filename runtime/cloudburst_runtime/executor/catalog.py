@@ -68,8 +68,17 @@ class Catalog:
         self._steps: dict[tuple[int, int, int], Ready | None] = {}
         self._asked: dict[int | FunctionKey, None] = {}
         self._armed = False
+        self._used: dict[FunctionKey, None] = {}
+        """The functions that may be loaded."""
         self._dropped: dict[FunctionKey, None] = {}
-        """Functions that were dropped, and that calls under way may still need."""
+        """Those of them that were dropped, and that calls under way may still need."""
+
+    def use(self, key: FunctionKey) -> FunctionSpec | None:
+        """A function for a task, if it is here."""
+        function = self.functions.get(key)
+        if function is not None and type(function) is not Fused:
+            self._used[key] = None
+        return function
 
     def ready(self, number: int) -> Ready | None:
         """What tasks of that plan need, if it has one ordinary node, and all of it is here."""
@@ -85,7 +94,7 @@ class Catalog:
 
     def _all_of(self, known: Known, number: int) -> Ready | None:
         node = known.plan.nodes[number]
-        function = self.functions.get((node.function, known.plan.versions[number]))
+        function = self.use((node.function, known.plan.versions[number]))
         return None if function is None else Ready(known, node, function)
 
     def step(self, number: int, node: int, inputs: int) -> Ready | None:
@@ -109,7 +118,7 @@ class Catalog:
 
     def _fuse(self, number: int) -> Known | None:
         whole = self.plans.get(-number)
-        members = [] if whole is None else [self.functions.get(key) for key in _keys(whole.plan)]
+        members = [] if whole is None else [self.use(key) for key in _keys(whole.plan)]
         found = [function for function in members if function is not None]
         if whole is None or len(found) < len(members):
             return None
@@ -160,7 +169,8 @@ class Catalog:
         self._steps.clear()
         for key in message.functions:
             self.functions.pop(key, None)
-            self._dropped[key] = None
+            if key in self._used:
+                self._dropped[key] = None
         for number in message.plans:
             self.plans.pop(number, None)
         for number, keys in list(self._fused.items()):
@@ -177,7 +187,7 @@ class Catalog:
         needed = {key for each in known if each is not None for key in _keys(each.plan)}
         dropped = [key for key in self._dropped if key not in needed]
         for key in dropped:
-            del self._dropped[key]
+            del self._dropped[key], self._used[key]
         return dropped
 
     def unknown(self, task: Task, missing: list[str]) -> Failure | None:

@@ -118,7 +118,7 @@ class Waiting:
         if task.function is None:
             node = task.id.node
             key = (known.plan.nodes[node].function, known.plan.versions[node])
-            task.function = self._catalog.functions.get(key)
+            task.function = self._catalog.use(key)
             if task.function is None:
                 return self._catalog.fetch(key, now)
         if task.function.timeout is not None and not known.single:
