@@ -352,6 +352,7 @@ class Client(Futures, Keys, Stores):
         """
         self._shell.ask(lambda req: messages.DeleteDag(req, check_name(name, "DAG")))
         runtimes.state.dags.pop(name, None)
+        self._nodes.pop(name, None)
 
     def dags(self) -> list[str]:
         """Names of the registered DAGs, sorted.

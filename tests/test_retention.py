@@ -184,6 +184,7 @@ def test_plans_do_not_pile_up_but_one_that_a_call_needs_stays(change):
     for plans in (scene.world.core.registry.plans, executor.catalog.plans):
         assert scene.client.calls[1].plan.number in plans
         assert len(plans) < 100
+    assert not scene.client.leases.revoked_until
     scene.wait()
     assert not scene.world.timers
 

@@ -86,7 +86,7 @@ class Recorder:
         self._queue: queue.SimpleQueue[Note | threading.Event] = queue_for_threading()
         self._closed = False
         self._clients = 0
-        _forget_after_fork(self)
+        _RECORDERS.add(self)
         self._thread = threading.Thread(target=self._write, name="cloudburst-recorder", daemon=True)
         self._thread.start()
 
@@ -247,15 +247,13 @@ class Recorder:
         self._closed = True
 
 
-def _forget_after_fork(recorder: Recorder) -> None:
-    known = weakref.ref(recorder)
+def _forget_after_fork() -> None:
+    for recorder in _RECORDERS:
+        recorder._let_go()
 
-    def in_child() -> None:
-        left = known()
-        if left is not None:
-            left._let_go()
 
-    os.register_at_fork(after_in_child=in_child)
+_RECORDERS: weakref.WeakSet[Recorder] = weakref.WeakSet()
+os.register_at_fork(after_in_child=_forget_after_fork)
 
 
 # ---------------------------------------------------------------- in the place of the shell

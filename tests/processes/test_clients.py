@@ -66,3 +66,14 @@ def test_what_is_registered_outright_comes_after_what_was_defined_before(alone):
     with cb.up(executors=1) as client:
         client.register(pack(lambda: "after", "taken"))
         assert client.get_function("taken")().get(LIMIT) == "after"
+
+
+def test_clients_and_dags_that_are_gone_leave_nothing_behind(defined_before, monkeypatch):
+    with cb.up(executors=1) as client:
+        client.dag("pipe", defined_before)
+        client.delete_dag("pipe")
+        assert not client._nodes
+    hooks = []  # none can be taken back
+    monkeypatch.setattr(os, "register_at_fork", lambda **hook: hooks.append(hook))
+    with cb.up(executors=1):
+        assert not hooks

@@ -221,6 +221,8 @@ class Leases:
         for plan in plans:
             self.revoked_until[plan] = max(through, self.revoked_until.get(plan, 0))
         self.held = {key: held for key, held in self.held.items() if not self._void(held.lease)}
+        if not self.place_reqs:  # what is asked for from now on has a later serial
+            self.revoked_until.clear()
 
     def on_ask_done(self, message: AskPlansDone, calls: Iterable[OwnedCall]) -> Effects:
         """Say which of some outdated plans none of the unfinished calls needs, and begin no more of them."""
@@ -228,6 +230,8 @@ class Leases:
         needed = {abs(plan.number) for plan in plans if plan is not None}  # a fused one has a minus
         done = [number for number in message.plans if number not in needed]
         self._give_back(done, message.through)
+        for number in done:
+            self._warmth.pop(number, None)
         return [Send(NODE, PlansDone(done))] if done else []
 
     # ------------------------------------------------------------ losses

@@ -180,7 +180,7 @@ class ClientShell:
             self.core.leases.within = inplace.executor
         self.loop.start()
         self.loop.start_background("cloudburst-client")
-        _forget_after_fork(weakref.WeakMethod(self._disown))
+        _SHELLS.add(self)
 
     # ------------------------------------------------------------ calls
 
@@ -573,13 +573,13 @@ class ClientShell:
         self._sinks.clear()
 
 
-def _forget_after_fork(disown: weakref.WeakMethod[Callable[[], None]]) -> None:
-    def in_child() -> None:
-        method = disown()
-        if method is not None:
-            method()
+def _forget_after_fork() -> None:
+    for shell in _SHELLS:
+        shell._disown()
 
-    os.register_at_fork(after_in_child=in_child)
+
+_SHELLS: weakref.WeakSet[ClientShell] = weakref.WeakSet()
+os.register_at_fork(after_in_child=_forget_after_fork)
 
 
 def _traced(shell: ClientShell) -> ClientTrace:
