@@ -5,6 +5,7 @@ Law: draws operations and nothing else; how one is carried out is `workload`'s.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
@@ -50,12 +51,17 @@ def fill(session: Session) -> None:
     session.to_do += [partial(session.count, key) for key in COUNTERS]
 
 
+def _fill_around(session: Session, kinds: Iterable[Callable[[Session], None]]) -> None:
+    """The usual operations, and these anywhere among them."""
+    fill(session)
+    for kind in kinds:
+        session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
+
+
 def fill_many(session: Session) -> None:
     """Give a session volleys of calls, and the operations of others around them."""
-    fill(session)
-    for _ in range(VOLLEYS):
-        kind = session.random.choice((_volley, _volley, _loop, _wide, _referring, _pipelines, _stream))
-        session.to_do.insert(session.random.randrange(len(session.to_do)), partial(kind, session))
+    kinds = (_volley, _volley, _loop, _wide, _referring, _pipelines, _stream)
+    _fill_around(session, (session.random.choice(kinds) for _ in range(VOLLEYS)))
 
 
 def fill_volleys(session: Session) -> None:
@@ -69,9 +75,7 @@ def fill_volleys(session: Session) -> None:
 
 def fill_backlogs(session: Session) -> None:
     """Give a session so many calls of one DAG at a time that they are handed over before they begin."""
-    fill(session)
-    for _ in range(2):
-        session.to_do.insert(session.random.randrange(len(session.to_do)), partial(_backlog, session))
+    _fill_around(session, [_backlog] * 2)
 
 
 def _backlog(session: Session) -> None:
@@ -85,9 +89,7 @@ def _backlog(session: Session) -> None:
 
 def fill_swaps(session: Session) -> None:
     """Give a session calls that wait while their functions are replaced again and again."""
-    fill(session)
-    for _ in range(3):
-        session.to_do.insert(session.random.randrange(len(session.to_do)), partial(_swaps, session))
+    _fill_around(session, [_swaps] * 3)
 
 
 def _swaps(session: Session) -> None:
