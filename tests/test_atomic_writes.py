@@ -66,8 +66,12 @@ def test_of_records_that_take_much_room_the_older_go_when_their_calls_have_ended
     assert kept() == []
 
 
-@pytest.mark.parametrize(("apart_ms", "wake_ups_max"), [(1, 5), (100, 11), (290, 26)])
-def test_records_go_some_at_a_time_never_early_and_a_second_late_at_most(cluster, apart_ms, wake_ups_max):
+@pytest.mark.parametrize(
+    ("apart_ms", "is_busy", "wake_ups_max"), [(1, True, 5), (1, False, 3), (100, True, 11), (290, False, 26)]
+)
+def test_records_go_some_at_a_time_never_early_and_a_second_late_at_most(
+    cluster, apart_ms, is_busy, wake_ups_max
+):
     due, wake_ups = {}, 0
     for number in range(1, 101):
         cluster.now += apart_ms
@@ -77,10 +81,11 @@ def test_records_go_some_at_a_time_never_early_and_a_second_late_at_most(cluster
         for name in ("e1", "e2", "e3"):
             cluster.end(name, settles=False)
     while due:
+        cluster.executors["e3"].runner.ran_count += is_busy
         cluster.fire("e3", RECORDS_TIMER)
         wake_ups += 1
         late = [cluster.now - due.pop(key) for key in list(due) if cluster.stored(key).lattice is None]
-        assert len(late) <= 32
+        assert len(late) <= 32 or not is_busy
         assert all(0 <= each <= 1000 for each in late)
     assert wake_ups <= wake_ups_max
 

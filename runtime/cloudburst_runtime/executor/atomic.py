@@ -50,6 +50,8 @@ TOGETHER_MAX = 32
 LATE_MAX_MS = 1_000.0
 """So many records wait for each other to be deleted, for so long at most. One by one, each would wake an
 executor and a store at rest; all of a second at once would hold up calls."""
+AT_REST_MAX = 512
+"""So many, while the executor runs nothing: a call that comes just then waits for some milliseconds."""
 
 SEVERAL_TIMES = 16
 """Records of several keys may hold so many times as much as others: a block that has read one of the keys
@@ -176,6 +178,8 @@ class Publishing:
         How much its records of one key may hold before clients are asked whether the calls have ended.
     begin, pass_on
         Of its operations: a new one, and the cache's effects.
+    ran_count
+        How many tasks it has run; None while it runs one.
     """
 
     def __init__(
@@ -186,12 +190,15 @@ class Publishing:
         bytes_max: int,
         begin: Callable[[Callable[[Any, Millis], Effects]], int],
         pass_on: Callable[[Effects, Millis], Effects],
+        ran_count: Callable[[], int | None],
     ) -> None:
         self._name = name
         self._clock = clock
         self._cache = cache
         self._begin = begin
         self._pass_on = pass_on
+        self._ran_count = ran_count
+        self._ran: int | None = None  # when records were last deleted
         self._kept: OrderedDict[str, tuple[Millis, _Rest]] = OrderedDict()  # by when they may go
         self._of_one_key, self._of_several = _Unasked(bytes_max), _Unasked(SEVERAL_TIMES * bytes_max)
 
@@ -320,7 +327,9 @@ class Publishing:
 
     def _several_due(self) -> Millis:
         """When the time of so many records is over as go together."""
-        return max(due for due, _ in islice(self._kept.values(), TOGETHER_MAX))
+        before, self._ran = self._ran, self._ran_count()
+        count = AT_REST_MAX if before is not None and before == self._ran else TOGETHER_MAX
+        return max(due for due, _ in islice(self._kept.values(), count))
 
     def on_ended(self, message: CallsEnded, now: Millis) -> Effects:
         """No other attempt will look for the records of these calls."""

@@ -71,7 +71,13 @@ class Operations:
         )
         self.levels = Levels(self.cache, self.snapshots)
         self.publishing = Publishing(
-            name, clock, self.cache, config.records_bytes_max, self.begin, self.pass_on
+            name,
+            clock,
+            self.cache,
+            config.records_bytes_max,
+            self.begin,
+            self.pass_on,
+            lambda: None if runner.running else runner.ran_count,
         )
         self.leftovers = Leftovers(
             config.resend_ms, self.cache, self.publishing, self.begin, self.cancel, self.pass_on
