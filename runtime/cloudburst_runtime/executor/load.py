@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor import along
+from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.fusion import Fused
-from cloudburst_runtime.executor.pace import QUICK_MS
+from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Doing, Idle, Load, Retire
@@ -87,7 +88,7 @@ class LoadWatch:
         """Until then, what waits counts as quick."""
         self._asked_for = 0
         """How many executors it was worth at the last report."""
-        self._load_ms: dict[tuple[str, int], Millis] = {}
+        self._load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
         """How long it took to load functions for which that is long: another version may be there at once."""
 
     def start(self, now: Millis) -> Effects:
