@@ -74,8 +74,13 @@ class Noticed:
         return int, ()
 
 
-@pytest.mark.parametrize(("has_room", "expected"), [(True, ["woken", "encoded"]), (False, ["encoded"])])
-def test_an_executor_is_woken_before_the_arguments_are_encoded(alone, monkeypatch, has_room, expected):
+@pytest.mark.parametrize(
+    ("has_room", "dozes_ms", "woken"), [(True, 0, True), (False, 0, False), (True, 1e9, False)]
+)
+def test_after_a_pause_an_executor_is_woken_before_the_arguments_are_encoded(
+    alone, monkeypatch, has_room, dozes_ms, woken
+):
+    monkeypatch.setattr("cloudburst_runtime.shell.client.DOZES_MS", dozes_ms)
     with cb.up(executors=1) as client:
         same, other = cb.function(lambda x: x, name="same"), cb.function(lambda x: x, name="other")
         dag, hub, happened = cb.dag("both", same >> other), client._shell.hub, []
@@ -92,7 +97,7 @@ def test_an_executor_is_woken_before_the_arguments_are_encoded(alone, monkeypatc
             happened.clear()
             hub.spin.has_room = has_room
             assert call(Noticed(happened)).get(timeout=60) == 0
-            assert happened == expected
+            assert happened == ["woken"] * woken + ["encoded"]
 
 
 @pytest.mark.parametrize(("brief", "misses"), [(True, 0), (False, 5)])
@@ -101,7 +106,6 @@ def test_looks_in_vain_do_not_count_where_functions_take_no_time(alone, monkeypa
         same, shell = cb.function(lambda x: x, name="same"), client._shell
         same(0).get(timeout=60)
         monkeypatch.setattr(shell.core, "was_brief", lambda kind, target: brief)
-        monkeypatch.setattr(shell.core, "to_wake", lambda kind, target: "e1")
         shell.hub.spin.tries._misses = 5
         shell.begin("function", "same")
         assert shell.hub.spin.tries._misses == misses

@@ -72,6 +72,10 @@ LOOK_MS = 5.0
 CROWD_MIN = 4
 """With so many calls under way, it is worth finding out whether they get the same."""
 
+DOZES_MS = 0.1
+"""An executor that has answered no longer ago is up at once: rung ahead of a call, it would find nothing, and
+be asleep again when that comes."""
+
 POLL_MS = 0.05
 """How often one does that asks again and again whether calls are done."""
 TURN_MS = 1.0
@@ -189,16 +193,18 @@ class ClientShell:
         return next(self._numbers)
 
     def begin(self, kind: str, target: str) -> int:
-        """A number for a call that is being made; its executor wakes up while the arguments are encoded.
+        """A number for a call that is being made; after a pause its executor wakes up while it is encoded.
 
         If its functions took no time the last time, an answer may have been late only as processors slept:
         that is no reason yet to stop looking, which would keep them asleep.
         """
         number, spin = self.new_number(), self.hub.spin
-        if spin is None or (peer := self.core.to_wake(kind, target)) is None:
+        if spin is None or self._sinks:
             return number
-        if spin.has_room and not (self.closed_because or self.loop.amid()):
-            self.loop.announce(peer)
+        if spin.has_room and now_ms() > self.loop.read_at + DOZES_MS:
+            peer = self.core.to_wake(kind, target)
+            if peer is not None and not (self.closed_because or self.loop.amid()):
+                self.loop.announce(peer)
         if spin.tries.may_excuse and self.core.was_brief(kind, target):
             spin.tries.excuse()
         return number
