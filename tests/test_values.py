@@ -36,6 +36,7 @@ from cloudburst_runtime.values import (
     encode_by_value,
     encode_numbers,
     explain,
+    size_of_number,
 )
 from cloudburst_runtime.wire import pack, unpack
 from tests.interrupted import at_each_point
@@ -486,3 +487,13 @@ def test_many_values_have_the_canonical_bytes_of_each(many: list[Any]) -> None:
 def test_among_many_texts_the_one_is_named_that_has_none() -> None:
     with pytest.raises(SerializationError, match="valid Unicode: 'bad"):
         all_canonical([*"abcdef", "bad\ud800"])
+
+
+@given(st.none() | st.booleans() | st.floats() | st.integers())
+def test_the_size_of_a_number_is_that_of_its_value(number: object) -> None:
+    assert size_of_number(number) == encode(number).nbytes
+
+
+def test_so_it_is_where_an_integer_takes_a_byte_more() -> None:
+    numbers = [sign * (2**bits + off) for sign in (1, -1) for bits in range(66) for off in (-1, 0)]
+    assert list(map(size_of_number, numbers)) == [encode(number).nbytes for number in numbers]

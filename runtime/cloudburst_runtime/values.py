@@ -206,6 +206,19 @@ def encode_numbers(args: tuple[Any, ...]) -> Value:
     return Value(pickle.dumps((args, {}), 5) if args else _NO_ARGUMENTS, NO_BUFFERS)
 
 
+def size_of_number(number: object) -> int:
+    """``encode(number).nbytes``, mostly without encoding it.
+
+    Examples
+    --------
+    >>> size_of_number(1000) == encode(1000).nbytes
+    True
+    """
+    if type(number) is int and 0 <= number < 1 << 31:
+        return 5 if number < 1 << 8 else 15 if number < 1 << 16 else 17
+    return 21 if type(number) is float else len(encode(number).data)
+
+
 def encode_by_value(value: object) -> Value:
     """Encode with cloudpickle: functions and classes of the notebook travel with their code."""
     try:

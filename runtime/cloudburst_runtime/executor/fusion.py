@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from operator import attrgetter
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
-from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.laps import course_of, times_of, unfolded
+from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.laps import NUMBERS, course_of, times_of, unfolded
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Laps, Step, Trail, Trigger
 from cloudburst_runtime.runs import Counter
-from cloudburst_runtime.values import Numbers, Value, decode, encode_numbers
+from cloudburst_runtime.values import Numbers, Value, decode, encode, encode_numbers
 
 _NO_TRAIL: Trail = {}
 """Of the many that have none: one, which nobody changes."""
@@ -24,8 +24,6 @@ _slot_and_value = attrgetter("slot", "value")
 
 Turn = tuple[int, tuple[str, int], tuple[int, ...]]
 """A node, the name and version of its function, and the nodes that feed it."""
-Lap = tuple[Value | None, Millis, Millis, float]
-"""What a function gave, when it began and ended, and how long its inputs took to decode."""
 
 
 class Fused(FunctionSpec):
@@ -94,12 +92,12 @@ class Walk:
         That task.
     fixed, numbers
         By node, the arguments that it is given: encoded, or as they are.
-    values
-        What each has given.
-    gave
-        What came of the function whose turn it is: to be set before the next one.
+    values, bare
+        What each has given: encoded, or as it is if that is a number, which nobody can change.
+    laps
+        As `Laps.numbers`. Each turn is to add to them and to one of the above, directly or by `take`.
     failure
-        Why it gave nothing.
+        Why the last one gave nothing.
 
     Examples
     --------
@@ -108,9 +106,6 @@ class Walk:
     ...     walk.take(run(walk.member()))
     >>> outcome = walk.outcome()                 # doctest: +SKIP
     """
-
-    gave: Lap
-    failure: Failure | None = None
 
     def __init__(self, task: Task) -> None:
         assert isinstance(task.function, Fused)
@@ -122,29 +117,37 @@ class Walk:
         self.fixed: dict[int | str, Value] = dict(map(_slot_and_value, task.args.inline))
         self.numbers: dict[int, Numbers] = decode(task.args.value)
         self.values: dict[int, Value] = {}
-        self._laps: list[float] = []
+        self.bare: dict[int, float | None] = {}
+        self.laps: list[float] = []
+        self.failure: Failure | None = None
         self._shown: dict[int, Outcome] = {}
 
     def __iter__(self) -> Iterator[Turn]:
         """Each function after those that feed it."""
-        task, values, laps, left_ms = self.whole, self.values, self._laps, self._fused.apart_ms
+        task, laps, left_ms = self.whole, self.laps, self._fused.apart_ms
+        lap = 0
         for turn in self._fused.turns:
-            task.doing = node = turn[0]
+            task.doing = turn[0]
             yield turn
-            value, started, ended, decode_ms = self.gave
-            if value is None:
-                laps += (started, ended, decode_ms, 0)
+            left_ms -= laps[lap + 1] - laps[lap]
+            if left_ms < 0.0 or self.failure is not None:
                 return
-            values[node] = value
-            nbytes = value.nbytes if value.buffers or value.shared else len(value.data)
-            laps += (started, ended, decode_ms, nbytes)
-            left_ms -= ended - started
-            if left_ms < 0:
-                return
+            lap += NUMBERS
+
+    def value_of(self, node: int) -> Value:
+        """What a node has given."""
+        return encode(self.bare[node]) if node in self.bare else self.values[node]
 
     def take(self, outcome: Outcome) -> None:
         """What came of the function whose turn it is, with what it has printed and shown."""
-        self.gave = outcome.value, outcome.started, outcome.ended, outcome.decode_ms
+        value = outcome.value
+        self.laps += (outcome.started, outcome.ended, outcome.decode_ms, 0 if value is None else value.nbytes)
+        if value is not None:
+            self.values[self.whole.doing] = value
+        self.note(outcome)
+
+    def note(self, outcome: Outcome) -> None:
+        """The same, but for its value and its lap."""
         self.failure = outcome.failure
         if outcome.stdout or outcome.stderr or outcome.figures:
             self._shown[self.whole.doing] = outcome
@@ -162,17 +165,18 @@ class Walk:
             known.plan.nodes[node],
             function=self._fused.members[node],
             inputs=[
-                Trigger(header, source, node, self.values[source], _NO_TRAIL)
+                Trigger(header, source, node, self.value_of(source), _NO_TRAIL)
                 for source in known.topology.preds[node]
             ],
         )
 
     def outcome(self, stdout: str = "", stderr: str = "") -> Outcome:
         """What came of the whole; what was printed besides counts for the last function."""
-        fused, started, ended = self._fused, self._laps[0], self.gave[2]
-        laps = Laps(fused.course, self._laps)
+        fused, started, ended = self._fused, self.laps[0], self.laps[1 - NUMBERS]
+        laps = Laps(fused.course, self.laps)
         steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]
-        value = self.values.get(self._known.topology.sink)
+        sink = self._known.topology.sink
+        value = self.value_of(sink) if self.whole.doing == sink and self.failure is None else None
         if value is None or stdout or stderr or self._shown:
             steps = unfolded(steps)
             for step in steps:
@@ -185,8 +189,8 @@ class Walk:
 
     def _needed(self) -> dict[int, Value]:
         """What the nodes that are left need of those that have run."""
-        succs, values = self._known.topology.succs, self.values
-        return {node: value for node, value in values.items() if not values.keys() >= set(succs[node])}
+        succs, ran = self._known.topology.succs, self.values | self.bare
+        return {node: self.value_of(node) for node in ran if not ran.keys() >= set(succs[node])}
 
 
 def count(fused: Fused, outcome: Outcome, counter: Counter) -> None:

@@ -45,6 +45,8 @@ class Printed(io.TextIOBase):
     ''
     """
 
+    __slots__ = ("parts",)  # looked at after each function: the `__dict__` of a stream is slow
+
     def __init__(self, fd: int, bytes_max: int) -> None:
         super().__init__()
         self._fd = fd
@@ -165,7 +167,8 @@ class Streams:
     def take(self, by_descriptor: bool = True) -> tuple[str, str]:
         """What the call that just ended has printed; without ``by_descriptor``, by Python's streams alone."""
         out, err = self.stdout, self.stderr
-        sys.stdout, sys.stderr = out, err
+        if sys.stdout is not out or sys.stderr is not err:
+            sys.stdout, sys.stderr = out, err
         if by_descriptor and self._files:
             try:
                 written = lseek(1, 0, SEEK_END) or lseek(2, 0, SEEK_END)

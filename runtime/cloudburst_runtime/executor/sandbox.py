@@ -34,7 +34,7 @@ from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
-from cloudburst_runtime.values import Value, decode, decode_own, encode, explain
+from cloudburst_runtime.values import Value, decode, decode_own, encode, explain, size_of_number
 
 if TYPE_CHECKING:
     import asyncio
@@ -209,53 +209,55 @@ class Sandbox:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
         to make a task and an outcome. None of them takes the library."""
         walk, where, streams = Walk(task), self.whereabouts, self.streams
-        fixed, numbers, values = walk.fixed, walk.numbers, walk.values
+        fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
-        bare: dict[int, Any] = {}  # results that nobody can change need no decoding
+        failure, ended = None, monotonic() * 1000.0
         for node, key, sources in walk:
-            failure = result = value = None
-            began = started = monotonic() * 1000.0
+            began = started = monotonic() * 1000.0 if values else ended  # nothing was encoded since
             try:
                 loaded = self._loaded.get(key)
                 if loaded is None or where.strayed or loaded.context is not where.context:
                     loaded = self._make_ready(fused.members[node])
                     began = started = monotonic() * 1000.0
-                args, kwargs = decode_own(fixed[node]) if node in fixed else (numbers.get(node, ()), {})
-                if sources and len(bare) == len(values):
-                    args = (*args, *map(bare.__getitem__, sources))
-                elif sources:
-                    args = arguments.followed_by(args, map(values.__getitem__, sources))
+                if node in fixed:
+                    args, kwargs = decode_own(fixed[node])
+                else:
+                    args, kwargs = numbers.get(node, ()), None
+                if sources:
+                    args = (
+                        arguments.followed_by(args, map(walk.value_of, sources))
+                        if values
+                        else (*args, *map(bare.get, sources))
+                    )
                 if self.seeds is not None:
                     self.seeds.for_task(walk.member())
                 started = monotonic() * 1000.0
                 self.in_user_code = True
                 if task.cancelled:
                     raise Interrupted
-                result = loaded.call(*args, **kwargs)
+                result = loaded.call(*args, **kwargs) if kwargs else loaded.call(*args)
                 if type(result) is CoroutineType:
                     result = self._complete(result)
                 self.in_user_code = False
             except BaseException as error:
                 self.in_user_code = False
-                failure = self._failure(error, walk.member(), started)
+                result, failure = None, self._failure(error, walk.member(), started)
             ended = monotonic() * 1000.0
             if self.forked or PYPLOT in sys.modules or not where.hears:
                 self._tidy()
-            if failure is None:
-                try:
-                    value = encode(result)
-                    if type(result) in NUMBERS:
-                        bare[node] = result
-                    elif value.buffers:
-                        value = self._passed_on(value, walk)
-                except BaseException as error:
-                    value, failure = None, _unsendable(error, result, walk.member())
-            has_printed = out.parts or err.parts or sys.stdout is not out or sys.stderr is not err
-            if has_printed or failure is not None or fused.writes or figures.shown:
-                printed, shown = streams.take(fused.writes), figures.take() or None
-                walk.take(Outcome(value, failure, started, ended, *printed, False, started - began, shown))
+            if type(result) in NUMBERS:
+                bare[node], nbytes = result, size_of_number(result)
             else:
-                walk.gave = value, started, ended, started - began
+                nbytes, failure = self._pass_on(result, walk)
+            laps += (started, ended, started - began, nbytes)
+            if (
+                failure is not None
+                or (out.parts or err.parts or sys.stdout is not out or sys.stderr is not err)
+                or (fused.writes or figures.shown)
+            ):
+                printed, shown = streams.take(fused.writes), figures.take() or None
+                walk.note(Outcome(None, failure, started, ended, *printed, figures=shown))
+                ended = monotonic() * 1000.0
         self.library._task = self.witnessing._task = None  # after `library_in_place`
         self.load_ms = 0.0
         stdout, stderr = streams.take()  # a system call: so it is one for all, as long as nothing comes
@@ -263,10 +265,18 @@ class Sandbox:
             fused.writes = True
         return walk.outcome(stdout, stderr)
 
-    def _passed_on(self, value: Value, walk: Walk) -> Value:
-        """A result with buffers, which goes on here, or to the client."""
-        member = walk.member()
-        return (None if member.targets else self._share(value, walk.whole)) or _settled(value, member, True)
+    def _pass_on(self, result: Any, walk: Walk) -> tuple[int, Failure | None]:
+        """Encode a result that goes on here, or to the client; its size, and why there is none."""
+        try:
+            value = encode(result)
+            if value.buffers:
+                member = walk.member()
+                shared = None if member.targets else self._share(value, walk.whole)
+                value = shared or _settled(value, member, True)
+        except BaseException as error:
+            return 0, _unsendable(error, result, walk.member())
+        walk.values[walk.whole.doing] = value
+        return value.nbytes, None
 
     def _make_ready(self, function: FunctionSpec) -> Loaded:
         """Load a function if need be, and go where it was registered."""
