@@ -549,5 +549,6 @@ def _stages_of(call: Call, count: int, seconds: float) -> list[dict[str, float]]
     found: list[dict[str, float]] = []
     while not found:  # a call that is done before it is waited for has no last stage
         timed(once)(count, seconds)
+        assert futures[-1].timings["stages"], "the calls are not traced"
         found = [took for future in futures if "resume" in (took := future.timings["stages"])]
     return found
