@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from cloudburst_runtime.client.dispatch import expected_ms
 from cloudburst_runtime.messages import Call, Intake, Lease, Place, Placed, Result, Step
 from cloudburst_runtime.values import encode
 from tests.test_client_core import PLANS, Bench, one
@@ -41,6 +42,15 @@ def test_a_call_was_brief_if_each_function_was_however_far_they_lay_apart(
     bench.running(3, "f")
     bench.tell("e1", Result(3, 0, encode(1), [Step(0, "e1", 0.0, 0.0, 5.0 * brief)]))
     assert bench.core.was_brief("dag", "p") == brief, "what others take says nothing of it"
+
+
+@pytest.mark.parametrize(("target", "expected"), [("p", 3.0), ("f", 0.0)])
+def test_a_dag_is_expected_to_take_as_long_as_the_last_time(target: str, expected: float) -> None:
+    bench = with_lease(target)
+    bench.submit(2, target)
+    bench.tell("e1", Result(2, 0, encode(1), [Step(0, "e1", 0.0, 1.0, 2.0), Step(1, "e2", 3.0, 3.0, 4.0)]))
+    bench.submit(3, target)
+    assert expected_ms(bench.core.calls[3]) == expected
 
 
 def test_a_dag_that_is_one_task_begins_where_all_its_functions_may_run() -> None:

@@ -84,6 +84,18 @@ def test_what_comes_within_the_look_is_found_without_sleeping() -> None:
     assert machine.now < 65.0
 
 
+@pytest.mark.parametrize(("expected_us", "sleeps"), [(0.0, 0), (2 * LIMIT_US, 0), (10 * LIMIT_US, 1)])
+def test_only_the_wait_for_a_late_answer_sleeps_at_once(expected_us: float, sleeps: int) -> None:
+    machine = Machine()
+    spin = machine.spin()
+    for wait in range(6):
+        machine.ready_at = machine.now + 15.0
+        if wait == 3:
+            spin.sit_out(expected_us)
+        assert (spin.catch() or spin.wait(-1)) == READY
+        assert len(machine.slept) == (sleeps if wait >= 3 else 0)
+
+
 def test_after_a_look_that_was_worth_it_the_next_message_is_caught_in_passing() -> None:
     machine = Machine(ready_at=60.0)
     spin = machine.spin()

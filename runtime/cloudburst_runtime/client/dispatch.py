@@ -330,6 +330,12 @@ def count_run(held: Held, short_ms: Millis) -> None:
     held.short = held.short + 1 if took < short_ms else 0
 
 
+def expected_ms(call: OwnedCall) -> Millis:
+    """How long the steps of a DAG that is not one task took the last time, with its hops; else 0."""
+    held = call.held
+    return 0.0 if held is None or held.simple or not held.last else held.last[-1].ended - held.last[0].started
+
+
 def is_brief(steps: list[Step]) -> bool:
     """Whether a call was over in a moment."""
     return bool(steps) and steps[-1].ended - steps[0].started <= BRIEF_MS

@@ -269,8 +269,8 @@ class ExecutorCore:
         return task.prompt_for if task.prompt_for and not self.runner.queue.count else None
 
     def hands_on(self, task: Task, outcome: Outcome) -> bool:
-        """Whether another executor will go on at once with this outcome, and no task waits here."""
-        if not task.prompt_for or task.prompt_for == task.header.client:
+        """Whether another executor will end the call at once with this outcome, and no task waits here."""
+        if not task.prompt_for or task.known is None or task.targets != (task.known.topology.sink,):
             return False
         return outcome.failure is None and not (task.cancelled or self.runner.queue.count)
 

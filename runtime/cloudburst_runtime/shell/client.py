@@ -241,6 +241,8 @@ class ClientShell:
             self.loop.post(Submit(call))
             if call.header is None:  # it waits for its placement, or for another call
                 self.loop.hurry()
+            elif len(self._sinks) == 1 and self.hub.spin is not None:
+                self.hub.spin.sit_out(dispatch.expected_ms(call) * 1000)
         except BaseException:
             self._give_up([call])
             raise

@@ -1,8 +1,9 @@
-"""Letting the next executor of a DAG go first.
+"""Letting the last executor of a DAG go first.
 
 Where no other processor is free, the kernel wakes the executor of the next step on that of the one before.
 It would wait there until this one has put its own task away, which nobody waits for, and which takes a third
 as long as a short step. So this one steps aside. If the next one is elsewhere, that takes a microsecond.
+Only before the last step: who has stepped aside still has its task to put away when the next one comes.
 
 Law: who steps aside may be gone for as long as the kernel lets others compute; so what is lost that way is
 rationed, as for looks (`spinning.Patience`).

@@ -10,7 +10,8 @@ No wait looks for longer than `Config.spin_us`, which is about what it costs a p
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
 spin, and one that mostly looks in vain soon looks only now and then, or a little later if the functions that
-it waits for take no time (`Tries.excuse`).
+it waits for take no time (`Tries.excuse`). For a long DAG it does not look at all (`Spin.sit_out`): while its
+processor is taken, the kernel puts the executors on one other, and they stay there.
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
 try again at the same time; so all processes of a host try at the same beats of its clock (`Tries`).
@@ -65,6 +66,10 @@ LOOKS_PER_BEAT = 4
 EXCUSES_MAX, EXCUSES_GAINED = 64, 4
 """So many looks in vain are excused, and so many again for each that was worth it: some answers are late
 whoever is awake."""
+
+SITS_OUT_LOOKS = 4
+"""An answer that is expected after the time of so many looks is not looked for. A chain of five is sooner,
+and gains nothing by a second processor."""
 
 BREAK_US_MIN = 30.0
 """Two looks that lie this far apart: another process wanted this processor, and had it meanwhile."""
@@ -233,9 +238,14 @@ class Spin:
         self._lines = Lines() if lines is None else lines
         self._ask_at = 0.0
         self._answer = False
-        self._passing = self.has_room = False
+        self._passing = self.has_room = self._sits_out = False
         self._spent_us = 0.0
         self._found: tuple[float, int, float, float, float] | None = None
+
+    def sit_out(self, expected_us: float) -> None:
+        """Have the next wait sleep at once, if its answer is expected long after a look would be over."""
+        if expected_us > SITS_OUT_LOOKS * self._limit_us:
+            self._sits_out, self._passing = True, False
 
     def catch(self) -> list[Any]:
         """What comes within a look, if the last one was worth it and nobody else wanted this processor; else
@@ -292,6 +302,9 @@ class Spin:
         return self._sleep(timeout_s) if looks and not self._roaming.turns else self._poll(timeout_s)
 
     def _may_look(self, now: float) -> bool:
+        if self._sits_out:
+            self._sits_out = False
+            return False
         if now >= self._ask_at:
             self._ask_at = now + POWER_S * 1e6
             self._answer = self._allowed()
