@@ -97,7 +97,7 @@ def test_after_a_pause_an_executor_is_woken_before_the_arguments_are_encoded(
             happened.clear()
             hub.spin.has_room = has_room
             assert call(Noticed(happened)).get(timeout=60) == 0
-            assert happened == ["woken"] * woken + ["encoded"]
+            assert happened == ["woken"] * woken + ["encoded"] + ["woken"] * (has_room and call is same)
 
 
 @pytest.mark.parametrize(("brief", "misses"), [(True, 0), (False, 5)])

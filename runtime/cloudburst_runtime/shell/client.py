@@ -73,8 +73,8 @@ CROWD_MIN = 4
 """With so many calls under way, it is worth finding out whether they get the same."""
 
 DOZES_MS = 0.1
-"""An executor that has answered no longer ago is up at once: rung ahead of a call, it would find nothing, and
-be asleep again when that comes."""
+"""An executor that has answered no longer ago is up at once: rung before a call is encoded, it would find
+nothing, and be asleep again when that comes."""
 
 POLL_MS = 0.05
 """How often one does that asks again and again whether calls are done."""
@@ -238,11 +238,14 @@ class ClientShell:
                 return
             if company.calls:
                 self._submit_company()  # they were first
-            self.loop.post(Submit(call))
+            spin = self.hub.spin if len(self._sinks) == 1 else None
+            # To send the common call takes about as long as to wake its executor; others take longer.
+            rings = spin is not None and spin.has_room and call.common and call.kind == "function"
+            self.loop.post(Submit(call), self.core.to_wake(call.kind, call.target) if rings else None)
             if call.header is None:  # it waits for its placement, or for another call
                 self.loop.hurry()
-            elif len(self._sinks) == 1 and self.hub.spin is not None:
-                self.hub.spin.sit_out(dispatch.expected_ms(call) * 1000)
+            elif spin is not None:
+                spin.sit_out(dispatch.expected_ms(call) * 1000)
         except BaseException:
             self._give_up([call])
             raise

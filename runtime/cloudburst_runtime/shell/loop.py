@@ -128,14 +128,20 @@ class Loop:
 
     # ------------------------------------------------------------ events in, effects out
 
-    def post(self, event: Any) -> None:
-        """Let the core take an event, from any thread, and carry out what it says."""
+    def post(self, event: Any, leads_to: PeerName | None = None) -> None:
+        """Let the core take an event, from any thread, and carry out what it says.
+
+        ``leads_to``: a peer that will have a message of it, and wakes up meanwhile.
+        """
         if self.amid():
             self._posted.append(event)
             self.hub.wake()
             return
         with self.lock:
-            self.perform(self.core.handle(event, now_ms()))
+            now = now_ms()
+            if leads_to is not None:
+                self.hub.announce(leads_to)
+            self.perform(self.core.handle(event, now))
             if self._posted:
                 self._catch_up()
         self.settle()
