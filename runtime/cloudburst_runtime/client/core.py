@@ -299,7 +299,7 @@ class ClientCore:
         return effects
 
     def _place(self, call: OwnedCall, now: Millis) -> Effects:
-        key = self.leases.key_of(call, self.load)
+        key = self.leases.key_of(call, self.load) if call.refs else call.lease_key
         held = self.leases.held.get(key)
         if held is not None:
             return self._dispatch(call, held, now)

@@ -13,7 +13,7 @@ from operator import attrgetter
 from cloudburst_runtime.client.calls import Held, OwnedCall
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.laps import times_of
-from cloudburst_runtime.messages import Args, Inline, Lease, Result
+from cloudburst_runtime.messages import Args, Inline, Lease, Result, Step
 from cloudburst_runtime.scheduler.dag import fused
 from cloudburst_runtime.values import Numbers, Value, encode
 
@@ -66,8 +66,16 @@ class Fusing:
         """A call has ended. One that was a mistake to fuse makes that less likely from now on."""
         if result.given is not None:
             self._short, self._after = 0, min(2 * max(1, self._after), CALLS_MAX)
+        elif result.failure is None and self._was_short_whole(result.steps):
+            self._short += 1
         elif result.failure is None and len(times := times_of(result.steps)) == len(self.names):
             self._short = self._short + 1 if sum(times) <= self._short_ms else 0
+
+    def _was_short_whole(self, steps: list[Step]) -> bool:
+        """Whether there is no need to add up its functions."""
+        return (
+            bool(steps) and steps[0].laps is not None and steps[0].ended - steps[0].started <= self._short_ms
+        )
 
     @property
     def is_on(self) -> bool:
