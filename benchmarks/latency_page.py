@@ -51,15 +51,16 @@ host's one monotonic clock, read in both processes.
 The stages are of a traced call, which takes {traced}; one that is not traced takes {plain}, and one that is
 awaited {awaited}. Two processes that only answer each other need {two} across two cores and {one} on one.
 
-**request** and **reply** are the message on its way. Where the other end looks for it at that moment, or has
-just been woken for it, it goes by way of memory that both share
-([`shell/lines.py`](../runtime/cloudburst_runtime/shell/lines.py)), without a system call; else through a
-socket, as the machine's ping-pong does, and a process has to wake up. All the rest is Python at work in the
+**request** and **reply** are the message on its way. It goes by way of memory that both ends share
+([`shell/lines.py`](../runtime/cloudburst_runtime/shell/lines.py)); if the other end sleeps, a system call
+wakes it ([`shell/doorbell.py`](../runtime/cloudburst_runtime/shell/doorbell.py)). A large one goes through a
+socket, as the machine's ping-pong does. All the rest is Python at work in the
 client and the executor, one after the other, so it cannot be faster than the interpreter: a few dozen
 function calls in each process, every one run once, as fast as the caches allow.
 
-To be woken takes longer than any of that. So a client wakes the executor first, and encodes the call
-meanwhile: that system call is most of **encode**. And a caller looks for up to {spin} µs whether its answer
+To be woken takes longer than any of that. So a client wakes the executor before it places the call, and after
+a pause before it encodes it: that system call is a part of **encode**.
+And a caller looks for up to {spin} µs whether its answer
 has come before it lets the kernel put it to sleep
 ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)), so a short call has one process to
 wake where the ping-pong has two. Executors and stores sleep as soon as they have nothing to do. A call that
@@ -147,16 +148,14 @@ some of them with executors that spun.
 
 AWAKE = "What it takes with executors that stay awake is in the table on looking"
 WHY = {
-    "10-way": "the eleven functions run as one task, and each has its result encoded and its times noted "
+    "10-way": "the eleven functions run as one task, and each has its output looked for and its times noted "
     "(**between**). Where that outlasts the caller's look, the caller has to be woken (**reply**). The limit "
     "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
-    "has nine of the first and ten of the others. The kernel wakes the next executor on the other core or on "
-    "the same one. On the other, the wake-up alone can take most of the goal (the table on what the machine "
-    "leaves). On the same, where plain Python stays and most long chains do, nobody is woken: a hop is all "
-    "that an executor does for a step, also what is kept for a repetition and counted, and its share of "
-    "waking the client at the end. That is Python at work, up to twice as long while other machines use the "
-    "same core of the host. " + AWAKE,
+    "has nine of the first and ten of the others. Two executors mostly have a core each, and the next one "
+    "has to be woken there, which takes what the table on the machine says. The rest is Python at work, up "
+    "to twice as long while other machines use the same core of the host, and a share of waking the client, "
+    "which sleeps for a long chain. " + AWAKE,
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
     "cores that three processes share; each call has a future, a header and retries of its own",
     "shared counter": "it is a call that writes: the stages of a no-op, and within **run** a write "
