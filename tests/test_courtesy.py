@@ -1,16 +1,19 @@
-"""Letting the next executor of a DAG go first: when, and how often where that takes long."""
+"""Letting the last executor of a DAG go first: when, and how often where that takes long."""
 
 from __future__ import annotations
 
 import pytest
 
+from cloudburst_runtime.effects import Received
 from cloudburst_runtime.executor.tasks import Outcome
-from cloudburst_runtime.messages import Failure
+from cloudburst_runtime.messages import Failure, Pin
 from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.values import encode
 from tests.test_executor_core import CHAIN, SINGLE, Bench
+from tests.test_executor_core import plan as plan_of
 
 STEP_US = 50.0
+LONG = plan_of(9, ["f", "g", "h"], [(0, 1), (1, 2)])
 
 
 def share_lost(away_us: float) -> tuple[float, int]:
@@ -44,17 +47,19 @@ def test_beside_a_process_that_computes_little_time_is_lost() -> None:
         (CHAIN, None, 0, True),
         (CHAIN, None, 1, False),
         (CHAIN, Failure("user", "no"), 0, False),
+        (LONG.number, None, 0, False),
         (SINGLE, None, 0, False),
     ],
 )
-def test_an_executor_hands_on_if_the_next_step_is_all_there_is_to_do(
+def test_an_executor_steps_aside_if_the_last_step_is_all_there_is_to_do(
     plan: int, failure: Failure | None, waiting: int, handed_on: bool
 ) -> None:
     bench = Bench()
+    bench.core.handle(Received("node", Pin(functions=[], plans=[LONG])), 0.0)
     for number in range(1, 2 + waiting):
-        bench.call(number, plan)
+        bench.call(number, plan, ["e1", "e2", "e1"])
     [task] = bench.core.running
     outcome = Outcome(None if failure else encode(1), failure, 0.0, 0.0)
-    assert bench.core.hands_on(task, outcome) == handed_on
+    assert bench.core.feeds_last(task, outcome) == handed_on
     task.cancelled = True
-    assert not bench.core.hands_on(task, outcome)
+    assert not bench.core.feeds_last(task, outcome)

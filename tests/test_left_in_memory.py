@@ -11,7 +11,7 @@ import pytest
 
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.messages import Done, Hello
-from cloudburst_runtime.shell import lines
+from cloudburst_runtime.shell import doorbell, lines
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.spinning import MISSES_MAX
@@ -22,9 +22,12 @@ from tests.test_loop import Echo, Say, pending
 pytestmark = pytest.mark.skipif(not lines.POSSIBLE, reason="no memory is shared for messages here")
 
 
-@pytest.fixture
-def ends(tmp_path: Path) -> Iterator[tuple[Loop, Hub]]:
+@pytest.fixture(params=[1000, 0], ids=["doorbell", "socket"])
+def ends(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
+) -> Iterator[tuple[Loop, Hub]]:
     """The loop of ``e1``, which has just said something to ``e2``; and that one's hub."""
+    monkeypatch.setattr(doorbell, "DOORBELLS_MAX", request.param)
     peer = Hub(str(tmp_path), Hello("e2", "test"))
     peer.listen()
     loop = Loop(Echo(), Hub(str(tmp_path), Hello("e1", "test")), {})

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from cloudburst_runtime.client.relief import RECLAIM_MS
 from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.executor import SILENT_MS, ExecutorProcess
@@ -29,6 +30,10 @@ class Reads:
 
     def wait(self, done, deadline) -> bool:
         return done()
+
+
+def test_calls_are_taken_only_from_an_executor_that_will_read_first() -> None:
+    assert RECLAIM_MS >= SILENT_MS
 
 
 @pytest.mark.parametrize(("took_ms", "reads"), [(0.0, False), (2 * SILENT_MS, True)])

@@ -309,7 +309,7 @@ class TestPlace:
     def test_nothing_registered_is_said(self, world: World) -> None:
         assert failure(world.place("c1", "f"))[1] == "no function 'f' is registered; there are none yet"
 
-    def test_plans_are_bounded_and_a_dropped_one_is_revoked(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_a_plan_too_many_is_outdated_and_revoked(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(registry.Registry.__init__, "__defaults__", (2,))
         world = World(executors_min=1)
         world.hello("e1")

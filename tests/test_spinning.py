@@ -91,6 +91,7 @@ def test_only_the_wait_for_a_late_answer_sleeps_at_once(expected_us: float, slee
     for wait in range(6):
         machine.ready_at = machine.now + 15.0
         if wait == 3:
+            spin.sit_out(100 * LIMIT_US)  # of a call that nobody has waited for
             spin.sit_out(expected_us)
         assert (spin.catch() or spin.wait(-1)) == READY
         assert len(machine.slept) == (sleeps if wait >= 3 else 0)

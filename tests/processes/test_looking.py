@@ -10,7 +10,7 @@ import time
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_runtime.shell import courtesy, lines, processors, spinning, transport
+from cloudburst_runtime.shell import courtesy, processors, spinning
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.skipif(not processors.to_spare(), reason="nobody looks on one core or on a battery")
@@ -45,8 +45,6 @@ def test_a_function_looks_for_the_answer_of_the_store_as_callers_do(alone, spin_
 
 
 def test_calls_hops_and_writes_are_right_where_all_look_also_after_a_kill(alone):
-    """Only so do messages go to executors and stores by way of shared memory."""
-
     def bump(cloudburst, number):
         cloudburst.put(f"seen{number}", number)
         return number
@@ -119,7 +117,7 @@ def steps_aside_so_far(*given):
     return sum(given) + len(courtesy.taken)
 
 
-def test_an_executor_steps_aside_for_the_next_one_of_a_dag(alone):
+def test_an_executor_steps_aside_for_the_last_one_of_a_dag(alone):
     with cb.up(executors=(2, 2), policy="round-robin"):
         first, second = (cb.function(steps_aside_so_far, name=name) for name in ("first", "second"))
         assert [first().get(timeout=60) for _ in range(10)] == [0] * 10
@@ -128,28 +126,13 @@ def test_an_executor_steps_aside_for_the_next_one_of_a_dag(alone):
 
 
 def chain_on_one_processor(functions):
-    """So its executors take turns, and find their next steps in memory."""
+    """So its executors take turns."""
     where, pids = cb.function(os.getpid, name="pid"), set()
     eventually(lambda: pids.add(where().get(timeout=60)) or len(pids) == 2)
     for pid in pids:
         os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})
     names = [cb.function(each, name=f"link{at}", retries=3).name for at, each in enumerate(functions)]
     return cb.dag("chain", functions=names, edges=list(itertools.pairwise(names))), pids
-
-
-def picked_up_so_far(*given):
-    """How often this process has found a message in memory since it was first asked, and what it is given."""
-    if not hasattr(transport, "picked"):
-        take, transport.picked = transport.Connection.take, []
-        transport.Connection.take = lambda self: transport.picked.append(1) or take(self)
-    return sum(given) + len(transport.picked)
-
-
-@pytest.mark.skipif(not lines.POSSIBLE, reason="no memory is shared for messages here")
-def test_executors_that_take_turns_find_their_steps_in_memory(alone):
-    with cb.up(executors=(2, 2), policy="round-robin"):
-        chain, _ = chain_on_one_processor([picked_up_so_far] * 6)
-        eventually(lambda: chain().get(timeout=60) > 0)
 
 
 def test_chains_that_take_turns_are_right_also_after_a_kill(alone):

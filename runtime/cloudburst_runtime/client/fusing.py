@@ -21,7 +21,7 @@ CALLS_MAX = 64
 """After how many short calls in a row a DAG is fused at the latest, however often that was a mistake."""
 NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
 
-_value, _inline = attrgetter("value"), attrgetter("inline")
+_inline = attrgetter("inline")
 
 
 class Fusing:
@@ -104,7 +104,7 @@ def in_one(by_node: dict[int, Args]) -> Args:
     >>> [inline.slot for inline in in_one({0: Args(NO_ARGS), 3: Args(NO_ARGS)}).inline]
     [0, 3]
     """
-    return Args(NO_NUMBERS, [], list(map(Inline, by_node, map(_value, by_node.values()))))
+    return Args(NO_NUMBERS, [], [Inline(node, args.value) for node, args in by_node.items()])
 
 
 def numbers_in_one(by_node: dict[int, Numbers]) -> Args:

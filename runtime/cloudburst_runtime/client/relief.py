@@ -41,7 +41,7 @@ RECLAIM_MS = 100.0
 """An executor that has read nothing for so long reads before it begins another task (`shell.executor`)."""
 
 MANY = 1_000
-"""So many calls are looked at in a millisecond or so."""
+"""So many calls are looked at in a millisecond or so; a `Reclaim` names no more."""
 
 
 class Relief:
@@ -89,7 +89,7 @@ class Relief:
         return []
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
-        """An executor reads after all: what it gives back is made again, and the rest stays."""
+        """An executor has read a `Reclaim`: what it gives back, if anything, is made again."""
         self._reclaimed.pop(message.executor, None)
         calls = [(self._calls.get(each.number), each.attempt) for each in message.attempts]
         return self._make_again([call for call, attempt in calls if call and call.attempt == attempt], now)

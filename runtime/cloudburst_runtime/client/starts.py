@@ -11,10 +11,10 @@ from typing import Any
 import msgspec
 
 from cloudburst_runtime.client.calls import Held, OwnedCall
-from cloudburst_runtime.client.fusing import NO_ARGS, NO_NUMBERS, in_one, numbers_in_one
+from cloudburst_runtime.client.fusing import NO_ARGS, in_one, numbers_in_one
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.effects import Send
-from cloudburst_runtime.messages import Args, Call, Header, Inline, Trigger, as_bits
+from cloudburst_runtime.messages import Args, Call, Header, Trigger, as_bits
 from cloudburst_runtime.scheduler.dag import Topology
 from cloudburst_runtime.values import Value
 
@@ -134,7 +134,7 @@ def make_one_task(call: OwnedCall, held: Held) -> None:
     if numbers and numbers.keys() <= names.keys():
         args = numbers_in_one({names[name]: row for name, row in numbers.items()})
     elif call.common and len(sources := held.topology.sources) == 1:
-        args = Args(NO_NUMBERS, [], [Inline(sources[0], call.args[None].value)])
+        args = in_one({sources[0]: call.args[None]})
     else:
         args = in_one(_args_by_node(call, held))
     call.plan, call.args_by_node, call.args = held.lease.plan, call.args, {None: args}

@@ -268,7 +268,7 @@ class ExecutorCore:
         """
         return task.prompt_for if task.prompt_for and not self.runner.queue.count else None
 
-    def hands_on(self, task: Task, outcome: Outcome) -> bool:
+    def feeds_last(self, task: Task, outcome: Outcome) -> bool:
         """Whether another executor will end the call at once with this outcome, and no task waits here."""
         if not task.prompt_for or task.known is None or task.targets != (task.known.topology.sink,):
             return False

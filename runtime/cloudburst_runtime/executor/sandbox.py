@@ -213,7 +213,7 @@ class Sandbox:
         out, err = streams.stdout, streams.stderr
         failure, ended = None, monotonic() * 1000.0
         for node, key, sources in walk:
-            began = started = monotonic() * 1000.0 if values else ended  # nothing was encoded since
+            began = started = monotonic() * 1000.0 if sources else ended  # only of inputs is it told
             try:
                 loaded = self._loaded.get(key)
                 if loaded is None or where.strayed or loaded.context is not where.context:
@@ -241,11 +241,13 @@ class Sandbox:
                 self.in_user_code = False
             except BaseException as error:
                 self.in_user_code = False
-                result, failure = None, self._failure(error, walk.member(), started)
+                failure = self._failure(error, walk.member(), started)
             ended = monotonic() * 1000.0
             if self.forked or PYPLOT in sys.modules or not where.hears:
                 self._tidy()
-            if type(result) in NUMBERS:
+            if failure is not None:
+                nbytes = 0
+            elif type(result) in NUMBERS:
                 bare[node], nbytes = result, size_of_number(result)
             else:
                 nbytes, failure = self._pass_on(result, walk)
@@ -257,7 +259,6 @@ class Sandbox:
             ):
                 printed, shown = streams.take(fused.writes), figures.take() or None
                 walk.note(Outcome(None, failure, started, ended, *printed, figures=shown))
-                ended = monotonic() * 1000.0
         self.library._task = self.witnessing._task = None  # after `library_in_place`
         self.load_ms = 0.0
         stdout, stderr = streams.take()  # a system call: so it is one for all, as long as nothing comes

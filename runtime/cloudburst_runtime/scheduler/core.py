@@ -278,7 +278,7 @@ class SchedulerCore:
         except NoResources:  # said to whoever calls it, if there is no GPU then either
             pins = []
         written = self._persist(dag_place(name), message.dag, before)
-        return written + pins + effects + self.grants.drop_plans(now)
+        return written + pins + effects + self.grants.trim_plans(now)
 
     def _delete(self, client: PeerName, message: DeleteDag, now: Millis) -> list[Effect]:
         before = self.registry.dags.get(message.name)

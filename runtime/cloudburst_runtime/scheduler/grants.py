@@ -58,7 +58,7 @@ class Grants:
             What the client is to be told instead.
         """
         planned = self._registry.plan(message.kind, message.target, message.continuation)
-        dropped = self.drop_plans(now)
+        dropped = self.trim_plans(now)
         basis = self._basis(planned)
         if not all(basis):
             return dropped + self._wait(client, message, now, deadline or now + WAIT_MS)
@@ -103,7 +103,7 @@ class Grants:
         for key in [key for key in self.waiting if key[0] == client]:
             del self.waiting[key]
 
-    def drop_plans(self, now: Millis) -> list[Effect]:
+    def trim_plans(self, now: Millis) -> list[Effect]:
         """Take back the leases on plans that the registry outdates to stay within its bound."""
         plans = self._registry.trim()
         if not plans:

@@ -230,7 +230,7 @@ class ExecutorProcess:
             self._sentry.end()
         if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
-            if not task.plain and self.core.hands_on(task, outcomes[0]):
+            if not task.plain and self.core.feeds_last(task, outcomes[0]):
                 self._courtesy.step_aside()
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)

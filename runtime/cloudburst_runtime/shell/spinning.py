@@ -10,7 +10,7 @@ No wait looks for longer than `Config.spin_us`, which is about what it costs a p
 woken; so a look that finds something costs no more than the sleep that it saves (A. Karlin et al., "Empirical
 studies of competitive spinning for a shared-memory multiprocessor", SOSP 1991). A process at rest does not
 spin, and one that mostly looks in vain soon looks only now and then, or a little later if the functions that
-it waits for take no time (`Tries.excuse`). For a long DAG it does not look at all (`Spin.sit_out`): while its
+it waits for take no time (`Tries.excuse`). For a long DAG it sleeps at once (`Spin.sit_out`): while its
 processor is taken, the kernel puts the executors on one other, and they stay there.
 
 Where both ends look, one finds more if the other is awake as well. Two that have given up would hardly ever
@@ -244,8 +244,7 @@ class Spin:
 
     def sit_out(self, expected_us: float) -> None:
         """Have the next wait sleep at once, if its answer is expected long after a look would be over."""
-        if expected_us > SITS_OUT_LOOKS * self._limit_us:
-            self._sits_out, self._passing = True, False
+        self._sits_out = expected_us > SITS_OUT_LOOKS * self._limit_us
 
     def catch(self) -> list[Any]:
         """What comes within a look, if the last one was worth it and nobody else wanted this processor; else
@@ -254,7 +253,7 @@ class Spin:
         Most messages of short calls come here, so it does without all that `wait` does to learn and to
         sleep: others still find this process looking when it returns.
         """
-        if not self._passing:
+        if not self._passing or self._sits_out:
             return []
         lines, poll = self._lines, self._poll
         if lines.open is not lines.near:
