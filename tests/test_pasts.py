@@ -4,11 +4,12 @@ import pytest
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.blocks import DUE_MAX
+from cloudburst_runtime.client.calls import Store
 from cloudburst_runtime.client.pasts import CARRIED_MAX, NO_PAST, SEEN_SENT_MAX
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import Args, Call, Due, Entry, Gone, Result, Session
+from cloudburst_runtime.messages import Args, Call, Due, Entry, Get, Gone, Result, Session
 from cloudburst_runtime.values import encode
 from tests.blocks_world import part
 from tests.test_client_core import Bench, messages, one
@@ -175,3 +176,17 @@ def test_a_call_carries_that_for_the_latest_sessions():
     for other in others:
         past = past.carrying(other, {"k": (0, Context({"e1": 1}))})
     assert list(past.carried) == others[1:]
+
+
+@pytest.mark.parametrize(
+    ("count", "has_call", "gets"), [(DUE_MAX + 9, True, 2), (DUE_MAX + 9, False, 1), (99, True, 1)]
+)
+def test_a_session_that_reads_on_beside_a_long_call_looks_up_what_it_may_not_forget(count, has_call, gets):
+    notebook = Notebook(ClientSession("atomic"))
+    notebook.session.read("k0", Entry(0, part(7, *(f"k{number}" for number in range(count)))))
+    for number in list(notebook.core.calls):
+        notebook.result(number)
+    if has_call:
+        notebook.call(1)
+    effects = notebook.core.handle(Store(notebook.core.next_req(), "read", (["x"],), notebook.session), 0.0)
+    assert len(messages(effects, Get)) == gets

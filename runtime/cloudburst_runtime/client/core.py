@@ -24,7 +24,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.client import deadlines, relief, sequels, silence, windows
-from cloudburst_runtime.client.blocks import Block
+from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
@@ -590,7 +590,12 @@ class ClientCore:
     def _on_store(self, event: Store, now: Millis) -> Effects:
         if self.unavailable is not None:
             return [Answered(event.op, self.unavailable)]
-        return self.requests.on_store(event, self.floor, now)
+        effects = self.requests.on_store(event, self.floor, now)
+        if (
+            event.session is not None and self.calls
+        ):  # while it has calls, a block forgets only what is stored
+            effects += self.requests.settle(event.session, self.floor, now, DUE_MAX)
+        return effects
 
     def _on_reply(self, event: Received, now: Millis) -> Effects:
         message = event.message

@@ -118,14 +118,14 @@ class Requests:
             return self._answered(self.store.write(op, key, lattice, now, sync, terms), now)
         return self._answered(self.store.delete(op, given[0], now), now)
 
-    def settle(self, session: ClientSession, floor: Vector, now: Millis) -> Effects:
+    def settle(self, session: ClientSession, floor: Vector, now: Millis, spared: int = 0) -> Effects:
         """Look up what the blocks of a session are unsure of, if that is much: each call is told of it all.
 
-        Not from another host: the values would have to travel.
+        Not from another host: the values would have to travel. ``spared``: so many keys are not much.
         """
         effects: Effects = []
         for block in () if self.store.plain else session.all_blocks():
-            if keys := block.doubt(self._unsure_max):
+            if keys := block.doubt(max(spared, self._unsure_max)):
                 op = self.next_req()
                 self._doubted[op] = block, keys
                 effects += self.store.read(op, keys, floor, now)
