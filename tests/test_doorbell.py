@@ -152,3 +152,12 @@ def test_an_end_that_cannot_hear_one_gets_its_messages_through_the_socket(
     here.close()
     there.close()
     assert counters() == before
+
+
+@pytest.mark.parametrize(("limit", "count"), [(64, 0), (128, 0), (256, 8), (1024, 32), (1 << 20, 32)])
+def test_a_process_that_may_open_few_files_keeps_those_for_later(
+    monkeypatch: pytest.MonkeyPatch, limit: int, count: int
+) -> None:
+    monkeypatch.setattr(os, "sysconf", lambda name: limit)
+    monkeypatch.setattr(doorbell, "_alive", set())
+    assert sum(doorbell.make() is not None for _ in range(40)) == count

@@ -23,6 +23,10 @@ POSSIBLE = hasattr(os, "eventfd")
 DOORBELLS_MAX = 32
 """So many lines of a process have one, as each takes two descriptors; the others ring through the socket."""
 
+FILES_MIN, FILES_FOR_EACH = 128, 16
+"""A process that may open no more files than the first has none, and one for each so many more: what is free
+now, later connections and user code may need."""
+
 _alive: weakref.WeakSet[Doorbell] = weakref.WeakSet()
 
 
@@ -67,7 +71,7 @@ def make() -> Doorbell | None:
 
 def adopt(fds: list[int]) -> Doorbell | None:
     """That of a button and a chime, if both have come and can be spared; else they are closed."""
-    has_room = len(_alive) < DOORBELLS_MAX
+    has_room = len(_alive) < min(DOORBELLS_MAX, (os.sysconf("SC_OPEN_MAX") - FILES_MIN) // FILES_FOR_EACH)
     if POSSIBLE and len(fds) == 2 and has_room and not descriptors.shortage(descriptors.TO_BEGIN):
         for fd in fds:
             os.set_inheritable(fd, False)  # `socket.recv_fds` does not pass its flags on
