@@ -82,3 +82,16 @@ def test_with_what_was_left_long_ago_comes_what_followed_it_through_the_socket(
     peer.send("e1", Done(2))
     events = loop.hub.collect(loop.hub.wait(timeout_ms, eager))
     assert [event.message for event in events] == [Done(1), Done(2)]
+
+
+def test_it_is_found_though_a_signal_handler_has_raised_between_the_poll_and_the_read(
+    ends: tuple[Loop, Hub], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop, peer = ends
+    peer.send("e1", Done(1))
+    with monkeypatch.context() as patched:
+        patched.setattr(loop.hub, "collect", lambda ready: 1 / 0)
+        with pytest.raises(ZeroDivisionError):
+            loop.glance()
+    loop.glance()
+    assert heard(loop) == [Done(1)]

@@ -290,11 +290,15 @@ class Loop:
             raise
         finally:
             self._polling = False
-        with self.lock:
-            if self.closed:
-                return
-            self.read_at = now_ms()
-            self._handle(ready, self.read_at)
+        try:
+            with self.lock:
+                if self.closed:
+                    return
+                self.read_at = now_ms()
+                self._handle(ready, self.read_at)
+        except BaseException:  # of a handler that is not put off; a ring is not told again by itself
+            self.hub.break_off()
+            raise
         if self.afterwards:
             self._background.bell.ring()
 

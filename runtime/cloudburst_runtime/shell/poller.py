@@ -6,6 +6,7 @@ Law: descriptors and flags; what they belong to is not known here.
 from __future__ import annotations
 
 import select
+from typing import Any
 
 from cloudburst_runtime.shell import processors, threads
 from cloudburst_runtime.shell.doorbell import Doorbell
@@ -19,6 +20,11 @@ class Poller:
 
     def __init__(self) -> None:
         self._epoll = select.epoll() if hasattr(select, "epoll") and not threads.are_green() else None
+        self._peek: Any = None
+        """Says whether epoll has something, and uses no ring up."""
+        if self._epoll is not None:
+            self._peek = threads.unpatched("select", "poll")()
+            self._peek.register(self._epoll, select.POLLIN)
         self._masks: dict[int, int] = {}
         """What is waited for, by descriptor, where there is no epoll."""
         self._bells: dict[int, Doorbell] = {}
@@ -92,13 +98,8 @@ class Poller:
         return list(poll.poll(timeout_ms))
 
     def has_news(self) -> bool:
-        """Whether a `poll` might find something now; from any thread."""
-        if self._epoll is None or self.lines.has_piece():
-            return True
-        ready = self._epoll.poll(0, 1)
-        if ready and (bell := self._bells.get(ready[0][0])) is not None:
-            bell.repeat()
-        return bool(ready)
+        """Whether a `poll` might find something now; from any thread, one at a time."""
+        return self._peek is None or self.lines.has_piece() or bool(self._peek.poll(0))
 
     def break_off(self) -> None:
         """A `poll` was interrupted: what it had found, the next one finds."""

@@ -6,7 +6,6 @@ a queue of gevent's, in which another one could not wake it.
 
 from __future__ import annotations
 
-import _thread
 import importlib
 import queue
 import select
@@ -16,7 +15,7 @@ from typing import Any
 
 from cloudburst_runtime.imported import imported
 
-__all__ = ["Queue", "are_green", "new_poll", "queue_for_threading", "start"]
+__all__ = ["Queue", "are_green", "new_poll", "queue_for_threading", "start", "unpatched"]
 
 
 def start(work: Callable[[], None]) -> bool:
@@ -24,13 +23,18 @@ def start(work: Callable[[], None]) -> bool:
 
     It is not waited for, as `threading` would: a finalizer may run in it that waits for its caller.
     """
-    monkey = imported("gevent.monkey", "get_original")
-    begin = monkey.get_original("_thread", "start_new_thread") if monkey else _thread.start_new_thread
+    begin = unpatched("_thread", "start_new_thread")
     try:
         begin(work, ())
     except RuntimeError:
         return False
     return True
+
+
+def unpatched(module: str, name: str) -> Any:
+    """Something of the standard library, whatever gevent has put in its place."""
+    monkey = imported("gevent.monkey", "get_original")
+    return monkey.get_original(module, name) if monkey else getattr(importlib.import_module(module), name)
 
 
 def are_green() -> bool:
