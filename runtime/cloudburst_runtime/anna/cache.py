@@ -265,7 +265,9 @@ class CacheCore:
     ) -> list[Effect]:
         if wait:
             self._waits.pop(op, None)
-        missing = [key for key in dict.fromkeys(keys) if key not in found]
+        missing = (
+            [key for key in dict.fromkeys(keys) if key not in found] if found or len(keys) > 1 else keys[:]
+        )
         if not missing:
             return [Answer(op, [found[key] for key in keys])]
         groups = self._sources.group(missing)

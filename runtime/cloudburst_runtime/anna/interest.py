@@ -41,7 +41,7 @@ class Interest:
 
     def wants(self, keys: Iterable[str]) -> bool:
         """Whether these keys, which are about to be asked for, are worth being held."""
-        return all(key in self._steady for key in keys)
+        return all(map(self._steady.__contains__, keys))
 
     def asked(self, key: str, version: Vector) -> None:
         """The store was asked for the key, and has this version."""

@@ -214,9 +214,11 @@ class Requests:
         if session.blocks:
             reading = Reading(op, session, keys, result)
             return self._answered(self._admission.admit(reading, now), now)
+        found = []
         for key, entry in zip(keys, result, strict=True):
             self.sights.note(key, entry.version)
-        return [Answered(op, [session.read(*pair).lattice for pair in zip(keys, result, strict=True)])]
+            found.append(session.read(key, entry).lattice)
+        return [Answered(op, found)]
 
     def _shown(self, op: int, keys: list[str], entries: list[Entry]) -> Answered:
         """What a block reads may be older than what the store has, or be its own write."""
