@@ -227,7 +227,7 @@ class ExecutorProcess:
         else:
             self._sentry.begin()
             outcomes = self.sandbox.run(tasks)
-            self._sentry.end()
+            self._sentry.end()  # before the result leaves: on one processor the next call would wake it
         if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.feeds_last(task, outcomes[0]):
