@@ -123,7 +123,7 @@ def up(
         costs each call some microseconds.
     spin_us
         For how many microseconds, up to 1,000, every process looks for its next message before it sleeps.
-        With 300, short calls that follow each other closely take half to four fifths of the time, and keep
+        With 300, short calls that follow each other closely take about six sevenths of the time, and keep
         the executors' cores busy between them. By default only a caller looks, for its answer, and for 80 µs.
         With 0 nobody does, as on one core and on a battery.
     stores
