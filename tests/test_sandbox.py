@@ -10,6 +10,7 @@ import pickle
 import sys
 import threading
 import time
+import weakref
 from types import SimpleNamespace
 
 import numpy as np
@@ -234,3 +235,21 @@ def test_a_result_that_there_is_no_memory_for_ends_its_dag(run, monkeypatch):
     monkeypatch.setattr(Value, "copied", copied)
     value, failure, steps = all_but_times(run, whole(gives_what_it_keeps))
     assert (value, type(decode(failure.exception)), len(steps)) == (None, MemoryError, 2)
+
+
+WATCHED = []
+
+
+def gives_what_is_watched(*given, **named):
+    result = {1, 2}
+    WATCHED[:] = [weakref.ref(result)]
+    return result
+
+
+def finds_it_gone(*given):
+    assert WATCHED[0]() is None
+
+
+def test_a_result_that_is_encoded_takes_no_memory_beside_its_copy_in_the_next_function():
+    _, failure, _ = all_but_times(Sandbox.run_one, whole(finds_it_gone, gives_what_is_watched))
+    assert failure is None

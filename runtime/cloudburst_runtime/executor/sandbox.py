@@ -251,6 +251,7 @@ class Sandbox:
                 bare[node], nbytes = result, size_of_number(result)
             else:
                 nbytes, failure = self._pass_on(result, walk)
+                result = None  # it may be large, and the next function has a copy
             laps += (started, ended, started - began, nbytes)
             if (
                 failure is not None
