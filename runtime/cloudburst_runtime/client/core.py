@@ -299,7 +299,7 @@ class ClientCore:
         return effects
 
     def _place(self, call: OwnedCall, now: Millis) -> Effects:
-        key = self.leases.key_of(call, self.load) if call.refs else call.lease_key
+        key = self.leases.key_of(call, self.load)
         held = self.leases.held.get(key)
         if held is not None:
             return self._dispatch(call, held, now)
@@ -591,9 +591,8 @@ class ClientCore:
         if self.unavailable is not None:
             return [Answered(event.op, self.unavailable)]
         effects = self.requests.on_store(event, self.floor, now)
-        if (
-            event.session is not None and self.calls
-        ):  # while it has calls, a block forgets only what is stored
+        # While it has calls, a block forgets only what is stored.
+        if event.session is not None and self.calls:
             effects += self.requests.settle(event.session, self.floor, now, DUE_MAX)
         return effects
 
