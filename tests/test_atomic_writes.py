@@ -67,12 +67,20 @@ def test_of_records_that_take_much_room_the_older_go_when_their_calls_have_ended
 
 
 @pytest.mark.parametrize(
-    ("apart_ms", "is_busy", "wake_ups_max"), [(1, True, 5), (1, False, 4), (100, True, 11), (290, False, 26)]
+    ("apart_ms", "is_busy", "at_rest_max", "wake_ups_max"),
+    [
+        (1, True, 512, 5),
+        (1, False, 512, 3),
+        (1, False, 64, 4),
+        (100, True, 512, 11),
+        (290, True, 512, 26),
+        (290, False, 64, 26),
+    ],
 )
 def test_records_go_some_at_a_time_never_early_and_a_second_late_at_most(
-    cluster, apart_ms, is_busy, wake_ups_max, monkeypatch
+    cluster, apart_ms, is_busy, at_rest_max, wake_ups_max, monkeypatch
 ):
-    monkeypatch.setattr("cloudburst_runtime.executor.atomic.AT_REST_MAX", 64)
+    monkeypatch.setattr("cloudburst_runtime.executor.atomic.AT_REST_MAX", at_rest_max)
     due, wake_ups = {}, 0
     for number in range(1, 101):
         cluster.now += apart_ms
@@ -86,7 +94,7 @@ def test_records_go_some_at_a_time_never_early_and_a_second_late_at_most(
         cluster.fire("e3", RECORDS_TIMER)
         wake_ups += 1
         late = [cluster.now - due.pop(key) for key in list(due) if cluster.stored(key).lattice is None]
-        assert len(late) <= (32 if is_busy else 64)
+        assert len(late) <= (32 if is_busy else at_rest_max)
         assert all(0 <= each <= 1000 for each in late)
     assert wake_ups <= wake_ups_max
 
