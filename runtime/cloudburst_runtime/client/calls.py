@@ -269,6 +269,11 @@ def plan_key(plan: Plan) -> LeaseKey:
     return ("plan", str(plan.number), None, ())
 
 
+def failed(call: OwnedCall, failure: Failure) -> Result:
+    """The outcome of a call that has failed where its client is."""
+    return Result(call.number, call.attempt, None, [], failure)
+
+
 def pass_on_past(ended: OwnedCall, result: Result, waiting: list[OwnedCall]) -> None:
     """What a call was given, saw and wrote comes before those of its session that wait for it.
 

@@ -13,9 +13,10 @@ revocation. When an executor is lost, its calls run again as another *attempt*, 
 ``retries`` allow; results of earlier attempts are ignored. A call unanswered for a while is probed, so that
 a lost message delays it and nothing more.
 
-This file routes events and ends calls; `leases` are what calls are placed with, `windows` hold some back,
-`dispatch` sends them, `recovery` looks after those that are not answered, and `requests` are all else that is
-asked of the node and the store. Each call gets exactly one `Resolve`, or is in one `ResolveAll`.
+This file routes events and ends calls; `leases` are what calls are placed with, `dependencies` and `windows`
+hold some back, `dispatch` sends them, `recovery` looks after those that are not answered, and `requests` are
+all else that is asked of the node and the store. Each call gets exactly one `Resolve`, or is in one
+`ResolveAll`.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.client import deadlines, relief, sequels, silence, windows
+from cloudburst_runtime.client import deadlines, relief, silence, windows
 from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
     Answered,
@@ -41,8 +42,9 @@ from cloudburst_runtime.client.calls import (
     Stuck,
     Submit,
     SubmitAll,
-    pass_on_past,
+    failed,
 )
+from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.leases import Leases, note_unasked
@@ -69,7 +71,6 @@ from cloudburst_runtime.messages import (
     Failed,
     Failure,
     Gone,
-    Inline,
     InRow,
     Kept,
     Leg,
@@ -131,7 +132,6 @@ class ClientCore:
         shortage: Callable[[], str] = lambda: "",
         passed_on: Callable[[Value], Value] = lambda value: value,
     ) -> None:
-        self._passed_on = passed_on
         self._shortage = shortage
         self.config = config
         self._address = address
@@ -140,7 +140,6 @@ class ClientCore:
         self._told: Vector = {}
         """What the last result has told of the changes to be found: that is in the floor already."""
         self.calls: dict[int, OwnedCall] = {}
-        self.blocked: dict[int, list[OwnedCall]] = {}
         self.unavailable: Failure | None = None
         self.requests = Requests(config, name, clock, is_amid)
         self.next_req = self.requests.next_req
@@ -151,6 +150,8 @@ class ClientCore:
             name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
         )
         self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
+        self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place, self._end)
+        self.blocked = self._dependencies.blocked
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
         self._changes: list[Register | DefineDag | DeleteDag] = []
@@ -256,7 +257,7 @@ class ClientCore:
 
     def _on_submit(self, call: OwnedCall, now: Millis) -> Effects:
         if self.unavailable is not None:
-            return [Resolve(call.number, _failed(call, self.unavailable))]
+            return [Resolve(call.number, failed(call, self.unavailable))]
         call.submitted = now
         self.calls[call.number] = call
         if call.common or (call.plain and call.timeout is call.retries is None and not call.depends):
@@ -270,14 +271,7 @@ class ClientCore:
         effects: Effects = []
         if call.timeout is not None:
             effects += self._deadlines.add(call)
-        if not call.depends:
-            return effects + self._place(call, now)
-        for number in call.depends:
-            self.blocked.setdefault(number, []).append(call)
-        effects += self._place(call, now)
-        for result in call.arrived:
-            effects += self._unblock(result, now)
-        return effects
+        return effects + (self._dependencies.add(call, now) if call.depends else self._place(call, now))
 
     def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """Calls that have so much in common are sent together, once there is a lease."""
@@ -416,9 +410,7 @@ class ClientCore:
             effects += self._let_in(now)
         if not (self.blocked or self.leases.drains):
             return effects
-        if waiting := self.blocked.get(call.number):
-            pass_on_past(call, message, waiting)
-            sequels.note(call, message, waiting, self.load)
+        self._dependencies.note(call, message)
         return self._after(effects, message, now)
 
     def _let_in(self, now: Millis) -> Effects:
@@ -487,39 +479,9 @@ class ClientCore:
     def _after(self, effects: Effects, result: Result, now: Millis) -> Effects:
         """A call has ended: see to those that waited for that."""
         if self.blocked:
-            effects += self._unblock(result, now)
+            effects += self._dependencies.unblock(result, now)
         if self.leases.drains:
             effects += self.leases.drained(self.calls)
-        return effects
-
-    def _unblock(self, result: Result, now: Millis) -> Effects:
-        """Give a result to the calls that have it as an argument; a failure becomes theirs."""
-        if result.failure is not None:
-            return self._fail_blocked(result, now)
-        effects: Effects = []
-        value = result.value
-        for call in self.blocked.pop(result.number, []):
-            if call.number not in self.calls:
-                continue
-            assert value is not None
-            if not call.record:  # what is recorded is not to depend on how many calls wait
-                value = self._passed_on(value)
-            for args, slot in call.depends.pop(result.number):
-                args.inline.append(Inline(slot, value, sequels.is_sequel(call)))
-            if not call.depends and call.plan is not None:  # else its lease is on the way
-                effects += self._place(call, now)
-        return effects
-
-    def _fail_blocked(self, result: Result, now: Millis) -> Effects:
-        """End the calls that wait for one that failed, those that wait for these, and so on."""
-        effects: Effects = []
-        failed = [result]
-        for each in failed:  # it grows meanwhile
-            for call in self.blocked.pop(each.number, []):
-                if call.number in self.calls:
-                    assert each.failure is not None
-                    failed.append(_failed(call, each.failure))
-                    effects += self._end(call, failed[-1], now)
         return effects
 
     def _end(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
@@ -531,7 +493,7 @@ class ClientCore:
 
     def _resolve(self, call: OwnedCall, failure: Failure, now: Millis) -> Effects:
         """End a call with a failure that was found out here."""
-        result = _failed(call, failure)
+        result = failed(call, failure)
         return self._after(self._end(call, result, now), result, now)
 
     def _on_cancel(self, number: int, now: Millis) -> Effects:
@@ -656,7 +618,3 @@ class ClientCore:
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call
             effects.append(self.relief.arm(now))
         return effects
-
-
-def _failed(call: OwnedCall, failure: Failure) -> Result:
-    return Result(call.number, call.attempt, None, [], failure)

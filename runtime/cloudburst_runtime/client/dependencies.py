@@ -1,0 +1,99 @@
+"""Calls that have the results of other calls of their client as arguments.
+
+Law: such a call is placed at once, so that it runs what was registered when it was made, and is sent when it
+has all that it waits for. The failure of one that it waits for is its own.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from cloudburst_runtime.client import sequels
+from cloudburst_runtime.client.calls import OwnedCall, failed, pass_on_past
+from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.messages import Inline, Result
+from cloudburst_runtime.values import Value
+
+Effects = list[Any]
+
+
+class Dependencies:
+    """Those among the calls of one client.
+
+    Parameters
+    ----------
+    calls
+        The client's unfinished calls, by number.
+    load
+        How many tasks of these each executor has.
+    passed_on
+        What a call has given, in the form in which another is to get it.
+    place, end
+        Send a call where its lease says, or ask for that; end one with a result that was made here.
+
+    Attributes
+    ----------
+    blocked
+        By the number of a call, those that wait for it; some of them may have ended.
+    """
+
+    def __init__(
+        self,
+        calls: Mapping[int, OwnedCall],
+        load: Mapping[PeerName, int],
+        passed_on: Callable[[Value], Value],
+        place: Callable[[OwnedCall, Millis], Effects],
+        end: Callable[[OwnedCall, Result, Millis], Effects],
+    ) -> None:
+        self.blocked: dict[int, list[OwnedCall]] = {}
+        self._calls = calls
+        self._load = load
+        self._passed_on = passed_on
+        self._place = place
+        self._end = end
+
+    def add(self, call: OwnedCall, now: Millis) -> Effects:
+        """A call is submitted that waits for others, of which some may have ended while it was made."""
+        for number in call.depends:
+            self.blocked.setdefault(number, []).append(call)
+        effects = self._place(call, now)
+        for result in call.arrived:
+            effects += self.unblock(result, now)
+        return effects
+
+    def note(self, ended: OwnedCall, result: Result) -> None:
+        """A call has come back: what follows from that for those that wait for it, besides its value."""
+        if waiting := self.blocked.get(ended.number):
+            pass_on_past(ended, result, waiting)
+            sequels.note(ended, result, waiting, self._load)
+
+    def unblock(self, result: Result, now: Millis) -> Effects:
+        """Give a result to the calls that have it as an argument; a failure becomes theirs."""
+        if result.failure is not None:
+            return self._fail(result, now)
+        effects: Effects = []
+        value = result.value
+        for call in self.blocked.pop(result.number, []):
+            if call.number not in self._calls:
+                continue
+            assert value is not None
+            if not call.record:  # what is recorded is not to depend on how many calls wait
+                value = self._passed_on(value)
+            for args, slot in call.depends.pop(result.number):
+                args.inline.append(Inline(slot, value, sequels.is_sequel(call)))
+            if not call.depends and call.plan is not None:  # else its lease is on the way
+                effects += self._place(call, now)
+        return effects
+
+    def _fail(self, result: Result, now: Millis) -> Effects:
+        """End the calls that wait for one that failed, those that wait for these, and so on."""
+        effects: Effects = []
+        results = [result]
+        for each in results:  # it grows meanwhile
+            for call in self.blocked.pop(each.number, []):
+                if call.number in self._calls:
+                    assert each.failure is not None
+                    results.append(failed(call, each.failure))
+                    effects += self._end(call, results[-1], now)
+        return effects
