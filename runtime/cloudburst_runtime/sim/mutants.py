@@ -37,6 +37,7 @@ from cloudburst_runtime.messages import (
     Entry,
     InRow,
     Moved,
+    Reclaim,
     Results,
     Returns,
     Shed,
@@ -80,6 +81,20 @@ class _Keeping(ExecutorCore):
 
 class _KeepingStolen(_Keeping):
     asked_by = Steal
+
+
+class _Yielding(ExecutorCore):
+    def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
+        self.upcoming = lambda: [[task] for task in self.running]
+        return super()._on_reclaim(message, now)
+
+
+class _Withholding(ExecutorCore):
+    def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
+        self._drop = lambda tasks, now: []  # type: ignore[method-assign]
+        effects = super()._on_reclaim(message, now)
+        del self._drop
+        return effects
 
 
 class _StaleCache(CacheCore):
@@ -338,6 +353,12 @@ class _Dropping(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
         self.relief._begin_again = self.dispatcher.give_up
+
+
+class _Snatching(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.relief._reclaim = lambda peer, calls, now: self.relief._make_again(calls, now)  # type: ignore[method-assign]
 
 
 class _RowBlind(ClientCore):
@@ -608,6 +629,9 @@ MUTANTS: dict[str, Mutant] = {
     "client-ignores-rows": Mutant(
         "what has run in a row is made elsewhere", client=_RowBlind, scenario="relief"
     ),
+    "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
+    "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
+    "executor-withholds": Mutant("what is given back stays", executor=_Withholding, scenario="relief"),
     "client-keeps-first-row": Mutant("word of later rows is ignored", client=_RowBound, scenario="relief"),
     "past-not-passed-on": Mutant(
         "a call does not replace what its argument wrote", session=_Disinheriting, scenario="sk/chains"
