@@ -71,17 +71,23 @@ class Left(Record, frozen=True):
 class _Trust:
     """A key that this writer was entrusted with."""
 
-    __slots__ = ("addition", "arena", "generation", "jointly", "kind", "seq", "stamp", "value")
+    __slots__ = ("addition", "arena", "counts", "generation", "jointly", "kind", "seq", "stamp", "value")
 
     def __init__(self, put: Put, reply: PutReply) -> None:
         self.seq = reply.seq
         self.jointly = reply.jointly
-        self.addition = addition_of(put.lattice) if reply.jointly else None
+        self.addition = addition_of(put.lattice)
+        self.counts = counts(put.lattice)
         self.generation: Micros = put.generation
         self.kind = type(put.lattice)
         self.arena = _arena_of(put.lattice)  # the store can reach this part of the writer's memory
         self.stamp = newest(put.lattice)  # of the latest plain value
         self.value: AnyLattice | None = None  # of the key, if it is known and kept
+
+    def takes(self, delta: MapLattice) -> bool:
+        """Whether a map may be added to the one under this key; an empty one is no addition."""
+        addition = self.addition
+        return addition is not None and len(delta.entries) <= ENTRIES_MAX and addition_of(delta) == addition
 
 
 def _arena_of(lattice: AnyLattice) -> str | None:
@@ -154,57 +160,53 @@ class Own:
 
         ``known``: the changes that the writer may have known of.
         """
-        trust, kind = self.keys.get(key), type(delta)
         if withdrawn != self._withdrawn or self._outbox.open:
             return None
+        trust = self.keys.get(key)
         if trust is None:
             return self._begin(key, delta, known) if self.begins else None
-        if trust.jointly:
-            return self._add(key, delta, trust, known)
-        if kind is not trust.kind:
+        if type(delta) is not trust.kind:
             return None
-        held, draft, large = self._shelf.entries.get(key), None, False
         if type(delta) is LWW:
-            large = delta.value.shared is not None
-            if delta.stamp <= trust.stamp or (large and _arena_of(delta) != trust.arena):
-                return None  # of two threads the later one was faster, or the store cannot reach our memory
-            trust.stamp = delta.stamp
-            value: AnyLattice | None = delta
-        else:
-            if kind is not SetLattice:
-                try:
-                    draft = self._totals.draft(key, trust.generation, delta)
-                except OverflowError:
-                    return None
-                delta = draft.lattice
-            before = trust.value if held is None else held.lattice
-            value = None if before is None else lub(before, delta)
-        if held is not None:  # the store does not tell us of what we leave
-            self._shelf.drop(key)
-        if large or (kind is not LWW and value is not None and value.nbytes > READ_BYTES_MAX):
-            value = None
-        stamp = self._clock.last
-        put = Put(self._next_req(), key, delta, trust.generation, False, stamp, left=trust.seq)
-        return Left(put, draft, value, large)
-
-    def _add(self, key: str, delta: AnyLattice, trust: _Trust, known: Callable[[], Vector]) -> Left | None:
-        """The same of a key to which others may add as well."""
-        if trust.addition is None or addition_of(delta) != trust.addition:  # an empty map has none
+            return self._replace(key, delta, trust)
+        if type(delta) is MapLattice and not trust.takes(delta):
             return None
-        if type(delta) is MapLattice and len(delta.entries) > ENTRIES_MAX:
-            return None
-        try:
-            draft = self._totals.draft(key, trust.generation, delta) if counts(delta) else None
-        except OverflowError:
-            return None
-        lattice, stamp = delta if draft is None else draft.lattice, self._clock.last
-        put = Put(
-            self._next_req(), key, lattice, trust.generation, False, stamp, seen=known(), left=trust.seq
-        )
+        draft = None
+        if trust.counts:
+            try:
+                draft = self._totals.draft(key, trust.generation, delta)
+            except OverflowError:
+                return None
+            delta = draft.lattice
+        put = Put(self._next_req(), key, delta, trust.generation, False, self._clock.last, left=trust.seq)
+        if trust.jointly:
+            put.seen = known()
+        elif trust.value is not None or key in self._shelf.entries:
+            return Left(put, draft, self._grown(key, delta, trust), False)
         return Left(put, draft, None, False)
 
+    def _grown(self, key: str, delta: AnyLattice, trust: _Trust) -> AnyLattice | None:
+        """What a key has after an addition, if that is to be kept."""
+        held = self._shelf.entries.get(key)
+        before = trust.value if held is None else held.lattice
+        if held is not None:  # the store does not tell us of what we leave
+            self._shelf.drop(key)
+        value = None if before is None else lub(before, delta)
+        return None if value is None or value.nbytes > READ_BYTES_MAX else value
+
+    def _replace(self, key: str, delta: LWW, trust: _Trust) -> Left | None:
+        """`write` of a plain value."""
+        large = delta.value.shared is not None
+        if delta.stamp <= trust.stamp or (large and _arena_of(delta) != trust.arena):
+            return None  # of two threads the later one was faster, or the store cannot reach our memory
+        trust.stamp = delta.stamp
+        if key in self._shelf.entries:  # as above
+            self._shelf.drop(key)
+        put = Put(self._next_req(), key, delta, trust.generation, False, self._clock.last, left=trust.seq)
+        return Left(put, None, None if large else delta, large)
+
     def _begin(self, key: str, delta: AnyLattice, known: Callable[[], Vector]) -> Left | None:
-        """The same of a key that has no mark."""
+        """The same under a key that has no mark."""
         if type(delta) is not LWW or delta.value.shared is not None or key.startswith(RESULTS_PREFIX):
             return None
         stamp = self._clock.last
@@ -215,11 +217,11 @@ class Own:
         """The store finds what was left."""
         if left.begins:
             return
-        key = left.put.key
+        key, value = left.put.key, left.value
         if left.draft is not None:
             self._totals.commit(key, left.draft)
-        self.keys[key].value = left.value
-        if type(left.value) is LWW and left.value.nbytes > READ_BYTES_MAX:
+        self.keys[key].value = value
+        if type(value) is LWW and value.nbytes > READ_BYTES_MAX:
             self._keep_long(key)
 
     def _keep_long(self, key: str) -> None:

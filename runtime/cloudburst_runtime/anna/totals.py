@@ -108,28 +108,27 @@ class Totals:
 
 def _totalled(delta: AnyLattice, path: Path, tally: Tally, sums: Sums) -> AnyLattice:
     if type(delta) is Counter:
-        more: Number = 0
-        less: Number = 0
-        for up, down in delta.totals.values():
-            more, less = more + up, less + down
-        return Counter({tally.writer: _added(path, tally, sums, more, less)})
+        up, down = tally.sums.get(path, (0, 0))
+        for more, less in delta.totals.values():
+            up, down = up + more, down + less
+        if up > TOTAL_MAX or down > TOTAL_MAX:
+            _check(up, down)
+        sums[path] = total = (up, down)
+        return Counter({tally.writer: total})
     if isinstance(delta, MapLattice):
         return MapLattice(
             {key: _totalled(part, (*path, key), tally, sums) for key, part in delta.entries.items()}
         )
     if isinstance(delta, Grow):
-        up, _ = _added(path, tally, sums, sum(delta.totals.values()), 0)
+        up, down = tally.sums.get(path, (0, 0))
+        up += sum(delta.totals.values())
+        _check(up)
+        sums[path] = (up, down)
         return Grow({tally.writer: up})
     return delta
 
 
-def _added(path: Path, tally: Tally, sums: Sums, more: Number, less: Number) -> tuple[Number, Number]:
-    up, down = tally.sums.get(path, (0, 0))
-    sums[path] = added = _bounded(up + more), _bounded(down + less)
-    return added
-
-
-def _bounded(total: Number) -> Number:
-    if (total > TOTAL_MAX) if type(total) is int else math.isinf(total):
-        raise OverflowError(f"a counter's total of {total} does not fit into 64 bits")
-    return total
+def _check(*totals: Number) -> None:
+    for total in totals:
+        if (total > TOTAL_MAX) if type(total) is int else math.isinf(total):
+            raise OverflowError(f"a counter's total of {total} does not fit into 64 bits")

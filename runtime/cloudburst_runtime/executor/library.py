@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, TypeAlias, overload
+from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias, overload
 
 from cloudburst_runtime.by_value import dumps_by_value
 from cloudburst_runtime.config import waits_for_disk
@@ -75,9 +75,7 @@ class UserLibrary:
 
     @property
     def _current(self) -> Task:
-        if self._task is None:
-            raise RuntimeError(AFTERWARDS)
-        return self._task
+        return self._task or _too_late()
 
     # ------------------------------------------------------------ the store
 
@@ -172,10 +170,10 @@ class UserLibrary:
         adds = False
         if lattice is None and kind_of(value) is not None:
             value, adds = grown(key, value, self._lookup_one(key))
-        now = time.monotonic() * 1000
-        stamp = self._core.clock.tick(now)
+        stamp = self._core.clock.tick(time.monotonic() * 1000.0)
         made = element(key, value, lattice, self._core.name, stamp, self.consistency)
-        made = added(made) if adds else made
+        if adds:
+            made = added(made)
         self._do("write", (key, made) if sync is None else (key, made, sync))
         return True
 
@@ -230,7 +228,7 @@ class UserLibrary:
     @property
     def consistency(self) -> str:
         """The consistency level of the call."""
-        session = self._current.session
+        session = (self._task or _too_late()).session
         return "lww" if session is None else session.level
 
     def progress(self, fraction: float, text: str = "") -> None:
@@ -248,6 +246,10 @@ class UserLibrary:
 
     def __reduce__(self) -> Any:
         raise SerializationError("the user library belongs to one running call; it cannot be sent or stored")
+
+
+def _too_late() -> NoReturn:
+    raise RuntimeError(AFTERWARDS)
 
 
 def _as_pickle(value: Value) -> bytes:

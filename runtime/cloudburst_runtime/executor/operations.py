@@ -6,6 +6,7 @@ business.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable
 from typing import Any
 
@@ -42,6 +43,11 @@ class Operations:
         Whose running tasks get mail.
     is_amid
         As the cache wants it.
+
+    Attributes
+    ----------
+    next_req
+        Gives a fresh number for a request or an operation.
     """
 
     def __init__(
@@ -52,12 +58,12 @@ class Operations:
         runner: Runner,
         is_amid: Callable[[PeerName], bool] = at_rest,
     ) -> None:
+        self.next_req: Callable[[], int] = itertools.count(1).__next__
         self.cache = CacheCore(config, name, clock, True, self.next_req, is_amid)
         self.pending: dict[int, Callable[[Any, Millis], Effects]] = {}
         self._name = name
         self._clock = clock
         self._runner = runner
-        self._req = 0
         self.snapshots = Snapshots(
             name,
             self.cache,
@@ -82,11 +88,6 @@ class Operations:
         self.leftovers = Leftovers(
             config.resend_ms, self.cache, self.publishing, self.begin, self.cancel, self.pass_on
         )
-
-    def next_req(self) -> int:
-        """A fresh number for a request or an operation."""
-        self._req += 1
-        return self._req
 
     # ------------------------------------------------------------ the store
 

@@ -153,7 +153,8 @@ class Levels:
     @staticmethod
     def known(task: Task, key: str) -> Vector:
         """What this task may have known of a key when it wrote it."""
-        return {**joined(task.told, task.met.get(key, {})), HEARD: task.header.clock}
+        told = joined(task.told, task.met[key]) if key in task.met else task.told
+        return {**told, HEARD: task.header.clock}
 
     def buffer(
         self, task: Task, key: str, lattice: AnyLattice | None, sync: bool | None = None

@@ -64,12 +64,10 @@ class WriteBuffer:
     """
 
     __slots__ = (
+        "_bytes",
         "_ends",
         "_fence",
-        "_first",
-        "_memory",
         "_room",
-        "_start",
         "_untold",
         "_untold_bytes",
         "_words",
@@ -77,11 +75,9 @@ class WriteBuffer:
     )
 
     def __init__(self, memory: mmap.mmap, words: memoryview[int], first: int) -> None:
-        self._memory = memory
-        self._words = words
-        self._first = first
-        self._start = (first + DATA) * WORD
-        self._room = len(memory) - self._start
+        self._words = words[first:]
+        self._bytes = memoryview(memory)[(first + DATA) * WORD :]
+        self._room = len(self._bytes)
         self._ends = deque([0], FRAMES_MAX)  # of the frames that were left last
         self._untold = self._untold_bytes = 0  # frames since the store was last woken
         self._fence = threading.Lock()
@@ -90,34 +86,33 @@ class WriteBuffer:
     @property
     def withdrawn(self) -> int:
         """How often the store has withdrawn what it had entrusted."""
-        return self._words[self._first + WITHDRAWN]
+        return self._words[WITHDRAWN]
 
     # ------------------------------------------------------------ the writer's end
 
     @property
     def is_open(self) -> bool:
         """Whether the store takes what is left here: it may have had no room for this memory."""
-        return bool(self._words[self._first + OPEN])
+        return bool(self._words[OPEN])
 
     def leave(self, data: bytes, withdrawn: int) -> bool:
         """Leave a frame; False if the store may not look for it, as it has withdrawn again, or there is no
         room."""
-        words, first, start, room = self._words, self._first, self._start, self._room
-        left, taken, size = words[first], words[first + TAKEN], len(data)
-        if left + size - taken > room or self._ends[0] > taken or words[first + WITHDRAWN] != withdrawn:
+        words, room, size = self._words, self._room, len(data)
+        left, taken = words[LEFT], words[TAKEN]
+        end = left + size
+        if end - taken > room or self._ends[0] > taken or words[WITHDRAWN] != withdrawn:
             return False
         at = left % room
-        end = at + size
-        if end <= room:
-            self._memory[start + at : start + end] = data
+        if at + size <= room:
+            self._bytes[at : at + size] = data
         else:
-            self._memory[start + at : start + room] = data[: room - at]
-            self._memory[start : start + end - room] = data[room - at :]
-        words[first] = left + size
-        self._ends.append(left + size)
+            self._bytes[at:], self._bytes[: at + size - room] = data[: room - at], data[room - at :]
+        words[LEFT] = end
+        self._ends.append(end)
         with self._fence:  # not by `acquire`: an interrupt after that would leave it locked for good
             pass
-        return words[first + WITHDRAWN] == withdrawn
+        return words[WITHDRAWN] == withdrawn
 
     def note_left(self, size: int, large: bool = False) -> bool:
         """A frame of so many bytes was left, ``large`` with shared memory: whether to wake the store."""
@@ -130,11 +125,11 @@ class WriteBuffer:
 
     def keep(self, what: Any) -> None:
         """Let this live until the store has taken the last frame."""
-        self.kept = (self._words[self._first], what)
+        self.kept = (self._words[LEFT], what)
 
     def keeps(self) -> bool:
         """Whether anything is kept that the store has not taken yet."""
-        if self.kept is not None and self.kept[0] <= self._words[self._first + TAKEN]:
+        if self.kept is not None and self.kept[0] <= self._words[TAKEN]:
             self.kept = None
         return self.kept is not None
 
@@ -142,38 +137,36 @@ class WriteBuffer:
 
     def open(self) -> None:
         """From now on `take` is called."""
-        self._words[self._first + OPEN] = 1
+        self._words[OPEN] = 1
 
     @property
     def left(self) -> int:
         """How many bytes were left until now."""
-        return self._words[self._first]
+        return self._words[LEFT]
 
     @property
     def is_empty(self) -> bool:
         """Whether all that was left was taken."""
-        return self._words[self._first] == self._words[self._first + TAKEN]
+        return self._words[LEFT] == self._words[TAKEN]
 
     def take(self, left: int | None = None) -> bytes:
         """The frames that there are, or were when so many bytes had been left; they stay until `took`."""
-        words, first, room = self._words, self._first, self._room
-        taken = words[first + TAKEN]
+        words, room = self._words, self._room
+        taken = words[TAKEN]
         if left is None:
-            left = words[first]
+            left = words[LEFT]
         if left == taken:
             return b""
-        start, at, end = self._start, taken % room, left % room
-        if at < end:
-            return self._memory[start + at : start + end]
-        return self._memory[start + at : start + room] + self._memory[start : start + end]
+        at, end = taken % room, left % room
+        return bytes(self._bytes[at:end]) if at < end else b"".join((self._bytes[at:], self._bytes[:end]))
 
     def took(self, size: int) -> None:
         """So many bytes were read, and whatever they name is held."""
-        self._words[self._first + TAKEN] += size
+        self._words[TAKEN] += size
 
     def withdraw(self) -> None:
         """From now on the writer leaves nothing that `take` would not find."""
-        self._words[self._first + WITHDRAWN] += 1
+        self._words[WITHDRAWN] += 1
         with self._fence:
             pass
 

@@ -51,7 +51,7 @@ from cloudburst_runtime.executor.tasks import (
 from cloudburst_runtime.executor.witness import WitnessLibrary
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.lattices.wrap import detached
+from cloudburst_runtime.lattices.wrap import detached, is_view
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
@@ -365,12 +365,16 @@ class ExecutorProcess:
         return result
 
     def _write(self, task: Task, key: str, lattice: AnyLattice, *waits: bool) -> Any:
-        moved = self.arena.moved(lattice, lambda: self.loop.announce(self.core.cache.store_of(key)))
+        if is_view(lattice):
+            lattice = self.arena.moved(lattice, partial(self._announce_write, key))
         known = partial(Levels.known, task, key)
-        if task.session is None and not any(waits) and self._leaving.write(key, moved, known):
+        if task.session is None and True not in waits and self._leaving.write(key, lattice, known):
             self.core.operations.left(task)
             return None
-        return self._ask(task, "write", (key, moved, *waits))
+        return self._ask(task, "write", (key, lattice, *waits))
+
+    def _announce_write(self, key: str) -> None:
+        self.loop.announce(self.core.cache.store_of(key))
 
     def _ask(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
         if (

@@ -39,14 +39,14 @@ class Leaving:
     def write(self, key: str, delta: AnyLattice, known: Callable[[], Vector]) -> bool:
         """Leave a write; False if it has to be put in the ordinary way.
 
-        ``known``: the changes that the writer may have known of.
+        ``known``: the changes that the writer may have known of. No interrupt is to come between this and
+        that put, so the caller has begun a section (`Interrupts.guard`).
         """
         own = self._own
         if key not in own.keys and (not own.begins or self._is_marked(key)):
             return False
-        loop, hub = self._loop, self._loop.hub
-        done = False
-        with loop.lock:
+        hub, done = self._loop.hub, False
+        with self._loop.lock:
             buffer = hub.buffer(NODE)
             if buffer is not None:
                 withdrawn = buffer.withdrawn
@@ -61,7 +61,6 @@ class Leaving:
                         own.missed(left, delta)
             if HOLDING.ended:  # values that the store has taken: nobody else may come by here for long
                 HOLDING.settle()
-        loop.settle()
         return done
 
     def _is_marked(self, key: str) -> bool:
