@@ -104,6 +104,19 @@ def test_a_first_read_announces_the_cache_and_asks(cache: Driven) -> None:
     assert cache.core.floor == {"node": 5}
 
 
+def test_a_floor_that_one_store_has_reached_says_nothing_of_others(cache: Driven) -> None:
+    cache.hold("k", Max(1), seq=5)
+    floor = {"node": 5}
+    for _ in range(2):
+        assert cache.core.peek("k", floor) is not None
+        assert cache.core.peek("k", {"node": 6}) is None
+    sources = cache.core._sources
+    sources.adopt(Ring(1, Members(["node", "s2"]), replication=2))
+    sources.freshness("s2")
+    sources.hold("k", "s2")
+    assert cache.core.peek("k", floor) is None
+
+
 def test_what_another_cache_has_shown_is_found_by_all_that_follows(cache: Driven) -> None:
     cache.hold("k", Max(1.0), seq=5)
     cache.core.observe("k", Entry(0, Max(2.0), {"node": 7}))

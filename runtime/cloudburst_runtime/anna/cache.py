@@ -161,8 +161,10 @@ class CacheCore:
         The same object comes back until the entry changes. Its lattice is None if the key is known not
         to exist.
         """
-        entry = self._held.get(key)
-        if entry is None or (floor and not self._sources.covers(key, floor)):
+        entry, sources = self._held.get(key), self._sources
+        if entry is None:
+            return None
+        if not (floor is sources.covered and sources.are_one) and floor and not sources.covers(key, floor):
             return None
         self._held.move_to_end(key)
         return entry

@@ -33,6 +33,14 @@ class Sources:
     name
         The cache's; of a key's owners, caches of different names choose different ones.
 
+    Attributes
+    ----------
+    are_one
+        Whether there has never been another store than the node's.
+    covered
+        As long as that is so, the latest floor that `covers` was true of. It stays true, of all keys, and a
+        call reads with the same floor again and again.
+
     Examples
     --------
     >>> from cloudburst_runtime.messages import Members
@@ -48,20 +56,16 @@ class Sources:
     def __init__(self, name: PeerName) -> None:
         self.ring: Ring | None = None
         self.fresh: dict[PeerName, Freshness] = {NODE: Freshness(NODE)}
+        self.are_one = True
+        self.covered = _NONE
         self._turn = crc32(name.encode())
         self._circle: Circle | None = None
         self._gone: dict[PeerName, None] = {}
         self._homes: dict[str, PeerName] = {}  # of the keys that are held, unless it is the node
         self._asked: dict[str, Vector] = {}  # the floors that these keys were asked for with
-        self._several = False
         self._seen: Vector = {}
 
     # ------------------------------------------------------------ which store
-
-    @property
-    def are_one(self) -> bool:
-        """Whether there has never been another store than the node's."""
-        return not self._several
 
     def store_of(self, key: str) -> PeerName:
         """Whom to ask about a key. About a record all ask the same, who is the first to have it."""
@@ -112,11 +116,11 @@ class Sources:
     @property
     def floor(self) -> Vector:
         """The changes that were seen here: the floor for whoever continues from here."""
-        return self._seen if self._several else self.fresh[NODE].heard
+        return self.fresh[NODE].heard if self.are_one else self._seen
 
     def see(self, version: Vector) -> None:
         """An entry of this version was seen here."""
-        if self._several:
+        if not self.are_one:
             self._seen = joined(self._seen, version)
         elif len(version) == 1 and NODE in version:
             self.fresh[NODE].hear(version[NODE])  # another cache may have shown it, before its update came
@@ -126,25 +130,28 @@ class Sources:
 
     def see_change(self, store: PeerName, seq: int) -> None:
         """This change of a store was seen here."""
-        if self._several or store != NODE:
+        if not self.are_one or store != NODE:
             self.see({store: seq})
 
     def asked(self, floor: Vector) -> Vector:
         """The floor as a request names it: nothing while there is one store, which includes its changes."""
-        if not self._several and (not floor or (len(floor) == 1 and NODE in floor)):
+        if self.are_one and (not floor or (len(floor) == 1 and NODE in floor)):
             return _NONE
         self._become_several()
         return floor
 
     def _become_several(self) -> None:
-        if not self._several:
-            self._several = True
+        if self.are_one:
+            self.are_one = False
             self._seen = self.fresh[NODE].heard
 
     def covers(self, key: str, floor: Vector) -> bool:
         """Whether what is held of a key includes all changes up to ``floor``."""
-        if not self._several:
-            return len(floor) == 1 and floor.get(NODE, 0) <= self.fresh[NODE].synced
+        if self.are_one:
+            if len(floor) != 1 or floor.get(NODE, 0) > self.fresh[NODE].synced:
+                return False
+            self.covered = floor
+            return True
         home = self._homes.get(key, NODE)
         fresh, asked = self.fresh[home], self._asked.get(key, _NONE)
         for store, number in floor.items():
@@ -155,7 +162,7 @@ class Sources:
 
     def cover_all(self, keys: list[str], floor: Vector) -> bool:
         """The same of several keys; with one store it is the same for each of them."""
-        if not self._several:
+        if self.are_one:
             return not keys or self.covers(keys[0], floor)
         return all(self.covers(key, floor) for key in keys)
 
@@ -168,7 +175,7 @@ class Sources:
 
     def include(self, key: str, floor: Vector) -> None:
         """What is held of the key includes the changes up to ``floor``: an answer did, that was merged."""
-        if floor and self._several:
+        if floor and not self.are_one:
             self._asked[key] = joined(self._asked.get(key, _NONE), floor)
 
     def release(self, keys: Iterable[str]) -> dict[PeerName, list[str]]:

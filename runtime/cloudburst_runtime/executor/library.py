@@ -107,32 +107,26 @@ class UserLibrary:
             If the version that the call must read is no longer kept anywhere.
         """
         self._freshen()
-        show = self._reveal_all if siblings else self._reveal
+        show, read = all_values if siblings else reveal, decode if deserialize else _as_pickle
         if type(key) is str or isinstance(key, Text) or not isinstance(key, Iterable):
-            return show(self._lookup_one(key), deserialize, key)
-        keys = [check_name(each, "key") for each in key]
-        found = zip(keys, self._lookup(keys), strict=True)
-        return {each: show(lattice, deserialize, each) for each, lattice in found}
+            lattice = self._lookup_one(key)
+            return _missing(siblings) if lattice is None else show(lattice, read, key)
+        keys, values = [check_name(each, "key") for each in key], {}
+        for each, lattice in zip(keys, self._lookup(keys), strict=True):  # a comprehension slows all reads
+            values[each] = _missing(siblings) if lattice is None else show(lattice, read, each)
+        return values
 
     def _lookup_one(self, key: str) -> Any:
-        entry = self._core.operations.peek(self._current, key) if type(key) is str else None
+        task = self._task or _too_late()
+        entry = self._core.operations.levels.peek(task, key) if type(key) is str else None
         if entry is None:  # the name of a key that is held was looked at before
             return self._do("read", [check_name(key, "key")])[0]
+        task.hits += 1
         return entry.lattice
 
     def _lookup(self, keys: list[str]) -> list[Any]:
         found = self._core.operations.held(self._current, keys)
         return list(self._do("read", keys)) if found is None else found
-
-    @staticmethod
-    def _reveal(lattice: Any, deserialize: bool, key: str) -> Any:
-        if lattice is None:
-            return None
-        return reveal(lattice, decode if deserialize else _as_pickle, key)
-
-    @staticmethod
-    def _reveal_all(lattice: Any, deserialize: bool, key: str) -> list[Any]:
-        return [] if lattice is None else all_values(lattice, decode if deserialize else _as_pickle, key)
 
     def put(
         self, key: str, value: object, lattice: str | None = None, *, durability: str | None = None
@@ -246,6 +240,10 @@ class UserLibrary:
 
     def __reduce__(self) -> Any:
         raise SerializationError("the user library belongs to one running call; it cannot be sent or stored")
+
+
+def _missing(siblings: bool) -> list[Any] | None:
+    return [] if siblings else None
 
 
 def _too_late() -> NoReturn:

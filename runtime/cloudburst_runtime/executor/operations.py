@@ -24,7 +24,7 @@ from cloudburst_runtime.executor.tasks import Op, Reply, Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.levels import REPEATABLE
-from cloudburst_runtime.messages import Entry, Failure, Mail, Ref
+from cloudburst_runtime.messages import Failure, Mail, Ref
 from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
@@ -97,15 +97,8 @@ class Operations:
         self.pending[op] = answered
         return op
 
-    def peek(self, task: Task, key: str) -> Entry | None:
-        """What a task reads of a key, if that can be said at once, else None: then `read`."""
-        entry = self.levels.peek(task, key)
-        if entry is not None:
-            task.hits += 1
-        return entry
-
     def held(self, task: Task, keys: list[str]) -> list[AnyLattice | None] | None:
-        """The same of several keys, if it can be said of all of them."""
+        """What a task reads of several keys, if that can be said at once, else None: then `read`."""
         entries = self.levels.peek_all(task, keys)
         if entries is None:
             return None

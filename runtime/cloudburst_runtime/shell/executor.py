@@ -419,9 +419,9 @@ class ExecutorProcess:
         if now > self._polling.due and self._polling.is_due(now):
             tasks = self.sandbox.tasks
             if tasks and not (self.sandbox.forked or self.loop.amid()):
-                self._outside(lambda task: self._look_and_report(now), tasks[0])
+                self._outside(self._look_and_report, tasks[0], now)
 
-    def _look_and_report(self, now: Millis) -> None:
+    def _look_and_report(self, task: Task, now: Millis) -> None:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
         self._polling.look(now)
         if now > self.core.runner.since + UNREPORTED_MS:
