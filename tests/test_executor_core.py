@@ -22,6 +22,8 @@ from cloudburst_runtime.executor.tasks import (
 )
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Counter, Max
+from cloudburst_runtime.lattices.causal import EMPTY
+from cloudburst_runtime.lattices.wrap import delta, dotted
 from cloudburst_runtime.messages import (
     Args,
     Call,
@@ -438,6 +440,29 @@ def test_who_waits_for_a_value_that_another_one_reads_asks_himself_if_that_one_i
     _, get = one(bench.tell("c1", Cancel("c1", 1, 0)), Get)
     effects = bench.tell("node", GetReply(get.req, [Entry(0, Max(3))], 1))
     assert executed(effects) == [["c1.3.0.0"]]
+
+
+def test_so_he_does_if_a_causal_value_is_held_and_the_other_key_is_known_to_be_missing(bench):
+    causal = dotted(delta("v", "causal", "c2", 7), "c2", 1, EMPTY)
+    _, get = one(bench.core.cache.read(900, ["causal", "later"], {}, 0.0), Get)
+    bench.tell("node", GetReply(get.req, [Entry(0, causal), None], 1, epoch=1))
+    args = Args(encode(((None, None), {})), [Ref(0, "causal"), Ref(1, "later")])
+    for number in (1, 2):
+        bench.call(number, args=args)
+    _, get = one(bench.tell("c1", Cancel("c1", 1, 0)), Get)
+    assert executed(bench.tell("node", GetReply(get.req, [Entry(0, Max(3))], 1, epoch=1))) == [["c1.2.0.0"]]
+
+
+def test_a_call_whose_reference_is_a_causal_value_that_is_held_has_seen_it(bench):
+    causal = dotted(delta("v", "causal", "c2", 7), "c2", 1, EMPTY)
+    _, get = one(referring(bench), Get)
+    bench.tell("node", GetReply(get.req, [Entry(0, causal, {"node": 1})], 1, epoch=1))
+    [asked] = bench.core.running
+    bench.ran()
+    assert executed(referring(bench, 2)) == [["c1.2.0.0"]]
+    [task] = bench.core.running
+    assert task.session is not None
+    assert (task.session, task.met) == (asked.session, {"k": {"node": 1}})
 
 
 def test_a_cancelled_call_does_not_go_on_reading(bench):

@@ -107,10 +107,10 @@ class Operations:
 
     def resolve(self, task: Task, refs: list[Ref]) -> bool:
         """Give a task at ``lww`` the values of its references, if all of them are held, and exist."""
-        found = self.held(task, [ref.key for ref in refs])
-        resolved = {ref.slot: each for ref, each in zip(refs, found or (), strict=False) if each is not None}
-        if len(resolved) < len(refs):  # one may have been looked for before it was there
+        resolved = self.levels.peek_refs(task, refs)
+        if resolved is None:
             return False
+        task.hits += len(refs)
         task.resolved = resolved
         return True
 

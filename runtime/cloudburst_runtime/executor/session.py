@@ -19,7 +19,7 @@ from cloudburst_runtime.executor.snapshots import Snapshots
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.lattices import LWW, AnyLattice, Causal, Custom
 from cloudburst_runtime.levels import CAUSAL, DEPENDENT, REPEATABLE
-from cloudburst_runtime.messages import WAITS, Entry, Failure, Session
+from cloudburst_runtime.messages import WAITS, Entry, Failure, Ref, Session
 from cloudburst_runtime.vectors import HEARD, Vector, joined
 
 
@@ -124,6 +124,23 @@ class Levels:
             if entry is None:
                 return None
             found.append(entry)
+        return found
+
+    def peek_refs(self, task: Task, refs: list[Ref]) -> dict[int | str, AnyLattice] | None:
+        """By slot, what the references of a task without a session are, if all of them are held, and exist.
+
+        Else it still has none: it is to wait with others (`waiting`).
+        """
+        found, with_siblings = {}, []
+        for ref in refs:
+            entry = self._cache.peek(ref.key, task.floor)
+            if entry is None or entry.lattice is None:  # it may have been looked for before it was there
+                return None
+            found[ref.slot], task.met[ref.key] = entry.lattice, entry.version
+            if type(entry.lattice) in _KEEPS_SIBLINGS:
+                with_siblings.append((ref.key, entry))
+        for key, entry in with_siblings:
+            self.see(task, key, entry)
         return found
 
     def see(self, task: Task, key: str, entry: Entry) -> None:
