@@ -117,13 +117,20 @@ def are_numbers(rows: dict[str, tuple[Any, ...]]) -> bool:
 
 def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled) -> Args:
     """Encode arguments with None in place of references and futures, and say where the references were."""
-    refs = [Ref(slot, arg.key, arg.copy) for slot, arg in enumerate(args) if type(arg) is CloudburstReference]
-    own = tuple([None if type(arg) in BY_KEY else arg for arg in args])
-    if not kwargs and NUMBERS.issuperset(map(type, own)):
-        return Args(encode_numbers(own), refs, [])
+    own, refs, only_numbers = [*args], [], not kwargs
+    for slot, arg in enumerate(args):
+        if type(arg) is CloudburstReference:
+            own[slot] = None
+            refs.append(Ref(slot, arg.key, arg.copy))
+        elif type(arg) is CloudburstFuture:
+            own[slot] = None
+        elif type(arg) not in NUMBERS:
+            only_numbers = False
+    if only_numbers:
+        return Args(encode_numbers(tuple(own)), refs, [])
     refs += [Ref(slot, arg.key, arg.copy) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
     named = {slot: None if type(arg) in BY_KEY else arg for slot, arg in kwargs.items()}
-    return Args(encode_arguments(name, own, named, settled), refs, [])
+    return Args(encode_arguments(name, tuple(own), named, settled), refs, [])
 
 
 def keys_of(refs: list[Ref]) -> tuple[str, ...]:

@@ -270,7 +270,7 @@ class Keys(Connection):
         >>> square(cb.ref("side")).get()
         81
         """
-        return CloudburstReference.of(key, copy)
+        return CloudburstReference(key) if copy else CloudburstReference.without_copy(key)
 
     def keys(self, prefix: str = "") -> list[str]:
         """Keys in the store that begin with ``prefix``, sorted.
