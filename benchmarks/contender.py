@@ -42,6 +42,8 @@ class Contender:
         What tables call it; one line on how it is used, and why that is the fast way.
     module, distribution
         What must be importable; where its version is found.
+    stirs
+        Whether it may do anything while nothing is asked of it, and so has to be suspended.
     settle_seconds
         How long it catches up on what it had to do while it was suspended.
     life
@@ -52,6 +54,7 @@ class Contender:
     how: ClassVar[str] = ""
     module: ClassVar[str] = ""
     distribution: ClassVar[str] = ""
+    stirs: ClassVar[bool] = True
     settle_seconds: ClassVar[float] = 0.02
     life: ClassVar[str] = ""
 

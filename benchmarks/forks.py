@@ -5,13 +5,16 @@ from __future__ import annotations
 import os
 import signal
 from collections.abc import Callable
-from typing import Any
+from typing import Any, ClassVar
 
 from benchmarks.contender import Contender
 
 
 class Forks(Contender):
-    """A contender that is nothing but processes, and what connects them."""
+    """A contender that is nothing but processes, and what connects them; unasked, they sleep in a read."""
+
+    stirs: ClassVar[bool] = False
+    settle_seconds: ClassVar[float] = 0.0
 
     def __init__(self) -> None:
         self._children: list[int] = []

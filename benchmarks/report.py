@@ -39,7 +39,7 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
   each, in every round. A machine that slows down slows all of them; **rounds** shows how far the rounds'
   medians lie apart, and **n** is the number of samples. A percentile needs many: with twenty samples, p99 is
   the slowest one.
-- Whoever is not asked is suspended meanwhile: a system that wakes up all the time (*wake-ups at rest*) would
+- A system that is not asked is suspended meanwhile: one that wakes up all the time (*wake-ups at rest*) would
   take time from the others, and none has to share a machine with all its competitors. What a call takes when
   the other systems are awake, with nothing to do, is a case of its own.
 - While the host of a virtual machine takes processors away, a whole run waits before its next block, five

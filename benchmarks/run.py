@@ -1,6 +1,6 @@
 """Running the cases: who takes part, the rounds, and what comes out.
 
-Law: contenders are asked in turn, a block each, in every round; those that are not asked are suspended, as
+Law: contenders are asked in turn, a block each, in every round; systems that are not asked are suspended, as
 some wake up hundreds of times a second with nothing to do. One that fails is left out of that case with a
 note. The result is plain data, ready for JSON.
 """

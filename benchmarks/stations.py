@@ -21,6 +21,8 @@ from typing import Any, TypeVar
 
 import psutil
 
+from benchmarks.contender import contender_class
+
 T = TypeVar("T")
 START_SECONDS_MAX = 60.0
 BLOCK_SECONDS_MAX = 300.0
@@ -61,7 +63,9 @@ class Station:
     ) -> None:
         self.name = name
         self.took = 0.0
-        self._resting: list[psutil.Process] = []
+        self._family: list[psutil.Process] = []
+        """Who was suspended the last time."""
+        self._rests = False
         self._directory = own_directory()
         self._printed = tempfile.TemporaryFile()  # noqa: SIM115  closed with the station
         extra = [] if address is None else [address]
@@ -104,15 +108,17 @@ class Station:
 
     def rest(self) -> None:
         """Suspend it with all that it has started, so that it takes no time from whoever is measured."""
-        with contextlib.suppress(psutil.NoSuchProcess):
-            self._resting = suspend(psutil.Process(self._process.pid))
+        if contender_class(self.name).stirs:
+            with contextlib.suppress(psutil.NoSuchProcess):
+                self._family = suspend(psutil.Process(self._process.pid), self._family[1:])
+                self._rests = True
 
     def wake(self) -> None:
         """Let it go on; without effect if it does not rest."""
-        for process in self._resting:
+        for process in self._family if self._rests else ():
             with contextlib.suppress(psutil.NoSuchProcess):
                 process.resume()
-        self._resting = []
+        self._rests = False
 
     def close(self) -> None:
         """Have it stop; what has not ended then is killed."""
@@ -178,10 +184,13 @@ def descendants(pid: int) -> list[psutil.Process]:
     return below
 
 
-def suspend(first: psutil.Process) -> list[psutil.Process]:
-    """Suspend a process and all below it, also those that one of them was just starting; all of them."""
+def suspend(first: psutil.Process, known: list[psutil.Process]) -> list[psutil.Process]:
+    """Suspend a process and all below it, also those that one of them was just starting; all of them.
+
+    With those that are ``known`` to be below it, one search through all processes is mostly enough.
+    """
     stopped: list[psutil.Process] = []
-    found = [first]
+    found = [first, *known]
     while found:
         for process in found:
             with contextlib.suppress(psutil.NoSuchProcess):

@@ -12,6 +12,7 @@ import re
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, ClassVar
@@ -27,6 +28,7 @@ from benchmarks.case import FULL, QUICK, Case, Effort, Row
 from benchmarks.contender import CONTENDERS, PEERS, Contender, contender_class, missing
 from benchmarks.lives import Lives
 from benchmarks.picture import bars, colours_of, curves
+from benchmarks.processes import cpu_seconds
 from benchmarks.station import answer
 from benchmarks.stations import Station, descendants
 from tests.processes.watching import eventually
@@ -419,6 +421,26 @@ def test_a_station_that_rests_does_nothing_with_all_its_workers_until_it_is_woke
     station.rest()
     station.close()
     assert not [process for process in family if process.is_running()]
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("name", [name for name in CONTENDERS if not contender_class(name).stirs])
+def test_who_is_not_suspended_sleeps_by_itself(name: str) -> None:
+    station = Station(name)
+    try:
+        assert station.block(*{"machine": ("ring", (3, "two cores")), "bare": ("chain", (3,))}[name], 3, 60.0)
+        station.rest()
+        family = [process.pid for process in descendants(station._process.pid)]
+
+        def sleeps() -> bool:
+            before = cpu_seconds(family)
+            time.sleep(0.2)
+            return cpu_seconds(family) == before
+
+        eventually(sleeps)
+        assert {psutil.Process(pid).status() for pid in family} == {psutil.STATUS_SLEEPING}
+    finally:
+        station.close()
 
 
 class Watched:
