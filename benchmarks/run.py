@@ -13,6 +13,7 @@ import os
 import platform
 import time
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import Any, NamedTuple, Protocol
 
 from benchmarks import case as cases
@@ -154,6 +155,7 @@ class Bench:
         present = [name for name, peer in self.peers.items() if not peer["skipped"]]
         notes: dict[str, str] = {}
         taken = [_Taken(entry) for entry in entries(case, present)]
+        self._start([row.entry for row in taken])
         with self._awake([row.entry for row in taken] if case.crowded else []):
             for _ in range(case.rounds or self._effort.rounds):
                 for row in taken:
@@ -210,6 +212,13 @@ class Bench:
             notes[entry.label] = str(error)
             self._say(f"    {entry.label}: {error}")
             return None
+
+    def _start(self, listed: list[Entry]) -> None:
+        """Start those that are not there yet, all at once: some mostly wait. Then they rest."""
+        new = {key: entry for entry in listed if (key := _key(entry)) not in self._sources}
+        at_once([partial(self._prepare, entry) for entry in new.values()])
+        for key in new.keys() & self._sources.keys():
+            self._sources[key].rest()
 
     def _prepare(self, entry: Entry) -> None:
         """Start whoever is not there yet, outside the row's time; why one does not start is told later."""

@@ -6,12 +6,14 @@ Nothing here asserts how long something takes.
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import json
 import os
 import re
 import signal
 import subprocess
 import sys
+import threading
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -474,12 +476,18 @@ def test_others_are_awake_only_while_a_crowd_is_what_is_measured(
 ) -> None:
     Watched.seen.clear()
     bench = run.Bench(TINY, ["futures"], lambda _: None)
-    opened: list[Watched] = []
-    monkeypatch.setattr(bench, "_open", lambda _: opened.append(Watched(len(opened))) or opened[-1])
+    numbers = itertools.count()
+    monkeypatch.setattr(bench, "_open", lambda _: Watched(next(numbers)))
     bench.run([Case("g", "n", "noop", limit=("ping_pong", ()), crowded=crowded)])
     assert len(Watched.seen) == 4 * TINY.rounds
     assert all((len(awake) == 4) if crowded else awake == {0} for awake in Watched.seen)
     assert not Watched.awake
+
+
+def test_the_contenders_of_a_case_start_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench, both = run.Bench(TINY, ["futures"], lambda _: None), threading.Barrier(2, timeout=60)
+    monkeypatch.setattr(bench, "_open", lambda _: Watched(both.wait()))
+    assert len(bench.run([Case("g", "n", "noop")])["cases"][0]["rows"]) == 2
 
 
 @pytest.mark.parametrize(
