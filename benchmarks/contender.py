@@ -46,6 +46,8 @@ class Contender:
         Whether it may do anything while nothing is asked of it, and so has to be suspended.
     settle_seconds
         How long it catches up on what it had to do while it was suspended.
+    self_warming
+        Probes that begin anew in each block, and warm up there: what comes before is lost on them.
     life
         A program for the start-up case (see `benchmarks.lives`); empty if there is none.
     """
@@ -56,6 +58,7 @@ class Contender:
     distribution: ClassVar[str] = ""
     stirs: ClassVar[bool] = True
     settle_seconds: ClassVar[float] = 0.02
+    self_warming: ClassVar[tuple[str, ...]] = ()
     life: ClassVar[str] = ""
 
     def __init__(self, workers: int = 2) -> None:

@@ -49,7 +49,7 @@ def answer(contender: Contender, probes: dict[str, Probe | None], request: dict[
     if key not in probes:
         make = getattr(contender, method, None)
         probes[key] = None if make is None else make(*args)
-        if (made := probes[key]) is not None:
+        if (made := probes[key]) is not None and method not in contender.self_warming:
             warm_up(made, count, seconds)
     if (probe := probes[key]) is None:
         return {"absent": True}

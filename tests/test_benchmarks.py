@@ -341,6 +341,24 @@ def test_a_station_makes_each_probe_once_and_says_what_is_absent() -> None:
         assert answer(Counted(), probes, {**request, "probe": unknown, "args": []}) == {"absent": True}
 
 
+@pytest.mark.parametrize(("own", "counts"), [((), [2, 10, 10]), (("noop",), [10, 10])])
+def test_a_station_warms_a_probe_up_unless_that_does_it_itself(
+    own: tuple[str, ...], counts: list[int]
+) -> None:
+    asked: list[int] = []
+
+    class Counted(Contender):
+        self_warming = own
+
+        def noop(self) -> measure.Probe:
+            return lambda count, seconds: asked.append(count) or [1.0]
+
+    probes: dict[str, measure.Probe | None] = {}
+    for _ in range(2):
+        answer(Counted(), probes, {"probe": "noop", "args": [], "count": 10, "seconds": 0.0})
+    assert asked == counts
+
+
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
 @pytest.mark.parametrize("cores", ["one core", "two cores"])
 def test_limits_answer_and_give_the_cores_back(cores: str) -> None:

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 from benchmarks import work
 from benchmarks.clients import close_all, shared
 from benchmarks.contender import Contender
-from benchmarks.measure import Probe, check, timed
+from benchmarks.measure import Probe, timed, warm_up
 from benchmarks.processes import children_of
 
 NAMESPACE = "benchmarks"
@@ -71,6 +71,7 @@ class Ray(Contender):
     module: ClassVar[str] = "ray"
     distribution: ClassVar[str] = "ray"
     settle_seconds: ClassVar[float] = 0.25
+    self_warming = ("compiled_noop", "compiled_chain", "compiled_square_increment", "compiled_fan")
     life: ClassVar[str] = """
 import time
 start = time.time()
@@ -177,8 +178,9 @@ ray.shutdown()
             with InputNode() as given:
                 graph = build(given).experimental_compile()
             try:
-                check(self.ray.get(graph.execute(*args)), expected)
-                return timed(lambda: self.ray.get(graph.execute(*args)))(count, seconds)
+                probe = timed(lambda: self.ray.get(graph.execute(*args)), expect=expected)
+                warm_up(probe, count, seconds)
+                return probe(count, seconds)
             finally:
                 graph.teardown()
 
