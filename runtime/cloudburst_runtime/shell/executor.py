@@ -50,7 +50,6 @@ from cloudburst_runtime.executor.tasks import (
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
-from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import detached, is_view
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
@@ -71,6 +70,8 @@ from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Usage
 from cloudburst_runtime.values import Value
 
+A = TypeVar("A")
+B = TypeVar("B")
 T = TypeVar("T")
 
 LIVE_CHARACTERS_MAX = 10_000
@@ -344,19 +345,17 @@ class ExecutorProcess:
         task = self._asking()
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
-        if kind == "write":
-            return self._outside(self._write, task, *arguments)
-        return self._outside(self._ask, task, kind, arguments)
+        return self._outside(self._write if kind == "write" else self._ask, task, kind, arguments)
 
-    def _outside(self, act: Callable[..., T], task: Task, *arguments: Any) -> T:
+    def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
         """Meanwhile the main thread is in the runtime, not in user code: it is not interrupted, and an alarm
         of user code waits until it is over, or polls."""
         sandbox = self.sandbox
         if not self.interrupts.guard():  # a thread of user code
-            return act(task, *arguments)
+            return act(task, first, second)
         was, sandbox.in_user_code = sandbox.in_user_code, False
         try:
-            result = act(task, *arguments)
+            result = act(task, first, second)
         finally:
             sandbox.in_user_code = was
             self.interrupts.end()
@@ -364,14 +363,15 @@ class ExecutorProcess:
             self._raise_if_cancelled()  # nobody was interrupted out there
         return result
 
-    def _write(self, task: Task, key: str, lattice: AnyLattice, *waits: bool) -> Any:
+    def _write(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
+        key, lattice, waits = arguments[0], arguments[1], arguments[2:]
         if is_view(lattice):
             lattice = self.arena.moved(lattice, partial(self._announce_write, key))
         known = partial(Levels.known, task, key)
         if task.session is None and True not in waits and self._leaving.write(key, lattice, known):
             self.core.operations.left(task)
             return None
-        return self._ask(task, "write", (key, lattice, *waits))
+        return self._ask(task, kind, (key, lattice, *waits))
 
     def _announce_write(self, key: str) -> None:
         self.loop.announce(self.core.cache.store_of(key))
@@ -419,12 +419,12 @@ class ExecutorProcess:
         if now > self._polling.due and self._polling.is_due(now):
             tasks = self.sandbox.tasks
             if tasks and not (self.sandbox.forked or self.loop.amid()):
-                self._outside(self._look_and_report, tasks[0], now)
+                self._outside(self._look_and_report, tasks[0], now, self.core.runner.since)
 
-    def _look_and_report(self, task: Task, now: Millis) -> None:
+    def _look_and_report(self, task: Task, now: Millis, began: Millis) -> None:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
         self._polling.look(now)
-        if now > self.core.runner.since + UNREPORTED_MS:
+        if now > began + UNREPORTED_MS:
             self._report_if_due()
 
     def _pump(self, done: Callable[[], bool], timeout: float | None) -> bool:
