@@ -117,6 +117,18 @@ def test_a_floor_that_one_store_has_reached_says_nothing_of_others(cache: Driven
     assert cache.core.peek("k", floor) is None
 
 
+def test_a_key_that_another_thread_drops_amid_a_peek_is_asked_for(
+    cache: Driven, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def covers(key: str, floor: object) -> bool:
+        cache.core._shelf.drop(key)
+        return True
+
+    cache.hold("k", Max(1), seq=5)
+    monkeypatch.setattr(cache.core._sources, "covers", covers)
+    assert cache.core.peek("k", {"node": 5}) is None
+
+
 def test_what_another_cache_has_shown_is_found_by_all_that_follows(cache: Driven) -> None:
     cache.hold("k", Max(1.0), seq=5)
     cache.core.observe("k", Entry(0, Max(2.0), {"node": 7}))

@@ -166,18 +166,21 @@ class CacheCore:
             return None
         if not (floor is sources.covered and sources.are_one) and floor and not sources.covers(key, floor):
             return None
-        self._held.move_to_end(key)
+        try:
+            self._held.move_to_end(key)
+        except KeyError:  # user code reads without a lock, and another thread has dropped it just now
+            return None
         return entry
 
     def peek_all(self, keys: list[str], floor: Vector) -> list[Entry] | None:
         """The entries of several keys, if `peek` has each of them."""
         held, entries = self._held, []
-        for key in keys:
-            entry = held.get(key)
-            if entry is None:
-                return None
-            held.move_to_end(key)
-            entries.append(entry)
+        try:
+            for key in keys:
+                entries.append(held[key])
+                held.move_to_end(key)
+        except KeyError:
+            return None
         return None if floor and not self._sources.cover_all(keys, floor) else entries
 
     def read(self, op: int, keys: list[str], floor: Vector, now: Millis, wait: bool = False) -> list[Effect]:
