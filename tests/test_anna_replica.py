@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import sys
 import tracemalloc
 
 import pytest
@@ -356,3 +357,11 @@ def test_a_small_key_takes_under_500_bytes() -> None:
     finally:
         tracemalloc.stop()
     assert (after - before) / count < 500
+
+
+def test_nothing_of_a_plain_key_has_room_for_the_garbage_collector(replica: ReplicaCore) -> None:
+    replica.handle(Received("c1", Put(1, "k", LWW(1, "c1", encode(1)))), 0.0)
+    record = replica.records.live["k"]
+    assert type(record.lattice) is LWW
+    for part in (record, record.lattice, record.lattice.value):
+        assert sys.getsizeof(part) == part.__sizeof__()

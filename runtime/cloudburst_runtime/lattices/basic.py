@@ -18,7 +18,7 @@ COUNTED_MIN = 16
 """Sets and maps with more elements than this remember how many bytes they have."""
 
 
-class LWW(Lattice, tag="lww", frozen=True, array_like=True):
+class LWW(Lattice, tag="lww", frozen=True, array_like=True, gc=False):
     """A value with the stamp of its write: of two writes the later one wins, a tie goes by the writer.
 
     Two writes with the same (stamp, writer) are the same write; a writer never stamps two alike. Should
