@@ -104,6 +104,14 @@ def test_a_first_read_announces_the_cache_and_asks(cache: Driven) -> None:
     assert cache.core.floor == {"node": 5}
 
 
+def test_what_is_read_for_the_first_time_is_not_merged_with_itself(
+    cache: Driven, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Max, "merge", lambda mine, theirs: pytest.fail("that may take as long as to read it"))
+    cache.hold("k", Max(1), seq=5)
+    assert cache.read(7, "k") == ([], [Answer(7, [Max(1)])])
+
+
 def test_a_floor_that_one_store_has_reached_says_nothing_of_others(cache: Driven) -> None:
     cache.hold("k", Max(1), seq=5)
     floor = {"node": 5}

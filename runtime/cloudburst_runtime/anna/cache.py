@@ -317,7 +317,9 @@ class CacheCore:
             if hold and key not in self._held and key not in request.unheld:
                 self._shelf.put(key, known)
                 self._sources.hold(key, store)
-            request.found[key] = self._shelf.absorb(key, known)
+            else:
+                known = self._shelf.absorb(key, known)
+            request.found[key] = known
             if key in self._held:
                 self._sources.include(key, request.message.floor)
         return effects + self._subscription.shrink() + self._answer_read(request, now)

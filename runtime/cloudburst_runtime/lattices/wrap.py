@@ -287,6 +287,8 @@ def private_bytes(lattice: AnyLattice) -> int:
 
 def shared_bytes(lattice: AnyLattice) -> int:
     """How many bytes of an element lie in shared memory."""
+    if type(lattice) is LWW:
+        return 0 if lattice.value.shared is None else lattice.value.shared.nbytes
     found = _shared(lattice)
     return sum(shared.nbytes for shared in found) if found else 0
 
