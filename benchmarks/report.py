@@ -41,7 +41,8 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
   the slowest one.
 - A system that is not asked is suspended meanwhile: one that wakes up all the time (*wake-ups at rest*) would
   take time from the others, and none has to share a machine with all its competitors. What a call takes when
-  the other systems are awake, with nothing to do, is a case of its own.
+  the other systems are awake, with nothing to do, is a case of its own. The processes of the machine's limits
+  and of plain Python only sleep in a read, and need not be suspended.
 - While the host of a virtual machine takes processors away, a whole run waits before its next block, five
   minutes in all at most. No sample is dropped.
 - *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory.

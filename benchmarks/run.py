@@ -183,14 +183,13 @@ class Bench:
     def _try_machine(self) -> None:
         """A ping-pong that nobody keeps."""
         trial = Entry(MACHINE, "", "limit", "ping_pong", (cases.TWO_CORES,), {})
+        self._start([trial])
         with self._awake([trial]):
             self._block(trial, {})
 
     @contextlib.contextmanager
     def _awake(self, listed: list[Entry]) -> Iterator[None]:
         """These sources are awake, and rest afterwards."""
-        for entry in listed:
-            self._prepare(entry)
         wanted = {_key(entry): None for entry in listed}
         sources = [self._sources[key] for key in wanted if key in self._sources]
         for source in sources:

@@ -64,7 +64,7 @@ class Station:
         self.name = name
         self.took = 0.0
         self._family: list[psutil.Process] = []
-        """Who was suspended the last time."""
+        """Who was suspended the last time, its own process first."""
         self._rests = False
         self._directory = own_directory()
         self._printed = tempfile.TemporaryFile()  # noqa: SIM115  closed with the station
@@ -107,7 +107,8 @@ class Station:
         return samples
 
     def rest(self) -> None:
-        """Suspend it with all that it has started, so that it takes no time from whoever is measured."""
+        """Suspend it with all that it has started, so that it takes no time from whoever is measured; unless
+        it sleeps by itself (`Contender.stirs`)."""
         if contender_class(self.name).stirs:
             with contextlib.suppress(psutil.NoSuchProcess):
                 self._family = suspend(psutil.Process(self._process.pid), self._family[1:])

@@ -54,7 +54,7 @@ def ref(key: str, *, copy: bool = True) -> CloudburstReference:
     >>> square(cb.ref("side")).get()
     81
     """
-    return CloudburstReference(key) if copy else CloudburstReference.without_copy(key)
+    return CloudburstReference.of(key, copy)
 
 
 add_store = _bound(Client.add_store)

@@ -39,10 +39,10 @@ class CloudburstReference:
         self.copy = True
 
     @classmethod
-    def without_copy(cls, key: str) -> CloudburstReference:
-        """One that does without a copy; the constructor's signature is the original's."""
+    def of(cls, key: str, copy: bool) -> CloudburstReference:
+        """One that may do without a copy; the constructor's signature is the original's."""
         reference = cls(key)
-        reference.copy = False
+        reference.copy = bool(copy)
         return reference
 
     def __repr__(self) -> str:

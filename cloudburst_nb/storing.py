@@ -270,7 +270,7 @@ class Keys(Connection):
         >>> square(cb.ref("side")).get()
         81
         """
-        return CloudburstReference(key) if copy else CloudburstReference.without_copy(key)
+        return CloudburstReference.of(key, copy)
 
     def keys(self, prefix: str = "") -> list[str]:
         """Keys in the store that begin with ``prefix``, sorted.

@@ -443,14 +443,17 @@ def test_a_station_that_rests_does_nothing_with_all_its_workers_until_it_is_woke
     assert not [process for process in family if process.is_running()]
 
 
+WITH_CHILDREN = {"machine": ("ring", (3, "two cores")), "bare": ("chain", (3,))}
+
+
 @pytest.mark.processes
 @pytest.mark.parametrize("name", [name for name in CONTENDERS if not contender_class(name).stirs])
 def test_who_is_not_suspended_sleeps_by_itself(name: str) -> None:
     station = Station(name)
     try:
-        assert station.block(*{"machine": ("ring", (3, "two cores")), "bare": ("chain", (3,))}[name], 3, 60.0)
+        assert station.block(*WITH_CHILDREN[name], 3, 60.0)
         station.rest()
-        family = [process.pid for process in descendants(station._process.pid)]
+        family = [station._process.pid, *(process.pid for process in descendants(station._process.pid))]
 
         def sleeps() -> bool:
             before = cpu_seconds(family)

@@ -442,7 +442,7 @@ def test_who_waits_for_a_value_that_another_one_reads_asks_himself_if_that_one_i
     assert executed(effects) == [["c1.3.0.0"]]
 
 
-def test_so_he_does_if_a_causal_value_is_held_and_the_other_key_is_known_to_be_missing(bench):
+def test_a_cancel_holds_up_no_call_that_refers_to_a_held_causal_value_and_a_missing_key(bench):
     causal = dotted(delta("v", "causal", "c2", 7), "c2", 1, EMPTY)
     _, get = one(bench.core.cache.read(900, ["causal", "later"], {}, 0.0), Get)
     bench.tell("node", GetReply(get.req, [Entry(0, causal), None], 1, epoch=1))

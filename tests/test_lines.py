@@ -24,7 +24,6 @@ from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Done, Hello, Put
 from cloudburst_runtime.shell import doorbell, lines
-from cloudburst_runtime.shell.connection import unframed
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.shell.transport import COPIED_BYTES_MAX, Hub
@@ -570,8 +569,7 @@ def test_who_has_caught_something_is_still_found_looking(pair: Pair) -> None:
     there.send(NODE, Done(20))
     assert here.collect(here.catch()) == [Received("c1", Done(20))]
     there.send(NODE, Done(21))
-    [connection] = here.connections.values()
-    assert unframed(connection.line.take()) == [Done(21)]
+    assert here.connections[next(iter(here.connections))].take() == [Done(21)]
 
 
 @pytest.mark.parametrize("lines_max", [0, lines.LINES_MAX])

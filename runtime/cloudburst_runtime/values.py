@@ -39,8 +39,8 @@ REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
 """What pickle itself raises; all else comes from code that it calls, or that is called amid it."""
 END_BYTES = 4_096
 """So much of a long pickle counts as one of its ends."""
-SHORT_MAX = LONG_BYTES_MIN // 8
-"""A text with fewer characters has no long pickle."""
+SHORT_LENGTH_MAX = LONG_BYTES_MIN // 8
+"""So many characters or bytes make no long pickle: a character takes four bytes at most."""
 NO_BUFFERS: list[memoryview] = []
 """Of the many values that have none: one list, which nobody changes."""
 _NONE, _NO_ARGUMENTS = pickle.dumps(None, 5), pickle.dumps(((), {}), 5)
@@ -111,8 +111,8 @@ def encode(value: object) -> Value:
     """
     if type(value) in NUMBERS:
         return Value(_NONE if value is None else pickle.dumps(value, 5), NO_BUFFERS)
-    if (type(value) is str or type(value) is bytes) and len(value) < SHORT_MAX:  # these name nothing
-        return Value(pickle.dumps(value, 5), NO_BUFFERS)
+    if (type(value) is str or type(value) is bytes) and len(value) <= SHORT_LENGTH_MAX:
+        return Value(pickle.dumps(value, 5), NO_BUFFERS)  # it names no module
     if not KINDS and "numpy" in sys.modules:
         learn()
     is_notable = stands_out(value, KINDS, "__main__")

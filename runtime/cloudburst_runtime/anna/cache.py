@@ -164,7 +164,8 @@ class CacheCore:
         entry, sources = self._held.get(key), self._sources
         if entry is None:
             return None
-        if not (floor is sources.covered and sources.are_one) and floor and not sources.covers(key, floor):
+        is_reached = floor is sources.covered and sources.are_one  # a call more would show in each read
+        if floor and not is_reached and not sources.covers(key, floor):
             return None
         try:
             self._held.move_to_end(key)

@@ -179,14 +179,15 @@ class Own:
                 return None
             delta = draft.lattice
         put = Put(self._next_req(), key, delta, trust.generation, False, self._clock.last, left=trust.seq)
+        value = None
         if trust.jointly:
             put.seen = known()
         elif trust.value is not None or key in self._shelf.entries:
-            return Left(put, draft, self._grown(key, delta, trust), False)
-        return Left(put, draft, None, False)
+            value = self._grow(key, delta, trust)
+        return Left(put, draft, value, False)
 
-    def _grown(self, key: str, delta: AnyLattice, trust: _Trust) -> AnyLattice | None:
-        """What a key has after an addition, if that is to be kept."""
+    def _grow(self, key: str, delta: AnyLattice, trust: _Trust) -> AnyLattice | None:
+        """Hold a key no longer that is added to; returns what it has then, if that is to be kept."""
         held = self._shelf.entries.get(key)
         before = trust.value if held is None else held.lattice
         if held is not None:  # the store does not tell us of what we leave
@@ -200,13 +201,13 @@ class Own:
         if delta.stamp <= trust.stamp or (large and _arena_of(delta) != trust.arena):
             return None  # of two threads the later one was faster, or the store cannot reach our memory
         trust.stamp = delta.stamp
-        if key in self._shelf.entries:  # as above
+        if key in self._shelf.entries:  # the store does not tell us of what we leave
             self._shelf.drop(key)
         put = Put(self._next_req(), key, delta, trust.generation, False, self._clock.last, left=trust.seq)
         return Left(put, None, None if large else delta, large)
 
     def _begin(self, key: str, delta: AnyLattice, known: Callable[[], Vector]) -> Left | None:
-        """The same under a key that has no mark."""
+        """`write` under a key that has no mark."""
         if type(delta) is not LWW or delta.value.shared is not None or key.startswith(RESULTS_PREFIX):
             return None
         stamp = self._clock.last

@@ -39,7 +39,7 @@ class Sources:
         Whether there has never been another store than the node's.
     covered
         As long as that is so, the latest floor that `covers` was true of. It stays true, of all keys, and a
-        call reads with the same floor again and again.
+        call reads with the very same floor again and again: nobody changes one in place.
 
     Examples
     --------

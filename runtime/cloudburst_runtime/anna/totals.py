@@ -111,8 +111,8 @@ def _totalled(delta: AnyLattice, path: Path, tally: Tally, sums: Sums) -> AnyLat
         up, down = tally.sums.get(path, (0, 0))
         for more, less in delta.totals.values():
             up, down = up + more, down + less
-        if up > TOTAL_MAX or down > TOTAL_MAX:
-            _check(up, down)
+        if up > TOTAL_MAX or down > TOTAL_MAX:  # floats may be
+            _refuse_overflow(up, down)
         sums[path] = total = (up, down)
         return Counter({tally.writer: total})
     if isinstance(delta, MapLattice):
@@ -122,13 +122,13 @@ def _totalled(delta: AnyLattice, path: Path, tally: Tally, sums: Sums) -> AnyLat
     if isinstance(delta, Grow):
         up, down = tally.sums.get(path, (0, 0))
         up += sum(delta.totals.values())
-        _check(up)
+        _refuse_overflow(up)
         sums[path] = (up, down)
         return Grow({tally.writer: up})
     return delta
 
 
-def _check(*totals: Number) -> None:
+def _refuse_overflow(*totals: Number) -> None:
     for total in totals:
         if (total > TOTAL_MAX) if type(total) is int else math.isinf(total):
             raise OverflowError(f"a counter's total of {total} does not fit into 64 bits")

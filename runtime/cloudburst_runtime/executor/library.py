@@ -112,12 +112,13 @@ class UserLibrary:
             lattice = self._lookup_one(key)
             return _missing(siblings) if lattice is None else show(lattice, read, key)
         keys, values = [check_name(each, "key") for each in key], {}
-        for each, lattice in zip(keys, self._lookup(keys), strict=True):  # a comprehension slows all reads
+        # A comprehension would make cells of the names that it uses, also where one key is read.
+        for each, lattice in zip(keys, self._lookup(keys), strict=True):
             values[each] = _missing(siblings) if lattice is None else show(lattice, read, each)
         return values
 
     def _lookup_one(self, key: str) -> Any:
-        task = self._task or _too_late()
+        task = self._task or _too_late()  # as `_current`: a call more would show in each read
         entry = self._core.operations.levels.peek(task, key) if type(key) is str else None
         if entry is None:  # the name of a key that is held was looked at before
             return self._do("read", [check_name(key, "key")])[0]
@@ -222,7 +223,7 @@ class UserLibrary:
     @property
     def consistency(self) -> str:
         """The consistency level of the call."""
-        session = (self._task or _too_late()).session
+        session = self._current.session
         return "lww" if session is None else session.level
 
     def progress(self, fraction: float, text: str = "") -> None:

@@ -129,14 +129,15 @@ class Levels:
     def peek_refs(self, task: Task, refs: list[Ref]) -> dict[int | str, AnyLattice] | None:
         """By slot, what the references of a task without a session are, if all of them are held, and exist.
 
-        Else it still has none: it is to wait with others (`waiting`).
+        If not, no session is begun for it: it is to wait with others (`waiting`).
         """
         found, with_siblings = {}, []
         for ref in refs:
             entry = self._cache.peek(ref.key, task.floor)
             if entry is None or entry.lattice is None:  # it may have been looked for before it was there
                 return None
-            found[ref.slot], task.met[ref.key] = entry.lattice, entry.version
+            found[ref.slot] = entry.lattice
+            task.met[ref.key] = entry.version
             if type(entry.lattice) in _KEEPS_SIBLINGS:
                 with_siblings.append((ref.key, entry))
         for key, entry in with_siblings:

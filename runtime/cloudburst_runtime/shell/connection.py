@@ -113,8 +113,14 @@ class Connection:
                 line.took(self.read)
         return messages
 
+    def take(self) -> list[Any]:
+        """The messages that lie in shared memory."""
+        if self.line is None:  # it was in that of a connection that had this descriptor before
+            return []
+        return unframed(self.line.take())
+
     def take_left(self, left: int | None = None) -> list[Any]:
-        """The messages that the other end, which has begun, has left; ``left``: as in `WriteBuffer.take`."""
+        """The messages that the other end, which has begun, left in its buffer; ``left``: as in `take`."""
         assert self.line is not None
         buffer = self.line.buffer
         data = buffer.take(left)

@@ -349,7 +349,7 @@ class ExecutorProcess:
 
     def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
         """Meanwhile the main thread is in the runtime, not in user code: it is not interrupted, and an alarm
-        of user code waits until it is over, or polls."""
+        of user code waits until it is over, or polls. (A call with a star would show in each put.)"""
         sandbox = self.sandbox
         if not self.interrupts.guard():  # a thread of user code
             return act(task, first, second)
@@ -368,7 +368,7 @@ class ExecutorProcess:
         if is_view(lattice):
             lattice = self.arena.moved(lattice, partial(self._announce_write, key))
         known = partial(Levels.known, task, key)
-        if task.session is None and True not in waits and self._leaving.write(key, lattice, known):
+        if task.session is None and not any(waits) and self._leaving.write(key, lattice, known):
             self.core.operations.left(task)
             return None
         return self._ask(task, kind, (key, lattice, *waits))
@@ -419,12 +419,12 @@ class ExecutorProcess:
         if now > self._polling.due and self._polling.is_due(now):
             tasks = self.sandbox.tasks
             if tasks and not (self.sandbox.forked or self.loop.amid()):
-                self._outside(self._look_and_report, tasks[0], now, self.core.runner.since)
+                self._outside(lambda *_: self._look_and_report(now), tasks[0], None, None)
 
-    def _look_and_report(self, task: Task, now: Millis, began: Millis) -> None:
+    def _look_and_report(self, now: Millis) -> None:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
         self._polling.look(now)
-        if now > began + UNREPORTED_MS:
+        if now > self.core.runner.since + UNREPORTED_MS:
             self._report_if_due()
 
     def _pump(self, done: Callable[[], bool], timeout: float | None) -> bool:

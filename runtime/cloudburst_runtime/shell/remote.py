@@ -44,7 +44,7 @@ from cloudburst_runtime.shell.relay import (
     WELCOME,
 )
 from cloudburst_runtime.shell.ticket import Ticket, split_address
-from cloudburst_runtime.shell.transport import Hub
+from cloudburst_runtime.shell.transport import READABLE, Hub
 
 CONNECT_SECONDS_MAX = 5.0
 HEARTBEAT_MS = 5_000
@@ -313,7 +313,7 @@ class RemoteHub(Hub):
             return
         channel.arrived = frames[2]
         while channel.arrived and connection.sock.fileno() in self.connections:
-            self._receive(connection, events)
+            self._receive(connection, READABLE, events)
 
     def _monitored(self) -> str:
         """Why there is no connection to the gateway any more; empty if there is one."""

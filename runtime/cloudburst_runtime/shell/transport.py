@@ -29,7 +29,7 @@ from cloudburst_runtime.messages import Hello, Update
 from cloudburst_runtime.shell import descriptors, lines
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
-from cloudburst_runtime.shell.connection import Connection, frame, length_bytes, unframed
+from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.poller import Poller
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
@@ -240,12 +240,13 @@ class Hub:
         if connection.out and type(message) is Update:
             message = message.brief()  # it has long not read: values would fill our memory until it does
         body = pack(message)
-        size, line = len(body), connection.line
-        if size > COPIED_BYTES_MAX:
+        if len(body) > COPIED_BYTES_MAX:
             self._send_long(connection, body)
-        elif line is None or not line.near or self._batch is not None:
-            self.send_on(connection, length_bytes(size) + body, is_update=type(message) is Update)
-        elif rest := line.put(length_bytes(size) + body):  # seldom, if it is spoken to again and again
+            return
+        data, line = length_bytes(len(body)) + body, connection.line  # as `frame`
+        if line is None or not line.near or self._batch is not None:
+            self.send_on(connection, data, is_update=type(message) is Update)
+        elif rest := line.put(data):  # seldom, if it is spoken to again and again
             self.send_on(connection, rest, near=False)
 
     def _connect_for(self, peer: PeerName, message: Any) -> Connection | None:
@@ -481,13 +482,11 @@ class Hub:
         events: list[Any] = []
         for fd, flags in ready:
             if fd in self._chimes:
-                self._from_memory(self._chimes[fd], events)
-            elif fd not in self.connections:
+                self._receive(self._chimes[fd], lines.IN_MEMORY, events)
+            elif (connection := self.connections.get(fd)) is None:
                 self._other(fd, events)
-            elif flags == lines.IN_MEMORY:
-                self._from_memory(self.connections[fd], events)
-            elif flags <= READABLE or self._flushed(self.connections[fd], flags):
-                self._receive(self.connections[fd], events)
+            elif flags <= READABLE or self._flushed(connection, flags):
+                self._receive(connection, flags, events)
         if self.entrusted:
             events[:0] = self.take_all_left()
         if self.lost:
@@ -502,23 +501,9 @@ class Hub:
             self._forget_handed()
         return events
 
-    def _from_memory(self, connection: Connection, events: list[Any]) -> None:
-        """What lies in shared memory. Nothing is put there before the `Hello` has been read."""
-        line = connection.line
-        if line is None:  # it was in that of a connection that had this descriptor before
-            return
-        if piece := line.take():
-            try:
-                for message in unframed(piece):
-                    events += (Received(connection.peer, message),)
-            except msgspec.MsgspecError as error:
-                self.drop(connection, f"it sent what is no message: {error}")
-        elif line.is_rung:
-            self._poller.lines.expect(line)
-
-    def _receive(self, connection: Connection, events: list[Any]) -> None:
+    def _receive(self, connection: Connection, flags: int, events: list[Any]) -> None:
         try:
-            messages = connection.receive()
+            messages = connection.take() if flags == lines.IN_MEMORY else connection.receive()
         except msgspec.MsgspecError as error:
             self.drop(connection, f"it sent what is no message: {error}")
             return
