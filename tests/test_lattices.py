@@ -226,6 +226,12 @@ def test_mismatch_names_key_and_types() -> None:
     assert not left <= right  # type: ignore[operator]
 
 
+def test_no_mismatch_is_worded_where_there_is_none(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("cloudburst_runtime.lattices.compound._shown", lambda key: pytest.fail("worded"))
+    left, right = (delta({"a": number, number: 0}, "map[max]", "w", 1) for number in (1, 2))
+    assert reveal(join(left, right, "k")) == {"a": 2, 1: 0, 2: 0}
+
+
 def test_mismatch_under_a_key_that_is_no_encoding() -> None:
     with pytest.raises(LatticeMismatch, match="xc1"):
         join(MapLattice({b"\xc1": Max(1)}), MapLattice({b"\xc1": Counter()}), "k")

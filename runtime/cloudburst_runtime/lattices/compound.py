@@ -8,6 +8,7 @@ key before they heard of each other, both are kept, in a `Mixed`, until somebody
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from operator import attrgetter
 from typing import Any, ClassVar, TypeAlias, TypeVar, cast
 
 from cloudburst_runtime.canonical import all_from_canonical, from_canonical
@@ -24,6 +25,8 @@ from .layers import flat, updated
 
 K = TypeVar("K", bytes, str)
 
+_nbytes = attrgetter("nbytes")
+
 
 class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
     """Keys are canonical bytes, values any lattices.
@@ -39,7 +42,8 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
     def merge(self, other: MapLattice) -> MapLattice:
         merged = MapLattice(_key_by_key(self.entries, other.entries))
         if len(merged.entries) > COUNTED_MIN:
-            self._pass_on(merged, other.entries)
+            if 2 * len(other.entries) <= len(merged.entries):  # else it is sooner counted anew
+                self._pass_on(merged, other.entries)
             if "sole" in self.__dict__ and other.entries:
                 merged.__dict__["sole"] = self.sole_type if self.sole_type is other.sole_type else None
         return merged
@@ -88,7 +92,8 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         return self.tally[0] if len(self.entries) > COUNTED_MIN else self._count()
 
     def _count(self) -> int:
-        return sum(len(key) + entry.nbytes for key, entry in self.entries.items())
+        entries = flat(self.entries)
+        return sum(map(len, entries)) + sum(map(_nbytes, entries.values()))
 
 
 def by_key(lattice: MapLattice) -> dict[Any, AnyLattice]:
@@ -105,7 +110,7 @@ def by_key(lattice: MapLattice) -> dict[Any, AnyLattice]:
     """
     entries = flat(lattice.entries)
     keys = sorted(entries)
-    names, parts = all_from_canonical(keys), [entries[key] for key in keys]
+    names, parts = all_from_canonical(keys), list(map(entries.__getitem__, keys))
     found = dict(zip(names, parts, strict=True))
     if len(found) < len(entries):
         found = {}
@@ -281,7 +286,7 @@ def join(mine: Any, theirs: Any, key: str) -> Any:
         If the two are of different lattice types, and neither can become the other's; or if there are two
         under the key already.
     """
-    if type(mine) is not type(theirs) or type(mine) in _MIXABLE:
+    if _may_disagree(mine, theirs):
         _agree(mine, theirs, f"key {key!r}")
     return lub(mine, theirs)
 
@@ -290,13 +295,18 @@ _MIXABLE = (MapLattice, Mixed, Custom)
 """Two elements of one such type may disagree all the same."""
 
 
+def _may_disagree(mine: Any, theirs: Any) -> bool:
+    return type(mine) is not type(theirs) or type(mine) in _MIXABLE
+
+
 def _agree(mine: Any, theirs: Any, where: str) -> None:
     if isinstance(mine, Mixed):
         raise LatticeMismatch(mine.told(where))
     if isinstance(mine, MapLattice) and isinstance(theirs, MapLattice):
         for key, part in theirs.entries.items():
-            if key in mine.entries:
-                _agree(mine.entries[key], part, f"{_shown(key)} of the map under {where}")
+            own = mine.entries.get(key)
+            if own is not None and _may_disagree(own, part):  # to word a place takes longer than to merge
+                _agree(own, part, f"{_shown(key)} of the map under {where}")
     elif family(mine) != family(theirs):
         top = where.startswith("key ") and mine.named
         again = f"with lattice={_asked_for(mine)!r}, " if top else ""

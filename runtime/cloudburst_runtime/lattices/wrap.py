@@ -17,7 +17,7 @@ from typing import Any, TypeAlias, cast
 import msgspec
 
 from cloudburst_runtime import values
-from cloudburst_runtime.canonical import all_canonical, canonical
+from cloudburst_runtime.canonical import all_canonical
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
@@ -43,6 +43,8 @@ from cloudburst_runtime.values import Value, encode
 
 DEPTH_MAX = 16
 INTEGER_MAX = 2**63 - 1
+
+_CAUSAL = frozenset((Causal, Custom))
 
 Pair: TypeAlias = LWW | Atomic
 Counting: TypeAlias = Counter | Grow
@@ -135,9 +137,15 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     if isinstance(lattice, Priority):
         return lattice.priority, decode(lattice.value.frozen())
     if isinstance(lattice, MapLattice):
-        return {name: _part(name, part, decode, key) for name, part in by_key(lattice).items()}
+        return _revealed_map(lattice, decode, key)
     assert isinstance(lattice, Mixed), lattice
     raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
+
+
+def _revealed_map(lattice: MapLattice, decode: Callable[[Value], Any], key: str) -> dict[Any, Any]:
+    if lattice.sole_type in WITHOUT_VALUES:
+        return lattice.reveal()
+    return {name: _part(name, part, decode, key) for name, part in by_key(lattice).items()}
 
 
 def _part(name: Any, part: AnyLattice, decode: Callable[[Value], Any], key: str) -> Any:
@@ -348,8 +356,9 @@ def _inner(name: str) -> str | None:
 def _map(value: object, name: str, inner: str | None, writer: PeerName, stamp: Micros) -> MapLattice:
     if not isinstance(value, dict):
         raise TypeError(f"lattice={name!r} takes a dict, not {type(value).__name__}")
-    parts = {canonical(key): delta(part, inner, writer, stamp) for key, part in value.items()}
-    if any(map(is_causal_draft, parts.values())):
+    made = [delta(part, inner, writer, stamp) for part in value.values()]
+    parts = dict(zip(all_canonical(value), made, strict=True))
+    if not _CAUSAL.isdisjoint(map(type, made)) and any(map(is_causal_draft, made)):
         raise ValueError("a map holds no causal values and none of your own lattices: put it as a whole")
     return MapLattice({key: parts[key] for key in sorted(parts)})
 
