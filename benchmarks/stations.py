@@ -16,7 +16,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any, TypeVar
 
 import psutil
@@ -214,6 +214,7 @@ def at_once(calls: Iterable[Callable[[], T]]) -> list[T]:
     listed = list(calls)
     with ThreadPoolExecutor(max(1, len(listed))) as threads:
         futures = [threads.submit(call) for call in listed]
+        wait(futures)  # an interrupt is to come here: it would cut the wait at the end of the block short
     return [future.result() for future in futures]
 
 

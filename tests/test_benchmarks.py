@@ -15,6 +15,7 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, ClassVar
@@ -32,7 +33,7 @@ from benchmarks.lives import Lives
 from benchmarks.picture import bars, colours_of, curves
 from benchmarks.processes import cpu_seconds
 from benchmarks.station import answer
-from benchmarks.stations import Station, descendants
+from benchmarks.stations import Station, at_once, descendants
 from tests.processes.watching import eventually
 
 ROOT = Path(__file__).parents[1]
@@ -503,6 +504,28 @@ def test_others_are_awake_only_while_a_crowd_is_what_is_measured(
     assert len(Watched.seen) == 4 * TINY.rounds
     assert all((len(awake) == 4) if crowded else awake == {0} for awake in Watched.seen)
     assert not Watched.awake
+
+
+def test_an_interrupt_leaves_nothing_starting_that_nobody_would_close() -> None:
+    main, over, happened = threading.get_ident(), threading.Event(), []
+
+    def only_waits() -> bool:
+        names = [each.name for each in traceback.extract_stack(sys._current_frames()[main])]
+        return "submit" not in names and bool({"wait", "join"} & set(names))
+
+    def start() -> None:
+        eventually(only_waits)
+        signal.pthread_kill(main, signal.SIGUSR2)
+        happened.append("too late" if over.wait(0.5) else "started")
+
+    before = signal.signal(signal.SIGUSR2, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            at_once([start])
+    finally:
+        signal.signal(signal.SIGUSR2, before)
+        over.set()
+    assert happened == ["started"]
 
 
 def test_the_contenders_of_a_case_start_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
