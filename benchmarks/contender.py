@@ -148,6 +148,14 @@ class Contender:
         """Store eight bytes under a new key each time, from the client."""
         return None
 
+    def put_counts(self, count: int) -> Probe | None:
+        """Add one to each of so many counters under one key, from the client; the time for one."""
+        return None
+
+    def get_counts(self, count: int) -> Probe | None:
+        """Read them as a dict of numbers by name, just after one has changed; the time for one."""
+        return None
+
     def put_inside(self, size: int) -> Probe | None:
         """Store a value inside a function."""
         return None

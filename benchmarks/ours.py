@@ -517,6 +517,19 @@ cb.down()
         value = work.value_of(8)
         return timed(lambda: self.cb.put(f"new{next(self._names)}", value))
 
+    def put_counts(self, count: int) -> Probe:
+        counts = work.counts_of(count)
+        return timed(lambda: self.cb.put("added", counts, lattice="map[counter]"), each=count)
+
+    def get_counts(self, count: int) -> Probe:
+        self.cb.put("counts", work.counts_of(count), lattice="map[counter]")
+        return timed(
+            lambda: len(self.cb.get("counts")),
+            expect=count,
+            before=lambda: self.cb.put("counts", work.counts_of(1), lattice="map[counter]"),
+            each=count,
+        )
+
     def bytes_per_key(self, count: int) -> Probe:
         """Memory of the runtime's processes for each key of eight bytes, as of so many."""
         from benchmarks.processes import children_of, memory

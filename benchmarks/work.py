@@ -84,6 +84,11 @@ def model() -> Any:
 OWN = {"dataclass": item, "model": model}
 
 
+def counts_of(count: int) -> dict[str, int]:
+    """So many words, each seen once."""
+    return {f"word {number}": 1 for number in range(count)}
+
+
 def value_of(size: int, as_bytes: bool = False) -> Any:
     """A value of about so many bytes: small ones are bytes, others an array unless ``as_bytes``."""
     return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)

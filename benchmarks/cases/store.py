@@ -11,6 +11,7 @@ GROUP = "Store"
 SIZES = (8, 1_000, 64_000, 1_000_000, 8_000_000, 64_000_000)
 SIZES_QUICK = (8, 64_000, 8_000_000, 64_000_000)
 KEYS = 1_000
+WORDS = 5_000
 WRITERS = 100
 WRITTEN, WRITTEN_QUICK = 20_000, 5_000
 BYTES_MAX_SMALL = 100_000
@@ -48,6 +49,15 @@ def in_turn(effort: Effort) -> list[Case]:
     return [
         Case(GROUP, name, "get_among_keys", (KEYS,), **messages_limit("ping_pong")),
         Case(GROUP, "put of a new key each time, 8 B", "put_new", **messages_limit("ping_pong")),
+    ]
+
+
+@cases_of
+def counts(effort: Effort) -> list[Case]:
+    """A map of counters, as of words: the store does nothing else while it merges one."""
+    return [
+        Case(GROUP, f"{way} of a map of {WORDS:,} counters", f"{way}_counts", (WORDS,), each="counter")
+        for way in (() if effort.quick else ("put", "get"))
     ]
 
 

@@ -25,7 +25,7 @@ class Redis(Contender):
     label: ClassVar[str] = "Redis"
     how: ClassVar[str] = (
         "redis-py with hiredis over a unix socket, persistence off; arrays as their raw bytes, read as "
-        "views; the counter is INCR from the client"
+        "views; the counter is INCR from the client, a map of counters a hash with pipelined HINCRBY"
     )
     module: ClassVar[str] = "redis"
     distribution: ClassVar[str] = "redis"
@@ -85,6 +85,26 @@ class Redis(Contender):
     def put_new(self) -> Probe:
         names = (f"new{number}" for number in itertools.count())
         return timed(lambda: self.client.set(next(names), b"12345678"))
+
+    def put_counts(self, count: int) -> Probe:
+        counts = work.counts_of(count)
+
+        def add() -> None:
+            pipeline = self.client.pipeline(transaction=False)
+            for name, amount in counts.items():
+                pipeline.hincrby("added", name, amount)
+            pipeline.execute()
+
+        return timed(add, each=count)
+
+    def get_counts(self, count: int) -> Probe:
+        self.client.hset("counts", mapping=work.counts_of(count))
+        return timed(
+            lambda: len({name.decode(): int(total) for name, total in self.client.hgetall("counts").items()}),
+            expect=count,
+            before=lambda: self.client.hincrby("counts", *work.counts_of(1)),
+            each=count,
+        )
 
     def get(self, size: int) -> Probe:
         value = work.value_of(size)
