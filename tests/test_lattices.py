@@ -443,6 +443,13 @@ def test_a_large_set_knows_its_size_without_counting_it_again() -> None:
     assert large.nbytes == 2_000 * 6
 
 
+def test_a_large_map_of_counters_has_a_stamp_once_a_plain_value_is_among_them() -> None:
+    counts = delta(dict.fromkeys(range(2_000), 1), "map[counter]", "w", 5)
+    assert newest(counts) == 0
+    for more in (delta({"a": 1}, "map", "w", 9), delta({7: 1}, "map", "w", 9)):
+        assert newest(counts.merge(more)) == newest(more.merge(counts)) == 9
+
+
 def test_a_large_map_goes_on_from_the_size_and_the_latest_stamp_of_the_one_before() -> None:
     def made(numbers: Iterable[int], stamp: int, priority: int) -> MapLattice:
         return MapLattice({b"%06d" % each: Priority(priority, stamp, "w", encode(each)) for each in numbers})

@@ -157,7 +157,7 @@ def rank(element: object) -> tuple[Any, ...]:
     return (5, *sorted(rank(part) for part in element))
 
 
-class Max(Lattice, tag="max", frozen=True, array_like=True):
+class Max(Lattice, tag="max", frozen=True, array_like=True, gc=False):
     """The largest number put so far."""
 
     name: ClassVar[str] = "max"
@@ -181,7 +181,7 @@ class Max(Lattice, tag="max", frozen=True, array_like=True):
         return 8
 
 
-class Min(Lattice, tag="min", frozen=True, array_like=True):
+class Min(Lattice, tag="min", frozen=True, array_like=True, gc=False):
     """The smallest number put so far."""
 
     name: ClassVar[str] = "min"
@@ -205,7 +205,7 @@ class Min(Lattice, tag="min", frozen=True, array_like=True):
         return 8
 
 
-class Bool(Lattice, tag="bool", frozen=True, array_like=True):
+class Bool(Lattice, tag="bool", frozen=True, array_like=True, gc=False):
     """True once anyone has put True."""
 
     name: ClassVar[str] = "bool"

@@ -82,7 +82,8 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         """How many bytes it has, and the latest stamp in it."""
         told: tuple[int, Micros] | None = self.__dict__.get("told")
         if told is None:
-            told = self._count(), max(map(newest, self.entries.values()), default=0)
+            stamped = () if self.sole_type in WITHOUT_VALUES else self.entries.values()
+            told = self._count(), max(map(newest, stamped), default=0)
             if len(self.entries) > COUNTED_MIN:
                 self.__dict__["told"] = told
         return told
@@ -207,7 +208,7 @@ def newest(lattice: AnyLattice | None) -> Micros:
     if isinstance(lattice, Custom):
         return lattice.parts.newest
     if isinstance(lattice, MapLattice):
-        return lattice.tally[1]
+        return 0 if lattice.sole_type in WITHOUT_VALUES else lattice.tally[1]
     if isinstance(lattice, Mixed):
         return max(map(newest, lattice.parts.values()))
     return 0

@@ -15,7 +15,7 @@ from .base import Lattice
 from .basic import Number
 
 
-class Grow(Lattice, tag="grow", frozen=True, array_like=True):
+class Grow(Lattice, tag="grow", frozen=True, array_like=True, gc=False):
     """A counter that only goes up: per writer what it has added."""
 
     name: ClassVar[str] = "grow"
@@ -47,7 +47,7 @@ class Grow(Lattice, tag="grow", frozen=True, array_like=True):
         return sum(len(writer) + 8 for writer in self.totals)
 
 
-class Counter(Lattice, tag="counter", frozen=True, array_like=True):
+class Counter(Lattice, tag="counter", frozen=True, array_like=True, gc=False):
     """An up-down counter: per writer what it added and what it took away, each only growing."""
 
     name: ClassVar[str] = "counter"
@@ -121,4 +121,5 @@ def _exceeds(mine: Number, theirs: Number) -> bool:
 
 
 def _larger(mine: Number, theirs: Number) -> Number:
-    return theirs if _exceeds(theirs, mine) else mine
+    """As by `_exceeds`, without a call: a map has thousands."""
+    return theirs if theirs > mine or (theirs == mine and isinstance(theirs, float)) else mine
