@@ -45,6 +45,7 @@ DEPTH_MAX = 16
 INTEGER_MAX = 2**63 - 1
 
 _CAUSAL = frozenset((Causal, Custom))
+"""Only these may be drafts (`is_causal_draft`)."""
 
 Pair: TypeAlias = LWW | Atomic
 Counting: TypeAlias = Counter | Grow
