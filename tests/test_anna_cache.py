@@ -572,7 +572,7 @@ def test_what_is_too_large_is_answered_all_the_same() -> None:
 
 def test_a_key_evicted_while_it_is_read_is_not_held_again() -> None:
     cache = Driven(bytes_max=entry_bytes("a"))
-    cache.hold("a", Max(1), seq=5)
+    cache.hold("a", None, seq=5)
     cache.read(1, "a", floor=6)
     cache.hold("b", Max(1), seq=5)
     _, answers = cache.tell(GetReply(2, [Entry(0, Max(2))], 6, 0, 1))
@@ -585,6 +585,57 @@ def test_an_update_of_what_is_not_held_ends_the_watch(cache: Driven) -> None:
     assert cache.tell(Update(1, 1, 6, "x", Entry(0, Max(1))))[0] == [Unwatch(["x"], 2)]
     cache.read(1, "x")
     assert cache.tell(Update(1, 2, 7, "x", Entry(0, Max(2))))[0] == []
+
+
+# ---------------------------------------------------------------- of what is held, the version is asked for
+
+
+def holding(caching: bool = True) -> Driven:
+    """It holds "a" as of change 5, and has asked for that and "b" as of change 9, in request 2."""
+    cache = Driven(caching)
+    cache.core.interest = None if caching else Interest()
+    if cache.core.interest is not None:
+        for _ in range(2):
+            for key in "ab":
+                cache.core.interest.asked(key, {"node": 5})
+    cache.read(1, "a", "b")
+    cache.tell(GetReply(1, [Entry(0, Max(1), {"node": 5}), Entry(0, None, {"node": 5})], 5, 0, 1))
+    assert cache.read(2, "a", "b", floor=9)[0] == [Get(2, ["a", "b"], False, True, held=["a"])]
+    return cache
+
+
+@pytest.mark.parametrize("caching", [True, False])
+def test_a_value_that_is_held_is_not_sent_again_because_another_key_has_changed(caching: bool) -> None:
+    cache = holding(caching)
+    before = cache.core.peek("a", {})
+    reply = GetReply(2, [Entry(0, None, {"node": 5}), Entry(0, Max(7), {"node": 9})], 9, 0, 1)
+    assert cache.tell(reply) == ([], [Answer(2, [Max(1), Max(7)])])
+    assert cache.core.peek("a", {"node": 9}) is before
+
+
+def test_nor_because_it_has_changed_itself() -> None:
+    cache = holding()
+    cache.tell(Update(1, 1, 9, "a", Entry(0, Max(2), {"node": 9})))
+    reply = GetReply(2, [Entry(0, None, {"node": 9}), None], 9, 1, 1)
+    assert cache.tell(reply) == ([], [Answer(2, [Max(2), None])])
+
+
+@pytest.mark.parametrize("caching", [True, False])
+@pytest.mark.parametrize("head", [Entry(0, None, {"node": 9}), Entry(8, None)], ids=["changed", "deleted"])
+def test_what_is_held_and_lacks_something_is_read_anew(caching: bool, head: Entry) -> None:
+    cache = holding(caching)
+    [unwatch, get], answers = cache.tell(GetReply(2, [head, None], 9, 0, 1))
+    assert (unwatch, get.keys, get.held, answers) == (Unwatch(["a"], 3), ["a"], [], [])
+    _, answers = cache.tell(GetReply(get.req, [Entry(8, Max(2), {"node": 10})], 10, 0, 1))
+    assert answers == [Answer(2, [Max(2), None])]
+
+
+def test_what_was_let_go_while_its_version_was_asked_for_is_read_anew() -> None:
+    cache = holding()
+    cache.tell(Update(1, 1, 9, "a", Entry(0, Max(2), {"node": 9})).brief())
+    sends, answers = cache.tell(GetReply(2, [Entry(0, None, {"node": 9}), None], 9, 1, 1))
+    assert (sends, answers) == ([Get(4, ["a"], False, True)], [])
+    assert cache.core.peek("a", {}) is None
 
 
 # ---------------------------------------------------------------- updates that tell only what was new

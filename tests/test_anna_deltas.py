@@ -193,6 +193,22 @@ def test_a_cache_that_watches_is_told_what_was_new() -> None:
     assert (update.base, update.entry.lattice) == ({}, Max(3))
 
 
+def test_a_cache_that_holds_a_value_is_told_its_version_alone() -> None:
+    bench = Bench("s2", replication=1)
+    key = bench.key("node")
+
+    def answer(req: int, *held: str) -> list[Entry | None]:
+        [(_, reply)] = sent(bench.tell("e1", Get(req, [key], held=[*held])), GetReply)
+        return list(reply.entries)
+
+    assert answer(1, key) == [None]
+    bench.tell("c1", Put(1, key, whole(1000)))
+    assert answer(2, key) == [Entry(0, None, {"node": 1})]
+    assert answer(3, "another") == [Entry(0, whole(1000), {"node": 1})]
+    bench.tell("c1", Delete(2, key, 9))
+    assert answer(4, key) == answer(5) == [Entry(9, None, {"node": 2})]
+
+
 def test_where_siblings_are_too_many_a_cache_is_told_of_the_new_one_and_of_that_which_it_replaced() -> None:
     bench = Bench("s2", replication=1)
     key, siblings_max = bench.key("node"), Config().siblings_max

@@ -823,7 +823,8 @@ class Get(Wire, tag=42):
     """Read keys. ``wait``: answer when all exist. ``watch``: keep me informed of their changes.
 
     ``plain``: answer with the values themselves, not with where they lie in shared memory. ``floor``: the
-    answer must include these changes; with one store it does.
+    answer must include these changes; with one store it does. ``held``: those of the keys whose entries are
+    wanted without their values, to compare versions, as by HTTP's ``HEAD``.
     """
 
     req: int
@@ -832,6 +833,7 @@ class Get(Wire, tag=42):
     watch: bool = False
     plain: bool = False
     floor: Vector = {}
+    held: list[str] = []
 
 
 class GetReply(Wire, tag=43):

@@ -6,7 +6,9 @@ keeps informed what is held; `shelf` keeps the entries, `freshness` knows how fa
 `interest` what a client holds, `sources` which store is asked, and `outbox` what has not been answered.
 
 A key that is *held* misses no update (`subscription`). So a read at ``floor`` may be answered from the cache
-once that is synced up to there. Held entries include the known absence of a key.
+once that is synced up to there. Held entries include the known absence of a key. If it is not, a change of
+any key may be why. So of a value that is held only the version is asked for; the updates that it lacked come
+before the answer, and should it lack something even then, it is let go and read anew.
 
 A value in shared memory may be *lost* on its way here, because a later one has replaced it: then it is
 asked for again, plain, which succeeds whatever happens.
@@ -286,7 +288,7 @@ class CacheCore:
             if watch and not fresh.announced:
                 effects.append(self._subscription.announce(fresh))
             asked = self._sources.asked(floor)
-            get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked)
+            get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, self._with_values(some))
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
             if wait:
@@ -296,6 +298,11 @@ class CacheCore:
                 parts.append(reading)
             effects += self._outbox.post(reading, now, store)
         return effects
+
+    def _with_values(self, keys: list[str]) -> list[str]:
+        """Those of some keys of which a value is held."""
+        held = self._held
+        return [key for key in keys if key in held and held[key].lattice is not None]
 
     def _got(self, reply: GetReply, store: PeerName, now: Millis) -> list[Effect]:
         request = self._outbox.take_as(Reading, reply.req)
@@ -307,6 +314,7 @@ class CacheCore:
             fresh, reply, now, reply.known, request.confirmed and request.epoch == fresh.epoch
         )
         hold = latest and request.message.watch and reply.epoch == fresh.epoch
+        heads, behind = set(request.message.held), []
         for key, entry in zip(request.message.keys, reply.entries, strict=False):
             known = entry or Entry(0, None)
             self._subscription.observe(key, known)
@@ -314,6 +322,9 @@ class CacheCore:
                 self.interest.asked(key, known.version)
             if is_lost(known.lattice):
                 request.lost = True
+                continue
+            if key in heads and not self._subscription.has_all(key, known):
+                behind.append(key)
                 continue
             if hold and key not in self._held and key not in request.unheld:
                 self._shelf.put(key, known)
@@ -323,12 +334,15 @@ class CacheCore:
             request.found[key] = known
             if key in self._held:
                 self._sources.include(key, request.message.floor)
+        if behind:
+            effects += self._subscription.give_up([key for key in behind if key in self._held])
         return effects + self._subscription.shrink() + self._answer_read(request, now)
 
     def _answer_read(self, request: Reading, now: Millis) -> list[Effect]:
         if request.op is None:
             return []
-        if not self._caching and not (request.parts or request.message.wait or request.lost):
+        get = request.message
+        if not self._caching and not (request.parts or get.wait or get.held or request.lost):
             return [Answer(request.op, [request.found[key] for key in request.keys])]
         if request.parts:
             request.parts.remove(request)
@@ -337,10 +351,9 @@ class CacheCore:
             if request.parts:
                 return []
         found = {key: self._held.get(key, entry) for key, entry in request.found.items()}
-        if request.message.wait:  # what was deleted again is waited for again
+        if get.wait:  # what was deleted again is waited for again
             found = {key: entry for key, entry in found.items() if entry.lattice is not None}
-        wait, lost = request.message.wait, request.lost
-        return self._conclude(request.op, request.keys, found, request.floor, wait, now, lost)
+        return self._conclude(request.op, request.keys, found, request.floor, get.wait, now, request.lost)
 
     def _refused(self, failed: Failed, store: PeerName, now: Millis) -> list[Effect]:
         request = self._outbox.take_as(Request, failed.req)
@@ -381,10 +394,7 @@ class CacheCore:
         if not self._sources.adopt(ring):
             return []
         stray = [key for key in self._held if not self._sources.serves(self._sources.home(key), [key])]
-        for key in stray:
-            self._shelf.drop(key)
-        effects = self._subscription.let_go(stray) if stray else []
-        return effects + self._reroute(list(self._outbox.open.values()), now)
+        return self._subscription.give_up(stray) + self._reroute(list(self._outbox.open.values()), now)
 
     def _sent_elsewhere(self, message: Elsewhere, store: PeerName, now: Millis) -> list[Effect]:
         effects = self._told_ring(message.ring, store, now)

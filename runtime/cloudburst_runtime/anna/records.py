@@ -186,6 +186,13 @@ class Records:
             lattice = plain(lattice)
         return Entry(record.generation, lattice, self.version(record), record.deps or {})
 
+    def head(self, key: str) -> Entry | None:
+        """The entry of a key without its value."""
+        record = self.live.get(key)
+        if record is None:
+            return self.entry(self.deleted.get(key))
+        return Entry(record.generation, None, self.version(record), record.deps or {})
+
     # ------------------------------------------------------------ changes
 
     def keep(

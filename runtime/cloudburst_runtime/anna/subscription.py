@@ -84,8 +84,7 @@ class Subscription:
         if wanted and not is_lost(update.entry.lattice) and self._goes_on(update):
             self._shelf.absorb(update.key, update.entry)
             return self.shrink()
-        self._shelf.drop(update.key)
-        return self.let_go([update.key])
+        return self.give_up([update.key])
 
     def _goes_on(self, update: Update) -> bool:
         """Whether what is held has what an update goes on from."""
@@ -93,6 +92,17 @@ class Subscription:
         if not update.base or held.generation > update.entry.generation:
             return True
         return held.generation == update.entry.generation and covers(held.version, update.base)
+
+    def has_all(self, key: str, head: Entry) -> bool:
+        """Whether what is held of a key includes the entry of which this is all but the value."""
+        held = self._held.get(key)
+        return held is not None and held.generation >= head.generation and covers(held.version, head.version)
+
+    def give_up(self, keys: list[str]) -> list[Effect]:
+        """Hold these keys no longer."""
+        for key in keys:
+            self._shelf.drop(key)
+        return self.let_go(keys)
 
     def shrink(self) -> list[Effect]:
         """Hold no more than there is room for."""

@@ -109,6 +109,12 @@ class _DeafCache(CacheCore):
         return super()._updated(update, store, now)
 
 
+class _TrustingCache(CacheCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._subscription.has_all = lambda key, head: key in self._held  # type: ignore[method-assign]
+
+
 class _AmountsWrites(Writes):
     def _done(self, request: Any, failure: Any, now: Millis) -> Any:
         if getattr(request, "draft", None) is not None:
@@ -137,6 +143,10 @@ class _Stale(_WithCache):
 
 class _Deaf(_WithCache):
     kind = _DeafCache
+
+
+class _Trusting(_WithCache):
+    kind = _TrustingCache
 
 
 class _Amounts(_WithCache):
@@ -573,6 +583,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "cache-ignores-floor": Mutant("a cache shows entries older than the session", executor=_Stale),
     "cache-overlooks-gap": Mutant("a cache takes a gap in its updates for none", executor=_Deaf),
+    "cache-trusts-its-own": Mutant("a cache compares no versions with a store", executor=_Trusting),
     "cache-forgets-totals": Mutant("a counter's puts carry amounts, not totals", executor=_Amounts),
     "level-sees-nothing": Mutant("a session forgets what it has read", executor=_Overwriting, scenario="sk"),
     "level-depends-on-nothing": Mutant(
