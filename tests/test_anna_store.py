@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.arcs import Arcs
+from cloudburst_runtime.anna.pulls import Pulls
 from cloudburst_runtime.anna.reconcile import HASHED_MAX, PAUSE_MS
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -458,6 +459,20 @@ def test_other_stores_are_told_nothing_again_while_it_is_on_its_way() -> None:
         effects = bench.store.handle(Timer("store"), bench.now)
         assert any(isinstance(each, Send) and type(each.message) is Gossip for each in effects) == again
         busy.clear()
+
+
+def test_a_request_does_not_look_at_all_that_wait_before_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench, looks = Bench("s2"), count()
+    due = Pulls.due
+    monkeypatch.setattr(Pulls, "due", property(lambda pulls: (next(looks), due.__get__(pulls))[1]))
+    effects = [
+        effect
+        for req in range(100)
+        for effect in bench.store.handle(Received("e1", Get(req, [f"k{req}"], floor={"s2": 7})), 10.0 + req)
+    ]
+    assert next(looks) == 1
+    assert [each.due for each in effects if type(each) is SetTimer] == [10.0 + CONFIG.resend_ms]
+    assert len(sent(bench.store.handle(Timer("store"), 2 * CONFIG.resend_ms)[:-1], Pull)) == 100
 
 
 def test_what_has_changed_is_compared_once_and_then_all_rests() -> None:

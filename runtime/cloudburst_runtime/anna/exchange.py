@@ -52,6 +52,7 @@ class Exchange:
         self._is_amid = is_amid
         self._out: dict[PeerName, Outgoing] = {}
         self._into: dict[PeerName, Incoming] = {}
+        self._among: dict[tuple[PeerName, ...], list[PeerName]] = {}  # a put asks three times
 
     # ------------------------------------------------------------ the stores
 
@@ -63,12 +64,19 @@ class Exchange:
         known = dict.fromkeys(stores)
         self.afar = dict.fromkeys(afar)
         self._deltas.clear()
+        self._among.clear()
         self._out = {name: self._out.get(name) or Outgoing(self._resend_ms) for name in known}
         self._into = {name: self._into.get(name) or Incoming() for name in known}
 
     def knows(self, store: PeerName) -> bool:
         """Whether this is a store that runs."""
         return store in self._out
+
+    def among(self, stores: tuple[PeerName, ...]) -> list[PeerName]:
+        """Those of some stores that it `knows`; the list is not to be changed."""
+        if stores not in self._among:
+            self._among[stores] = [*filter(self.knows, stores)]
+        return self._among[stores]
 
     def informed(self, store: PeerName) -> int:
         """Up to which of its changes a store has told us everything."""
@@ -101,9 +109,10 @@ class Exchange:
 
     def flush(self, now: Millis) -> list[Send]:
         """Tell what may be told now."""
+        seq = self._seq()
         sends: list[Send] = []
         for store, out in self._out.items():
-            while (batch := out.next_batch(self._seq(), now)) is not None:
+            while (batch := out.next_batch(seq, now)) is not None:
                 sends.append(self._send(store, batch, False))
         return sends
 

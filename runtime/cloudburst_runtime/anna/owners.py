@@ -41,6 +41,8 @@ class Owners:
         self.epoch = ring.epoch
         self.is_settled = not ring.former
         self._current = Circle(ring.current.names, ring.replication, ring.current.factors)
+        self.of = self._current.owners
+        """Who keeps a key."""
         self._former = [Circle(each.names, ring.replication, each.factors) for each in ring.former]
         self._live = dict.fromkeys(ring.live)
         held = {name: Held(estate) for name, estate in ring.estates.items()}
@@ -52,10 +54,6 @@ class Owners:
         """The keys that have, or had, a factor of their own."""
         for circle in (self._current, *self._former):
             self.apart.update(dict.fromkeys(circle.factors))
-
-    def of(self, key: str) -> tuple[PeerName, ...]:
-        """Who keeps the key."""
-        return self._current.owners(key)
 
     def is_past(self, name: PeerName) -> bool:
         """Whether a store of this name has run, and does so no more."""

@@ -79,7 +79,9 @@ class Partner:
         self.name = replica.name
         self.owners: Owners | None = None
         self.deltas = Deltas(replica.records)
-        self.exchange = Exchange(config.resend_ms, self._entry, lambda: replica.seq, self.deltas, is_amid)
+        self.exchange = Exchange(
+            config.resend_ms, self._entry, lambda: replica.records.seq, self.deltas, is_amid
+        )
         self.reconciler = Reconciler(config, replica, self.exchange, self._absorb)
         self.pulls = Pulls(config.resend_ms, is_amid)
         self.fences = Fences()
@@ -107,7 +109,7 @@ class Partner:
 
     def _partners(self, key: str) -> list[PeerName]:
         """The other owners of a key."""
-        return [name for name in self._ring().of(key) if self._is_store(name)]
+        return self.exchange.among(self._ring().of(key))
 
     def _owns(self, key: str) -> bool:
         return self.name in self._ring().of(key)
@@ -137,17 +139,16 @@ class Partner:
         full: Mapping[str, Vector] = NO_VECTORS,
     ) -> Effects:
         """Merge what a store whose ring is of this epoch says, unless it comes too late to be ours."""
-        owners = self._ring()
+        owners, records = self._ring(), self.replica.records
         late = owners.is_settled and epoch <= owners.epoch
         effects: Effects = []
         for key, entry in zip(keys, entries, strict=False):
             if entry is None or is_lost(entry.lattice) or (late and self.name not in owners.of(key)):
                 continue
-            before = self.replica.seq
-            effects += self.safety.guard(
-                [key], self._informed(self.replica.absorb(key, entry, origins.get(key), full.get(key)))
-            )
-            if self.replica.seq != before:
+            before = records.seq
+            if told := self.replica.absorb(key, entry, origins.get(key), full.get(key)):
+                effects += self.safety.guard([key], self._informed(told))
+            if records.seq != before:
                 self._changed(key, now)
         return effects
 
@@ -157,11 +158,10 @@ class Partner:
 
     def _informed(self, effects: Iterable[Any]) -> Effects:
         """Say with each answer and update what is included of the other stores' changes."""
-        known = {} if self.reconciler.handover else self.exchange.known()
         out = list(effects)
         for effect in out:
             if type(effect) is Send and isinstance(effect.message, (GetReply, Update)):
-                effect.message.known = known
+                effect.message.known = {} if self.reconciler.handover else self.exchange.known()
         return out
 
     def _entry(self, key: str, as_plain: bool) -> Entry | None:
@@ -202,7 +202,8 @@ class Partner:
                 assert newer is not None
                 heard.keys.append(key)
                 heard.entries.append(newer)
-        heard.origins = self.deltas.origins(dict(zip(heard.keys, heard.entries, strict=True)))
+        if heard.keys:
+            heard.origins = self.deltas.origins(dict(zip(heard.keys, heard.entries, strict=True)))
         heard.number = self.exchange.taken(peer)
         return [*effects, Send(peer, heard)]
 
@@ -212,7 +213,9 @@ class Partner:
         return not is_lost(entry.lattice) and (base is None or self.deltas.builds_on(key, entry, base, peer))
 
     def _on_heard(self, peer: PeerName, message: Heard, now: Millis) -> Effects:
-        effects = self._absorb(message.told.epoch, message.keys, message.entries, now, message.origins)
+        effects: Effects = []
+        if message.keys:
+            effects += self._absorb(message.told.epoch, message.keys, message.entries, now, message.origins)
         had, again = self.exchange.acknowledge(peer, message, now)
         for key in had:
             effects += self.safety.release(key)

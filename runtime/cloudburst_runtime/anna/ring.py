@@ -90,7 +90,9 @@ class Circle:
 
     def owners(self, key: str) -> tuple[PeerName, ...]:
         """Who keeps this key."""
-        return self.order(partition_of(key))[: self.factors.get(key, self.replication)]
+        if key in self.factors:
+            return self._table[partition_of(key)][: self.factors[key]]
+        return self._owners[partition_of(key)]
 
 
 @lru_cache(maxsize=32)

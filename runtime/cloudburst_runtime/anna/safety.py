@@ -64,7 +64,7 @@ class Safety:
             partners = self._partners(key)
             part = self._deltas.nbytes(key, record.seq)
             if part is None:
-                part = _travelling(record, any(name in self._exchange.afar for name in partners))
+                part = _travelling(record, not self._exchange.afar.keys().isdisjoint(partners))
             self._exchange.change(key, part, first or record.seq, partners)
 
     def _is_safe(self, key: str, seq: int) -> bool:
@@ -73,14 +73,19 @@ class Safety:
         This store does not count once the key is others': after two deaths, only owners are waited for.
         """
         partners = self._partners(key)
-        having = sum(self._exchange.has(name, key, seq) for name in partners)
+        having = 0
+        for name in partners:
+            having += self._exchange.has(name, key, seq)
         return having == len(partners) or having >= 2 or (having == 1 and self._owns(key))
 
     def _unsafe(self, keys: Iterable[str]) -> list[tuple[str, int]]:
         """The keys whose last change only this store may have."""
         find = self._replica.records.find
-        last = [(key, record.seq) for key in keys if (record := find(key)) is not None]
-        return [(key, seq) for key, seq in last if not self._is_safe(key, seq)]
+        return [
+            (key, record.seq)
+            for key in keys
+            if (record := find(key)) is not None and not self._is_safe(key, record.seq)
+        ]
 
     def guard(self, keys: Iterable[str], effects: Effects, write: Put | Delete | None = None) -> Effects:
         """Keep back whatever shows the last change of one of the keys, until that is safe."""

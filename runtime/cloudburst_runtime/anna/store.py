@@ -46,11 +46,13 @@ from cloudburst_runtime.messages import (
     Get,
     GetVersion,
     Gossip,
+    Heard,
     History,
     HistoryReply,
     Inquire,
     Keys,
     KeysReply,
+    Pull,
     Pulled,
     Put,
     PutReply,
@@ -63,6 +65,9 @@ from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.vectors import Vector
 
 Request = Put | Delete | Get
+
+ROUTINE = frozenset((Put, Delete, Get, Gossip, Heard, Pull, Pulled))
+"""What one of these makes due is so after one of the configuration's intervals, and not sooner."""
 
 
 class StoreCore(Partner):
@@ -100,6 +105,7 @@ class StoreCore(Partner):
         self._counted = ((0, 0, 0), 0)
         """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
         self._armed: Millis | None = None
+        self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         self._handlers |= {
             Ring: self._on_ring,
             Pulled: self._on_pulled,
@@ -152,18 +158,7 @@ class StoreCore(Partner):
         if self.owners is None:
             return self._alone(event, now)
         if type(event) is Received:
-            handler = self._handlers.get(type(event.message))
-            if handler is None:
-                return self._informed(self.replica.handle(event, now))
-            loads = self._loads(event)
-            if loads:
-                return loads
-            effects = handler(event.peer, event.message, now)
-            if self.replica.records.results.too_many:
-                effects += self._expire(now)
-            if type(event.message) in BETWEEN_STORES:
-                effects += self.replica.make_room()
-            return self._armed_with(effects, now)
+            return self._received(event, now)
         if type(event) is Timer:
             return self._on_timer(now) if event.key == TIMER else []
         if type(event) is PeerLost:
@@ -174,6 +169,22 @@ class StoreCore(Partner):
         elif type(event) is Loaded and not all(type(each) is Stored for each in event.found.values()):
             self.reconciler.taken_back()  # an earlier version takes the place of one that cannot be read
         return list(self.replica.handle(event, now))
+
+    def _received(self, event: Received, now: Millis) -> Effects:
+        kind, records = type(event.message), self.replica.records
+        handler = self._handlers.get(kind)
+        if handler is None:
+            return self._informed(self.replica.handle(event, now))
+        if records.cold and (loads := self._loads(event)):
+            return loads
+        effects = handler(event.peer, event.message, now)
+        if records.results.too_many:
+            effects += self._expire(now)
+        if kind in BETWEEN_STORES:
+            effects += self.replica.make_room()
+        if kind in ROUTINE and self._armed is not None and self._armed <= now + self._soonest_ms:
+            return effects  # to find what is due first is to look at all that waits, which may be thousands
+        return self._armed_with(effects, now)
 
     def _unwritten(self, event: Unwritten, now: Millis) -> Effects:
         """A change was taken back: what other stores sent must come again."""
@@ -264,8 +275,9 @@ class StoreCore(Partner):
     def _on_request(self, peer: PeerName, message: Request, now: Millis) -> Effects:
         owners = self._ring()
         keys = _keys(message)
-        if not all(self.name in owners.of(key) for key in keys):
-            return [Send(peer, Elsewhere(message.req, owners.ring))]
+        for key in keys:
+            if self.name not in owners.of(key):
+                return [Send(peer, Elsewhere(message.req, owners.ring))]
         if owners.has_absent and self._is_absent(Received(peer, message), keys, now):
             return []
         floor = message.floor if type(message) is Get else {}
@@ -291,9 +303,10 @@ class StoreCore(Partner):
         """Whom to ask about which of the keys before they may be served."""
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
-        for key in keys:
+        handover = self.reconciler.handover
+        for key in keys if unseen or handover else ():
             stores = dict.fromkeys(unseen)
-            if self.reconciler.handover:
+            if handover:
                 stores.update(dict.fromkeys(self.reconciler.unready(key)))
             for store in stores:
                 lacking.setdefault(store, []).append(key)
@@ -309,17 +322,18 @@ class StoreCore(Partner):
             return [
                 Send(peer, Failed(message.req, Failure(OVERTAKEN, "a later attempt of the call commits")))
             ]
-        before = self.replica.seq
+        records = self.replica.records
+        before = records.seq
         effects = self._informed(self.replica.handle(Received(peer, message), now))
         if isinstance(message, Get):
             self.usage.note(message.keys, now)
             return self.safety.guard(message.keys, effects)
         self.usage.note([message.key], now)
-        if self.replica.seq != before:
+        if records.seq != before:
             self._changed(message.key, now)
         else:
             self._name_version(message.key, effects)
-        if self.replica.seq != before or not self._ring().is_settled:
+        if records.seq != before or not self._ring().is_settled:
             self.safety.tell(message.key)
         return self.safety.guard([message.key], effects, message) + self._flush(now)
 
@@ -432,15 +446,20 @@ class StoreCore(Partner):
 
     def _armed_with(self, effects: Effects, now: Millis) -> Effects:
         """Set the timer for what is due first."""
-        dues = [self.exchange.due, self.reconciler.due, self.pulls.due, self.absent.due, self.usage.due(now)]
-        due = min((each for each in dues if each is not None), default=None)
+        due = self._first_due()
         if due is None or (self._armed is not None and self._armed <= due):
             return effects
         self._armed = due
         return [*effects, SetTimer(TIMER, due)]
 
+    def _first_due(self) -> Millis | None:
+        dues = [self.exchange.due, self.reconciler.due, self.pulls.due, self.absent.due, self.usage.due]
+        return min((each for each in dues if each is not None), default=None)
+
     def validate(self) -> None:
         """Assert what must hold between events."""
+        due = self._first_due()
+        assert due is None or (self._armed is not None and self._armed <= due), "the timer is late"
         assert not self.reconciler.handover or not self._ring().is_settled
 
 

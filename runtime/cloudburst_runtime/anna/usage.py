@@ -29,12 +29,12 @@ class Usage:
     Examples
     --------
     >>> usage = Usage(stats_ms=2000.0)
-    >>> usage.due(now=5.0)
+    >>> usage.due
     >>> usage.note(["k", "j", "k"], now=5.0)
-    >>> usage.due(now=6.0), usage.report("s2", keys=2, nbytes=9, now=7.0)
+    >>> usage.due, usage.report("s2", keys=2, nbytes=9, now=7.0)
     (2005.0, [])
     >>> [send] = usage.report("s2", keys=2, nbytes=9, now=2005.0)
-    >>> send.message.operations, send.message.hot, usage.due(now=2005.0)
+    >>> send.message.operations, send.message.hot, usage.due
     (3, {'k': 2}, None)
     """
 
@@ -60,7 +60,8 @@ class Usage:
         if self._since is None:
             self._since = now
 
-    def due(self, now: Millis) -> Millis | None:
+    @property
+    def due(self) -> Millis | None:
         """When there is something to report."""
         return None if self._since is None else self._since + self._stats_ms
 
