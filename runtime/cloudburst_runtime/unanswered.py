@@ -19,6 +19,9 @@ from cloudburst_runtime.ids import Millis, PeerName
 BACKOFF_MAX = 10
 """The longest interval, in first intervals."""
 
+REST_MS = 0.02
+"""For each question, the pause after a look at all. Thousands may wait, each due at another moment."""
+
 BYTES_PER_MS = 1_000
 """How fast a slow link is: what takes longer by this than its interval is on its way, and not lost."""
 
@@ -79,6 +82,7 @@ class Unanswered(Generic[Q]):
     def __init__(self, resend_ms: Millis, is_amid: Callable[[PeerName], bool] = at_rest) -> None:
         self._resend_ms = resend_ms
         self._is_amid = is_amid
+        self._rests_until: Millis = 0.0
         self.open: dict[int, Q] = {}
 
     def ask(self, question: Q, now: Millis) -> Send:
@@ -102,6 +106,7 @@ class Unanswered(Generic[Q]):
 
     def overdue(self, now: Millis) -> list[Send]:
         """What to send again."""
+        self._rests_until = now + REST_MS * len(self.open)
         sends: list[Send] = []
         for question in self.open.values():
             if question.due > now:
@@ -116,7 +121,9 @@ class Unanswered(Generic[Q]):
     @property
     def due(self) -> Millis | None:
         """When to look for what is overdue."""
-        return min((question.due for question in self.open.values()), default=None)
+        if not self.open:
+            return None
+        return max(self._rests_until, min(question.due for question in self.open.values()))
 
     def sent_to(self, peer: PeerName) -> list[Q]:
         """What this peer has not answered."""

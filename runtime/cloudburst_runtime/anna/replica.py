@@ -446,7 +446,7 @@ class ReplicaCore:
         if self.watches.is_watched(key):
             effects += self._publish(key, *self._news(change, part))
         if new:
-            for peer, get in self.watches.awaken(key):
+            for peer, get in self.watches.awaken(key, self._lacks):
                 effects += self._received(Received(peer, get), amid=True)
         return effects
 
@@ -498,9 +498,9 @@ class ReplicaCore:
     def _get(self, peer: PeerName, get: Get) -> list[Effect]:
         records = self.records
         if get.wait:
-            for key in get.keys:
-                if key not in records.live and key not in self.keeper.unreadable:
-                    return self._park(peer, get, key)
+            for index, key in enumerate(get.keys):
+                if self._lacks(key):
+                    return self._park(peer, get, index)
         if self.keeper.unreadable:
             for key in get.keys:
                 if key in self.keeper.unreadable:
@@ -518,8 +518,12 @@ class ReplicaCore:
         held = set(get.held)
         return [self.records.head(key) if key in held else self.entry(key, get.plain) for key in get.keys]
 
-    def _park(self, peer: PeerName, get: Get, key: str) -> list[Effect]:
-        if self.watches.park(peer, get, key):
+    def _lacks(self, key: str) -> bool:
+        """Whether a read that waits for a key is to go on waiting."""
+        return key not in self.records.live and key not in self.keeper.unreadable
+
+    def _park(self, peer: PeerName, get: Get, index: int) -> list[Effect]:
+        if self.watches.park(peer, get, index):
             return []
         text = f"{PARKED_MAX} reads of {peer} wait for keys that do not exist; no more may"
         return [Send(peer, Failed(get.req, Failure("NoResources", text)))]

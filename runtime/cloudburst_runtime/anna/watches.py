@@ -2,9 +2,12 @@
 
 Law: this file knows names of peers and keys, and no values. A peer's *watches* end when it says so, when it
 begins a new epoch, and with its connection; a *parked* read is given out once, when its key comes to be.
+A read of many keys is parked at one after the other, so that it looks at each of them once.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Micros, PeerName
@@ -36,12 +39,12 @@ class Watches:
     peers
         All of whom there is something to know.
     parked
-        By key, the reads that wait for it.
+        By key, the reads that wait for it, each with the index of that key among its own.
     """
 
     def __init__(self) -> None:
         self.peers: dict[PeerName, Peer] = {}
-        self.parked: dict[str, dict[tuple[PeerName, int], Get]] = {}
+        self.parked: dict[str, dict[tuple[PeerName, int], tuple[Get, int]]] = {}
         self._readers: dict[str, dict[PeerName, None]] = {}
 
     def peer(self, name: PeerName) -> Peer:
@@ -98,23 +101,29 @@ class Watches:
             state.watched.clear()
             state.epoch, state.pushed = resync.epoch, 0
 
-    def park(self, name: PeerName, get: Get, key: str) -> bool:
-        """Let a read wait for ``key``; False if too many of this peer's wait already."""
+    def park(self, name: PeerName, get: Get, index: int) -> bool:
+        """Let a read wait for one of its keys; False if too many of this peer's wait already."""
         parked = self.peer(name).parked
         if get.req in parked:
             return True
         if len(parked) >= PARKED_MAX:
             return False
-        parked[get.req] = key
-        self.parked.setdefault(key, {})[name, get.req] = get
+        key = parked[get.req] = get.keys[index]
+        self.parked.setdefault(key, {})[name, get.req] = get, index
         return True
 
-    def awaken(self, key: str) -> list[tuple[PeerName, Get]]:
-        """The reads that waited for ``key``, which wait no more."""
+    def awaken(
+        self, key: str, lacks: Callable[[str], bool] = lambda key: False
+    ) -> list[tuple[PeerName, Get]]:
+        """The reads that waited for ``key`` and wait no more; who ``lacks`` a later key waits for that."""
         woken = []
-        for (name, req), get in self.parked.pop(key, {}).items():
+        for (name, req), (get, index) in self.parked.pop(key, {}).items():
             del self.peers[name].parked[req]
-            woken.append((name, get))
+            lacking = next((each for each in range(index + 1, len(get.keys)) if lacks(get.keys[each])), None)
+            if lacking is None:
+                woken.append((name, get))
+            else:
+                self.park(name, get, lacking)
         return woken
 
     def unpark(self, name: PeerName, req: int) -> None:

@@ -147,8 +147,9 @@ class Operations:
 
     def cancel(self, op: int) -> Effects:
         """Nobody waits for this operation any more."""
-        self.pending.pop(op, None)
-        return [*self.snapshots.forget(op), *self.cache.cancel(op)]
+        if self.pending.pop(op, None) is None:
+            return []
+        return self.snapshots.forget(op) if self.snapshots.is_reading(op) else self.cache.cancel(op)
 
     def conclude(self, op: int, result: Any, now: Millis) -> Effects:
         """An operation has its answer."""

@@ -39,6 +39,8 @@ class Reading(msgspec.Struct):
     found: dict[str, Entry] = {}
     parts: list[int] = []
     """Operations of the cache that it waits for."""
+    recalls: list[int] = []
+    """The numbers of what holders were asked for it."""
     astray: bool = False
     """Whether it is never answered, because its attempt is to be given up."""
 
@@ -109,6 +111,7 @@ class Recalls:
         floor, wait = reading.task.floor, fix and reading.wait
         wrote = dict(place(key, session)[1])
         recall = Recall(self._next_req(), self._name, *attempt, key, wrote, fix, floor, wait)
+        reading.recalls.append(recall.req)
         recall.session = _due(session, key) if fix else None
         if fix and session.start:
             recall.start, recall.beside = session.start, session.beside
@@ -124,9 +127,10 @@ class Recalls:
         asked.message = msgspec.structs.replace(asked.message, plain=True)
         return [self._asked.ask_again(asked, now), *self._arm(asked.due)]
 
-    def forget(self, op: int) -> None:
-        """Nobody waits any more for the reading of this number."""
-        self._asked.drop(lambda asked: asked.reading.op == op)
+    def forget(self, reading: Reading) -> None:
+        """Nobody waits any more for this reading."""
+        while reading.recalls:
+            self._asked.take(reading.recalls.pop())
 
     def at(self, holder: PeerName) -> list[tuple[Reading, str]]:
         """The readings that wait for this holder, each with the key that it was asked for last."""
@@ -146,7 +150,7 @@ class Recalls:
     ) -> Effects:
         """Ask the client of this reading's attempt for another one, until it is over."""
         reading.astray = True
-        self.forget(reading.op)
+        self.forget(reading)
         _, number, attempt = reading.attempt
         free = reading.session.level == "atomic"
         self._astray[reading.attempt] = Astray(number, attempt, self._name, why, free, lost, dict(due))

@@ -89,6 +89,7 @@ class Snapshots:
         self.admission = Admission(cache, self.keeping, begin, pass_on)
         self.holder = Holder(cache, self.keeping, self.claims, self.admission, begin, pass_on, cancel)
         self._readings: dict[int, Reading] = {}
+        self._ops: dict[Attempt, dict[int, None]] = {}  # those of each attempt: thousands of calls may wait
 
     @property
     def pending(self) -> int:
@@ -180,6 +181,7 @@ class Snapshots:
             return self._pass_on(self._cache.read(op, keys, task.floor, now, wait), now)
         distinct = dict.fromkeys(keys)
         reading = self._readings[op] = Reading(op, task, keys, len(distinct), wait)
+        self._ops.setdefault(reading.attempt, {})[op] = None
         effects: Effects = []
         for key in distinct:
             entry = self.peek(task, key)
@@ -273,8 +275,14 @@ class Snapshots:
         op = reading.op
         if op not in self._readings or reading.astray or len(reading.found) < reading.distinct:
             return []
-        del self._readings[op]
+        self._end(reading)
         return self._conclude(op, [reading.found[key] for key in reading.keys], now)
+
+    def _end(self, reading: Reading) -> None:
+        ops = self._ops[reading.attempt]
+        del self._readings[reading.op], ops[reading.op]
+        if not ops:
+            del self._ops[reading.attempt]
 
     # ------------------------------------------------------------ what comes to nothing
 
@@ -297,12 +305,16 @@ class Snapshots:
             effects += self._go_astray(reading, why, now, lost=True)
         return effects
 
+    def is_reading(self, op: int) -> bool:
+        """Whether this operation is under way here, and not in the cache."""
+        return op in self._readings
+
     def forget(self, op: int) -> Effects:
         """Nobody waits for this reading any more."""
-        reading = self._readings.pop(op, None)
-        self.recalls.forget(op)
-        parts = [] if reading is None else reading.parts
-        return [effect for part in parts for effect in self._cancel(part)]
+        reading = self._readings[op]
+        self._end(reading)
+        self.recalls.forget(reading)
+        return [effect for part in reading.parts for effect in self._cancel(part)]
 
     # ------------------------------------------------------------ the end
 
@@ -312,16 +324,14 @@ class Snapshots:
         self.claims.release(attempt)
         self.recalls.release(attempt)
         effects = self.holder.release(attempt)
-        if not self._readings:
-            return effects
-        for op in [op for op, reading in self._readings.items() if reading.attempt == attempt]:
-            effects += [*self.forget(op), *self._cancel(op)]
+        for op in list(self._ops.get(attempt, ())):
+            effects += self._cancel(op)
         return effects
 
     def release_all(self, client: PeerName) -> Effects:
         """This client is gone; what others still ask for its calls is not kept."""
         self.keeping.lose(client)
-        attempts = [*self._attempts(), *(reading.attempt for reading in self._readings.values())]
+        attempts = [*self._attempts(), *self._ops]
         gone = [attempt for attempt in dict.fromkeys(attempts) if attempt[0] == client]
         return [effect for attempt in gone for effect in self.release(attempt)]
 

@@ -15,7 +15,7 @@ from operator import attrgetter
 from typing import Any, TypeAlias
 
 from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor.catalog import Catalog
+from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.tasks import Attempt, Known, Task, is_plain, is_prompt, sole_recipient
@@ -86,6 +86,8 @@ class Waiting:
         self._unsure: dict[Attempt, list[TaskId]] = {}
         """Races that wait for the word that their attempt is under way."""
         self._joins: dict[TaskId, None] = {}
+        self._fetching: dict[TaskId, None] = {}
+        """Those that want a plan or a function next: thousands of others may wait for keys or inputs."""
         self._behind: dict[Keys, deque[TaskId]] = {}
         """By keys that a task reads, those that want the same: each value comes once, not once for each."""
 
@@ -97,7 +99,7 @@ class Waiting:
         if known is None:
             known = self._catalog.plan(task.header.plan)
             if known is None:
-                return self._catalog.fetch(task.header.plan, now)
+                return self._fetch(task, task.header.plan, now)
             task.known = known
             task.node = known.plan.nodes[task.id.node]
             task.batching = task.node.batching
@@ -120,7 +122,7 @@ class Waiting:
             key = (known.plan.nodes[node].function, known.plan.versions[node])
             task.function = self._catalog.use(key)
             if task.function is None:
-                return self._catalog.fetch(key, now)
+                return self._fetch(task, key, now)
         if task.function.timeout is not None and not known.single:
             return self._ready_limited(task, now)
         return self._ready(task, now)
@@ -197,11 +199,21 @@ class Waiting:
 
     # ------------------------------------------------------------ plans and functions
 
+    def _fetch(self, task: Task, what: int | FunctionKey, now: Millis) -> Effects:
+        self._fetching[task.id] = None
+        return self._catalog.fetch(what, now)
+
+    def _take_fetching(self) -> list[Task]:
+        """The tasks that have wanted a plan or a function, and still wait."""
+        fetching, self._fetching = self._fetching, {}
+        return [task for task in map(self._tasks.get, fetching) if task and task.state == "waiting"]
+
     def on_pin(self, message: Pin, now: Millis) -> Effects:
         """Plans and functions have come, or the word that there are none of that name."""
         self._catalog.learn(message)
         effects: Effects = []
-        for task in self._waiting():
+        fetching = self._take_fetching()
+        for task in self._waiting() if message.missing else fetching:
             failure = self._catalog.unknown(task, message.missing)
             if failure is not None:
                 effects += self._fail(task, failure, now)
@@ -213,9 +225,8 @@ class Waiting:
         """Ask again for what is still missing."""
         self._catalog.despair()
         effects: Effects = []
-        for task in self._waiting():
-            if task.known is None or task.function is None:
-                effects += self.advance(task, now)
+        for task in self._take_fetching():
+            effects += self.advance(task, now)
         return effects
 
     def _waiting(self) -> list[Task]:

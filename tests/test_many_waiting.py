@@ -1,0 +1,115 @@
+"""What waits for keys is in nobody's way, however much of it there is; bytecodes are counted."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from cloudburst_runtime.anna.entrusted import Entrusted
+from cloudburst_runtime.anna.marks import PLACES, Marks
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received
+from cloudburst_runtime.lattices import Max
+from cloudburst_runtime.messages import (
+    Args,
+    Call,
+    Cancel,
+    DagNode,
+    FunctionSpec,
+    Get,
+    GetReply,
+    Header,
+    Keys,
+    Pin,
+    Plan,
+    Put,
+    Recall,
+    Ref,
+    Session,
+)
+from cloudburst_runtime.unanswered import Question, Unanswered
+from cloudburst_runtime.values import encode
+from tests.test_growth import EXTRA, ROW, Runner, bytecodes, plan, sent
+
+FEW, MANY = 100, 2_000
+JOIN = Plan(9, "join", [DagNode("f0")] * 3, [1] * 3, [(0, 2), (1, 2)])
+
+SESSIONS: dict[str, Callable[[], Session | None]] = {
+    "lww": lambda: None,
+    "atomic": lambda: Session("atomic", "e1"),
+    "asking its home": lambda: Session("atomic", "e2"),
+}
+
+
+def costs_the_same(prepare: Callable[[int], Callable[[], object]]) -> bool:
+    few, many = (bytecodes(prepare(count)) for count in (FEW, MANY))
+    return many <= few * EXTRA
+
+
+def waiting(count: int, kind: str = "lww") -> Runner:
+    """An executor with so many calls, each of which waits for a key of its own."""
+    runner = Runner()
+    runner.tell("node", Pin([], [JOIN]))
+    for number in range(1, count + 1):
+        header = Header("c1", number, 0, JOIN.number, ["e1", "e2", "e2"], session=SESSIONS[kind]())
+        effects = runner.tell("c1", Call(header, 0, Args(encode(((1,), {})), [Ref(0, f"k{number}")])))
+        assert type(sent(effects)[-1]) is (Recall if kind == "asking its home" else Get)
+    return runner
+
+
+@pytest.mark.parametrize("order", [iter, reversed])
+def test_a_key_costs_the_store_the_same_among_thousands_that_one_read_waits_for(order: Any) -> None:
+    costs = []
+    for count in (FEW, MANY):
+        replica, keys, said = ReplicaCore(Config()), [f"k{number}" for number in range(count)], []
+        replica.entrusted = Entrusted(Marks(bytearray(PLACES)))
+        assert replica.handle(Received("e1", Get(1, keys, wait=True)), 0.0) == []
+
+        def fill(replica: ReplicaCore = replica, keys: list[str] = keys, said: list[Any] = said) -> None:
+            for key in order(keys):
+                said += replica.handle(Received("c1", Put(1, key, Max(1))), 0.0)
+
+        costs.append(bytecodes(fill) / count)
+        assert [len(each.entries) for each in sent(said) if type(each) is GetReply] == [count]
+    assert costs[1] <= costs[0] * EXTRA
+
+
+@pytest.mark.parametrize("kind", SESSIONS)
+def test_to_cancel_a_call_costs_the_same_at_each_level(kind: str) -> None:
+    def prepare(count: int) -> Callable[[], object]:
+        runner = waiting(count, kind)
+        return lambda: [runner.tell("c1", Cancel("c1", count - number, 0, 3)) for number in range(ROW)]
+
+    assert costs_the_same(prepare)
+
+
+@pytest.mark.parametrize("kind", SESSIONS)
+def test_nothing_is_left_of_calls_that_were_cancelled(kind: str) -> None:
+    runner = waiting(3, kind)
+    for number in (2, 1, 3):
+        runner.tell("c1", Cancel("c1", number, 0, 3))
+    core, snapshots = runner.core, runner.core.operations.snapshots
+    assert (core.operations.pending, core.cache.outstanding, snapshots.pending) == ({}, 0, 0)
+    assert snapshots._ops == snapshots._readings == {}
+
+
+def test_a_new_function_costs_an_executor_the_same() -> None:
+    def prepare(count: int) -> Callable[[], object]:
+        runner = waiting(count)
+        return lambda: runner.tell("node", Pin([FunctionSpec("f1", 1, b"")], [plan(1)]))
+
+    assert costs_the_same(prepare)
+
+
+def test_thousands_of_questions_that_are_due_one_by_one_are_looked_through_a_few_times() -> None:
+    unanswered: Unanswered[Question] = Unanswered(resend_ms=1000.0)
+    for number in range(MANY):
+        unanswered.ask(Question("node", Keys(number)), number * 0.1)
+    looks = []
+    while (due := unanswered.due) is not None and due < 2000.0:
+        looks.append(len(unanswered.overdue(due)))
+    assert sum(looks) == MANY
+    assert len(looks) < 10
