@@ -18,6 +18,9 @@ from cloudburst_runtime.messages import (
     Call,
     Cancel,
     DagNode,
+    Entry,
+    Failed,
+    Failure,
     FunctionSpec,
     Get,
     GetReply,
@@ -32,6 +35,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.unanswered import Question, Unanswered
 from cloudburst_runtime.values import encode
+from tests.test_anna_cache import Driven, entry_bytes
 from tests.test_growth import EXTRA, ROW, Runner, bytecodes, plan, sent
 
 FEW, MANY = 100, 2_000
@@ -102,6 +106,30 @@ def test_a_new_function_costs_an_executor_the_same() -> None:
         return lambda: runner.tell("node", Pin([FunctionSpec("f1", 1, b"")], [plan(1)]))
 
     assert costs_the_same(prepare)
+
+
+def test_to_let_go_of_a_key_costs_a_cache_the_same() -> None:
+    def prepare(count: int) -> Callable[[], object]:
+        cache = Driven(bytes_max=entry_bytes("a"))
+        for op in range(count):
+            cache.read(op, f"k{op}", wait=True)
+        cache.hold("a", Max(1), seq=5)
+        return lambda: cache.hold("b", Max(1), seq=5)
+
+    assert costs_the_same(prepare)
+
+
+@pytest.mark.parametrize("end", ["answer", "refusal", "cancel", "no store"])
+def test_no_key_is_expected_of_a_read_that_has_ended(end: str) -> None:
+    cache, failure = Driven(), Failure("StorageError", "no")
+    cache.read(7, "a", "b", wait=True)
+    if end == "cancel":
+        cache.core.cancel(7)
+    elif end == "no store":
+        cache.core.fail(failure)
+    else:
+        cache.tell(GetReply(1, [Entry(0, Max(1))] * 2, 5, 0, 1) if end == "answer" else Failed(1, failure))
+    assert cache.core._subscription._expected == {}
 
 
 def test_thousands_of_questions_that_are_due_one_by_one_are_looked_through_a_few_times() -> None:

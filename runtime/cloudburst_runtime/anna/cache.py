@@ -238,6 +238,9 @@ class CacheCore:
         """Answer every operation with a failure: the store is gone. A write may have taken effect."""
         ops = list(dict.fromkeys(request.op for request in self._outbox.open.values()))
         ops += self._writes.give_up()
+        for request in self._outbox.open.values():
+            if isinstance(request, Reading):
+                self._subscription.conclude(request.message)
         self._outbox.open.clear()
         self._waits.clear()
         return [Answer(op, failure) for op in ops if op is not None]
@@ -291,6 +294,8 @@ class CacheCore:
             get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, self._with_values(some))
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
+            if watch:
+                self._subscription.expect(get)
             if wait:
                 self._waits.setdefault(op, []).append(get.req)
             if len(groups) > 1:
@@ -313,7 +318,8 @@ class CacheCore:
         effects = self._subscription.account(
             fresh, reply, now, reply.known, request.confirmed and request.epoch == fresh.epoch
         )
-        hold = latest and request.message.watch and reply.epoch == fresh.epoch
+        watched = self._subscription.conclude(request.message)
+        hold = latest and reply.epoch == fresh.epoch
         heads, behind = set(request.message.held), []
         for key, entry in zip(request.message.keys, reply.entries, strict=False):
             known = entry or Entry(0, None)
@@ -326,7 +332,7 @@ class CacheCore:
             if key in heads and not self._subscription.has_all(key, known):
                 behind.append(key)
                 continue
-            if hold and key not in self._held and key not in request.unheld:
+            if hold and key in watched and key not in self._held:
                 self._shelf.put(key, known)
                 self._sources.hold(key, store)
             else:
@@ -362,6 +368,7 @@ class CacheCore:
         if isinstance(request, Change):
             return self._writes.refused(request, failed.failure, now)
         assert isinstance(request, Reading)
+        self._subscription.conclude(request.message)
         effects = self._abandon_parts(request)
         if request.op is None:
             return effects
@@ -373,6 +380,7 @@ class CacheCore:
         if not isinstance(request, Reading):
             return []
         del self._outbox.open[req]
+        self._subscription.conclude(request.message)
         return [Send(request.peer, Forget(req))] if request.message.wait else []
 
     def _abandon_parts(self, request: Reading) -> list[Effect]:

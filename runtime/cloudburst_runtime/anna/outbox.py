@@ -87,7 +87,7 @@ class Reading(Request):
     one among them. They share the list, and what was found. ``floor``: of the whole operation.
     """
 
-    __slots__ = ("confirmed", "epoch", "floor", "found", "keys", "lost", "parts", "unheld")
+    __slots__ = ("confirmed", "epoch", "floor", "found", "keys", "lost", "parts")
     message: Get
 
     def __init__(
@@ -101,7 +101,6 @@ class Reading(Request):
         self.parts: list[Reading] = []
         self.floor: Vector = {}
         self.lost = False  # whether the answer named memory that has the value no longer
-        self.unheld: dict[str, None] = {}  # no longer watched, whatever the answer says
 
 
 class Change(Request):
@@ -174,14 +173,6 @@ class Outbox(Unanswered[Request]):
         """The timer has gone off: send again what is overdue. It is to be armed once more."""
         self._armed = None
         return [*self.overdue(now)]
-
-    def reads(self, key: str) -> list[Reading]:
-        """The reads under way that may bring ``key`` into the cache."""
-        return [
-            request
-            for request in self.open.values()
-            if isinstance(request, Reading) and key in request.message.keys and key not in request.unheld
-        ]
 
     def take_as(self, kind: type[R], req: int) -> R | None:
         """Remove and return the request of that number; None if there is none, or not of that kind."""

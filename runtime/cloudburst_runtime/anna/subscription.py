@@ -21,7 +21,7 @@ from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices.compound import newest
 from cloudburst_runtime.lattices.wrap import is_lost
-from cloudburst_runtime.messages import Entry, GetReply, PutReply, Resync, Unwatch, Update
+from cloudburst_runtime.messages import Entry, Get, GetReply, PutReply, Resync, Unwatch, Update
 from cloudburst_runtime.vectors import Vector, covers
 
 
@@ -52,8 +52,26 @@ class Subscription:
         self._clock = clock
         self._next_req = next_req
         self._patience_ms = patience_ms
+        self._expected: dict[str, dict[int, None]] = {}
+        """By key, the reads under way that ask to watch it, and were sent since it was let go."""
 
     # ------------------------------------------------------------ entries
+
+    def expect(self, get: Get) -> None:
+        """A read that asks to watch its keys is under way, until `conclude`."""
+        for key in get.keys:
+            self._expected.setdefault(key, {})[get.req] = None
+
+    def conclude(self, get: Get) -> dict[str, None]:
+        """A read has ended; returns those of its keys that the store watches for it, if it has answered."""
+        watched: dict[str, None] = {}
+        for key in get.keys if get.watch else ():
+            reads = self._expected.get(key)
+            if reads is not None and get.req in reads:
+                watched[key] = reads.pop(get.req)
+                if not reads:
+                    del self._expected[key]
+        return watched
 
     def observe(self, key: str, entry: Entry) -> None:
         """An entry was seen, here or on another way: what is written from now on is later."""
@@ -73,8 +91,7 @@ class Subscription:
         if update.key in self._held:
             effects = self._absorb(update, interest)
         else:
-            asked = self._outbox.reads(update.key)
-            effects = [] if asked else [self._unwatch(store, [update.key])]
+            effects = [] if update.key in self._expected else [self._unwatch(store, [update.key])]
         if fresh.broken(now, self._patience_ms):
             effects.append(self._resync(fresh))
         return effects + self._watch_gap(fresh)
@@ -112,8 +129,7 @@ class Subscription:
     def let_go(self, gone: list[str]) -> list[Effect]:
         """These keys are held no longer: nobody need watch them for us."""
         for key in gone:
-            for request in self._outbox.reads(key):
-                request.unheld[key] = None
+            self._expected.pop(key, None)
         return [self._unwatch(home, keys) for home, keys in self._sources.release(gone).items()]
 
     def _unwatch(self, store: PeerName, keys: list[str]) -> Send:
