@@ -182,6 +182,34 @@ def test_whether_a_key_is_taken_is_asked_of_its_other_owners_if_it_may_have_been
     assert bench.store.replica.entry("k").lattice == Max(1)
 
 
+def test_a_store_that_is_pulled_sends_only_the_values_that_the_other_lacks() -> None:
+    bench, keys = Bench("s2"), ["same", "older", "never", "unknown"]
+    for req, key in enumerate(["same", "older", "older", "never"]):
+        bench.tell("c1", Put(req, key, Max(req)))
+    have = {key: Entry(0, None, {"node": 2, "s2": 7}) for key in ("same", "older", "unknown")}
+    [(_, pulled)] = sent(bench.tell("s2", Pull(1, keys, have=have)), Pulled)
+    assert [entry and entry.lattice for entry in pulled.entries] == [None, Max(2), Max(3), None]
+    assert (pulled.held, pulled.entries[0].version) == (["same"], {"node": 1})
+
+
+@pytest.mark.parametrize("kept", [True, False])
+def test_a_store_that_pulls_says_what_it_has_and_looks_again_when_it_is_answered(kept: bool) -> None:
+    bench, head = Bench("s2"), Entry(0, None, {"s2": 1})
+    bench.tell("s2", Gossip(bench.told(1, 1), ["k"], [Entry(0, Max(7), {"s2": 1})]))
+    [(_, pull)] = sent(bench.tell("e1", Get(1, ["k"], floor={"s2": 5})), Pull)
+    assert pull.have == {"k": head}
+    if not kept:
+        bench.store.replica.discard("k")
+    answer = Pulled(pull.req, [head], bench.told(1, 5), held=["k"])
+    if not kept:
+        for _ in range(2):  # the first answer may come twice
+            [again] = bench.tell("s2", answer)
+            assert again.message == Pull(pull.req, ["k"], plain=True)
+        answer = Pulled(pull.req, [Entry(0, Max(7), {"s2": 1})], bench.told(1, 5))
+    [(_, reply)] = sent(bench.tell("s2", answer), GetReply)
+    assert reply.entries[0].lattice == Max(7)
+
+
 def test_who_was_pulled_for_an_attempt_takes_the_put_of_no_earlier_one() -> None:
     bench = Bench("s2")
     assert bench.tell("s2", Pull(1, ["k"], epoch=bench.epoch + 1, attempt=1)) == []

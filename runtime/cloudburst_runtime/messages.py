@@ -1074,7 +1074,7 @@ class Pull(Wire, tag=124):
     """Store → store: what do you have under these keys? ``plain`` as in `Get`.
 
     For a put that is made ``once``: answer when your ring is of this ``epoch``, and take no such put of
-    an earlier ``attempt`` from then on (`anna.fences`).
+    an earlier ``attempt`` from then on (`anna.fences`). ``have``: my own entries, without their values.
     """
 
     req: int
@@ -1082,15 +1082,17 @@ class Pull(Wire, tag=124):
     plain: bool = False
     epoch: int = 0
     attempt: int = 0
+    have: dict[str, Entry] = {}
 
 
 class Pulled(Wire, tag=125):
-    """The answer, an entry per key."""
+    """The answer, an entry per key; those of ``held`` are without values, for the asker had no less."""
 
     req: int
     entries: list[Entry | None]
     told: Told
     origins: dict[str, tuple[Micros, PeerName]] = {}
+    held: list[str] = []
 
 
 class Compare(Wire, tag=126):

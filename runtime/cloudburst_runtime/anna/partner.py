@@ -22,6 +22,7 @@ from cloudburst_runtime.anna.pulls import Pulls
 from cloudburst_runtime.anna.reconcile import Reconciler
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.safety import Safety
+from cloudburst_runtime.anna.shelf import includes
 from cloudburst_runtime.anna.stored import Cold, Stored
 from cloudburst_runtime.anna.usage import Usage
 from cloudburst_runtime.config import Config
@@ -232,10 +233,16 @@ class Partner:
         if message.attempt:
             self.fences.set(message.keys[0], message.attempt)
         as_plain = message.plain or peer in self.exchange.afar
-        entries = [self._entry(key, as_plain) for key in message.keys]
+        held = self._heads(message.have)
+        entries = [held.get(key) or self._entry(key, as_plain) for key in message.keys]
         found = {key: each for key, each in zip(message.keys, entries, strict=True) if each is not None}
         told, origins = self.exchange.told(peer), self.deltas.origins(found)
-        return [Send(peer, Pulled(message.req, entries, told, origins))]
+        return [Send(peer, Pulled(message.req, entries, told, origins, list(held)))]
+
+    def _heads(self, theirs: Mapping[str, Entry]) -> dict[str, Entry]:
+        """Our entries without their values, of those keys of which another store has no less."""
+        heads = {key: self.replica.records.head(key) for key in theirs}
+        return {key: head for key, head in heads.items() if head is not None and includes(theirs[key], head)}
 
     def _on_question(self, peer: PeerName, message: Compare | Want, now: Millis) -> Effects:
         if message.epoch > self._ring().epoch:

@@ -15,7 +15,7 @@ import msgspec
 
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import Failed, HistoryReply, KeysReply, Pull, VersionReply
+from cloudburst_runtime.messages import Entry, Failed, HistoryReply, KeysReply, Pull, VersionReply
 from cloudburst_runtime.unanswered import Question, Unanswered, at_rest
 
 
@@ -69,9 +69,16 @@ class Pulls:
         now: Millis,
         epoch: int = 0,
         attempt: int = 0,
+        head: Callable[[str], Entry | None] = lambda key: None,
     ) -> list[Send]:
-        """Let a request wait until these stores have said what they have under these keys, as of `Pull`."""
-        asks = {store: Pull(0, keys, epoch=epoch, attempt=attempt) for store, keys in lacking.items()}
+        """Let a request wait until these stores have said what they have under these keys, as of `Pull`.
+
+        ``head``: what is here of a key, without its value. Mostly that is all, and nothing need be sent.
+        """
+        asks = {}
+        for store, keys in lacking.items():
+            have = {key: entry for key in keys if (entry := head(key)) is not None}
+            asks[store] = Pull(0, keys, epoch=epoch, attempt=attempt, have=have)
         return self._begin(event, asks, now)
 
     def ask_all(self, event: Received, stores: list[PeerName], now: Millis) -> list[Send]:
@@ -91,11 +98,11 @@ class Pulls:
         return sends
 
     def again(self, req: int, now: Millis) -> list[Send]:
-        """Ask again, for the values themselves: their memory was lost on the way."""
+        """Ask again, for the values themselves: their memory was lost on the way, or what was here is."""
         asked = self._asked.open.get(req)
         if asked is None or not isinstance(asked.message, Pull):
             return []
-        asked.message.plain = True
+        asked.message.plain, asked.message.have = True, {}
         return [self._asked.ask_again(asked, now)]
 
     def overdue(self, now: Millis) -> list[Send]:

@@ -13,7 +13,7 @@ from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices import AnyLattice, lub
 from cloudburst_runtime.lattices.wrap import private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
-from cloudburst_runtime.vectors import joined
+from cloudburst_runtime.vectors import covers, joined
 
 ENTRY_OVERHEAD_BYTES = 256
 """What an entry costs besides its key and payload."""
@@ -126,6 +126,18 @@ class Shelf:
             self._generations[key] = generation
             if len(self._generations) > GENERATIONS_MAX:
                 del self._generations[next(iter(self._generations))]
+
+
+def includes(mine: Entry | None, theirs: Entry) -> bool:
+    """Whether one entry of a key has all that another has, by their versions: the values need not be there.
+
+    Examples
+    --------
+    >>> more, less = Entry(0, None, {"s2": 5, "s3": 1}), Entry(0, None, {"s2": 4})
+    >>> includes(more, less), includes(less, more)
+    (True, False)
+    """
+    return mine is not None and mine.generation >= theirs.generation and covers(mine.version, theirs.version)
 
 
 def later(mine: Entry, theirs: Entry) -> Entry:

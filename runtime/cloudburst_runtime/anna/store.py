@@ -31,6 +31,7 @@ from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
 from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.shelf import includes
 from cloudburst_runtime.anna.stored import Stored, changes_in
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, SetTimer, Timer, Unwritten
@@ -40,6 +41,7 @@ from cloudburst_runtime.messages import (
     OVERTAKEN,
     Delete,
     Elsewhere,
+    Entry,
     Failed,
     Failure,
     Forget,
@@ -286,7 +288,9 @@ class StoreCore(Partner):
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
-            return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
+            return self.pulls.begin(
+                Received(peer, message), lacking, now, epoch, attempt, self.replica.records.head
+            )
         return self._serve(peer, message, now)
 
     def _is_absent(self, event: Received, keys: Iterable[str], now: Millis) -> bool:
@@ -371,12 +375,19 @@ class StoreCore(Partner):
         keys = self.pulls.keys(message.req)
         if any(entry is not None and is_lost(entry.lattice) for entry in message.entries):
             return self.pulls.again(message.req, now)
+        if message.held and not self._has_all(dict(zip(keys, message.entries, strict=False)), message.held):
+            return self.pulls.again(message.req, now)
         effects = self._absorb(message.told.epoch, keys, message.entries, now, message.origins)
         self.exchange.promise(peer, message.told)
         event = self.pulls.take(message.req)
         if event is not None:
             effects += self._serve(event.peer, event.message, now)  # type: ignore[arg-type]
         return effects
+
+    def _has_all(self, heads: dict[str, Entry | None], keys: list[str]) -> bool:
+        """Whether what was said to be here still is: a version that cannot be read falls back to another."""
+        mine = self.replica.records.head
+        return all(includes(mine(key), head) for key in keys if (head := heads.get(key)) is not None)
 
     # ------------------------------------------------------------ all keys
 

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from cloudburst_runtime.anna.freshness import Freshness
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.anna.outbox import Effect, Outbox
-from cloudburst_runtime.anna.shelf import Shelf
+from cloudburst_runtime.anna.shelf import Shelf, includes
 from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
@@ -112,8 +112,7 @@ class Subscription:
 
     def has_all(self, key: str, head: Entry) -> bool:
         """Whether what is held of a key includes the entry of which this is all but the value."""
-        held = self._held.get(key)
-        return held is not None and held.generation >= head.generation and covers(held.version, head.version)
+        return includes(self._held.get(key), head)
 
     def give_up(self, keys: list[str]) -> list[Effect]:
         """Hold these keys no longer."""
