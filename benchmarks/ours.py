@@ -512,6 +512,33 @@ cb.down()
         self.cb.put(f"set{count}", {f"element {index}" for index in range(count)})
         return timed(lambda: self.cb.put(f"set{count}", {next(self._names)}))
 
+    def put_awaited(self, count: int) -> Probe:
+        """So many new keys are put, all of which a call waits for; the time for one, up to the result."""
+        counting = self._function("counting", lambda *values: len(values))
+
+        def once() -> Any:
+            keys = [f"awaited{next(self._names)}" for _ in range(count)]
+            future = counting(*map(self.cb.ref, keys))
+            for key in keys:
+                self.cb.put(key, 1)
+            return future.get()
+
+        return timed(once, expect=count, each=count)
+
+    def new_among_waiting(self, count: int) -> Probe:
+        """A function is registered and called while so many calls wait, each for a key that never comes."""
+        waiting = self._made.setdefault("waiting", [])
+        waiting += [self.same(self.cb.ref(f"never{index}")) for index in range(len(waiting), count)]
+        return timed(lambda: self._function(f"new{next(self._names)}", work.same)(1).get(), expect=1)
+
+    def refer_to_set(self, count: int) -> Probe:
+        """A call with a set of so many that its executor holds; before it, another key is put."""
+        self.cb.put(f"set{count}", set(range(count)))
+        size, ref = self._function("size", lambda value: len(value)), self.cb.ref(f"set{count}", copy=False)
+        return timed(
+            lambda: size(ref).get(), expect=count, before=lambda: self.cb.put(f"other{next(self._names)}", 1)
+        )
+
     def put_new(self) -> Probe:
         """Who writes a key once waits for the store, and who goes on writing it does not."""
         value = work.value_of(8)

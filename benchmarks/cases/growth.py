@@ -16,6 +16,8 @@ EXECUTORS, EXECUTORS_QUICK = (1, 2, 4, 8, 16), (1, 4, 16)
 FLIGHT, FLIGHT_QUICK = (1, 10, 100, 1_000, 10_000, 100_000), (1, 10, 100, 1_000, 10_000)
 READS = (10, 100, 1_000, 10_000)
 ELEMENTS = (10, 1_000, 10_000, 100_000, 1_000_000)
+WAITING = (10, 100, 1_000, 10_000)
+REFERRED = (10, 1_000, 100_000)
 PEERS_FLIGHT_MAX = 1_000
 """With all of them, some peers would take minutes for one sample."""
 
@@ -106,6 +108,26 @@ def elements(effort: Effort) -> list[Case]:
     name = "elements of a set on disk: a put of one more"
     points = [_point(name, "put_into_set", size) for size in (() if effort.quick else ELEMENTS)]
     return [_alone(point, {"only_for": "elements", "durable": True}) for point in points]
+
+
+@cases_of
+def waiting(effort: Effort) -> list[Case]:
+    """More and more keys that do not exist yet: one call waits for all of them, or one for each."""
+    sizes = () if effort.quick else WAITING
+    points = [
+        _point("keys that a call waits for, per put", "put_awaited", size, each="put") for size in sizes
+    ]
+    name = "calls that wait for keys: a new function and its first call"
+    points += [_point(name, "new_among_waiting", size) for size in sizes]
+    return [_alone(point, {"only_for": "waiting"}) for point in points]
+
+
+@cases_of
+def referred(effort: Effort) -> list[Case]:
+    """A call that refers to a larger and larger set, when its cache does not know if that has changed."""
+    name = "elements of a set that a call refers to, after a put of another key, three stores"
+    points = [_point(name, "refer_to_set", size) for size in (() if effort.quick else REFERRED)]
+    return [_alone(point, {"only_for": "referred", "stores": 3}) for point in points]
 
 
 def _point(
