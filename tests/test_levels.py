@@ -381,6 +381,27 @@ def test_an_attempt_that_has_lost_its_version_goes_astray_until_it_is_cancelled(
     assert RECALL_TIMER not in cluster.timers["e2"]
 
 
+@pytest.mark.parametrize("changes", [False, True])
+def test_a_home_sends_no_value_that_the_step_beside_it_has_at_hand(cluster, changes):
+    cluster.outside("k", "old", 1)
+    cluster.start("lww", schedule=["e3"] * 3)
+    assert cluster.get("e3", "k") == "old"
+    for _ in range(3):
+        cluster.end("e3")
+    cluster.start("atomic", DIAMOND, number=2)
+    cluster.end("e1")
+    cluster.held = lambda sender, receiver, message: isinstance(message, Recall | Recalled)
+    op = cluster.ask("e3", "read", ["k"])
+    if changes:
+        cluster.outside("k", "new", 2)
+    answers = []
+    cluster.held = lambda sender, receiver, message: isinstance(message, Recalled) and answers.append(message)
+    cluster.wires.extend(cluster.back)
+    cluster.settle()
+    assert [(answer.same, answer.entry is None) for answer in answers] == [(not changes, not changes)]
+    assert reveal(cluster.replies[op][0]) == cluster.get("e2", "k") == ("new" if changes else "old")
+
+
 def test_an_attempt_astray_waits_before_it_says_so_again_though_another_recall_was_lost(cluster):
     cluster.start("dsrr")
     assert cluster.get("e1", "k") is cluster.get("e1", "j") is None

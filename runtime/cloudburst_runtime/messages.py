@@ -1579,7 +1579,8 @@ class Recall(Wire, tag=72):
 
     ``fix``: if it is not fixed yet, do so now, with all changes up to ``floor``; with ``wait``, once the key
     exists. ``session``: at ``atomic``, what the key is due for the asker. ``start`` and ``beside`` are
-    those of the call's `Session`. ``plain``: with the values in the answer, as in `Get`.
+    those of the call's `Session`. ``plain``: with the values in the answer, as in `Get`. ``has``: the version
+    of a value that I have at hand, which need not be sent.
     """
 
     req: int
@@ -1596,19 +1597,21 @@ class Recall(Wire, tag=72):
     start: Vector = {}
     beside: list[PeerName] = []
     plain: bool = False
+    has: Vector = {}
 
 
 class Recalled(Wire, tag=73):
     """The entry that was asked for; None: it is no longer kept, or does not go with what was read.
 
     ``due``: what keys are to be read at least at by who wants to read it. ``lost``: what it would have to be
-    ended with an executor.
+    ended with an executor. ``same``: it is not sent, for it is the one that the asker has.
     """
 
     req: int
     entry: Entry | None
     due: dict[str, Due] = {}
     lost: bool = False
+    same: bool = False
 
 
 class Claim(Wire, tag=152):

@@ -80,7 +80,7 @@ class Holder:
         attempt = (message.client, message.number, message.attempt)
         entry = self._kept.find(attempt, placed(message.key, message.wrote))
         if entry is not None and not (message.wait and entry.lattice is None):
-            return [Send(message.sender, Recalled(message.req, _sent(entry, message.plain)))]
+            return [_answer(message, entry, {})]
         if not message.fix or self._kept.is_over(attempt):
             return [Send(message.sender, Recalled(message.req, None))]
         served = self._served.setdefault(attempt, {})
@@ -123,7 +123,7 @@ class Holder:
         if entry is not None and not self._kept.is_over(attempt):
             where = placed(message.key, message.wrote)
             entry = self._kept.keep(attempt, where, entry, message.wait, message.session is not None)
-        return [Send(message.sender, Recalled(message.req, _sent(entry, message.plain), due, lost))]
+        return [_answer(message, entry, due, lost)]
 
     # ------------------------------------------------------------ claims
 
@@ -138,6 +138,12 @@ class Holder:
             read = None  # that the key does not exist, none but its home has said
         claimed = Claimed(message.req, _sent(read, message.plain))
         return [Send(message.sender, claimed), *self._kept.watch(now)]
+
+
+def _answer(recall: Recall, entry: Entry | None, due: dict[str, Due], lost: bool = False) -> Send:
+    if entry is not None and recall.has and entry.version == recall.has:
+        return Send(recall.sender, Recalled(recall.req, None, same=True))
+    return Send(recall.sender, Recalled(recall.req, _sent(entry, recall.plain), due, lost))
 
 
 def _sent(entry: Entry | None, by_value: bool) -> Entry | None:

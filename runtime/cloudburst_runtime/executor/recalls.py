@@ -57,14 +57,15 @@ class Reading(msgspec.Struct):
 
 
 class Asked(Question):
-    """An entry that a holder was asked for."""
+    """An entry that a holder was asked for, and the one ``at_hand``, which it may turn out to be."""
 
-    __slots__ = ("reading",)
+    __slots__ = ("at_hand", "reading")
     message: Recall
 
-    def __init__(self, holder: PeerName, recall: Recall, reading: Reading) -> None:
+    def __init__(self, holder: PeerName, recall: Recall, reading: Reading, at_hand: Entry | None) -> None:
         super().__init__(holder, recall)
         self.reading = reading
+        self.at_hand = at_hand
 
 
 class Recalls:
@@ -80,15 +81,23 @@ class Recalls:
         The source of request numbers.
     claims
         Told which keys are left to a call's home.
+    cached
+        What the executor's cache has of a key, however old.
     """
 
     def __init__(
-        self, name: PeerName, resend_ms: Millis, next_req: Callable[[], int], claims: Claims
+        self,
+        name: PeerName,
+        resend_ms: Millis,
+        next_req: Callable[[], int],
+        claims: Claims,
+        cached: Callable[[str], Entry | None],
     ) -> None:
         self._name = name
         self._resend_ms = resend_ms
         self._next_req = next_req
         self._claims = claims
+        self._cached = cached
         self._asked: Unanswered[Asked] = Unanswered(resend_ms)
         self._astray: dict[Attempt, Astray] = {}
         self._armed = False
@@ -116,7 +125,11 @@ class Recalls:
         if fix and session.start:
             recall.start, recall.beside = session.start, session.beside
             self._claims.give(attempt, key)
-        return [self._asked.ask(Asked(holder, recall, reading), now), *self._arm(now + self._resend_ms)]
+        at_hand = self._cached(key)
+        if at_hand is not None and at_hand.lattice is not None:
+            recall.has = at_hand.version
+        asked = Asked(holder, recall, reading, at_hand)
+        return [self._asked.ask(asked, now), *self._arm(now + self._resend_ms)]
 
     def take(self, req: int) -> Asked | None:
         """What was asked for with this number, if it has not been answered: now it is."""

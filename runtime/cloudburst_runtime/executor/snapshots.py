@@ -85,7 +85,7 @@ class Snapshots:
         self.kept = self.keeping.entries
         self.claims = Claims(name, resend_ms, next_req)
         self.agreement = Agreement(name, self.claims)
-        self.recalls = Recalls(name, resend_ms, next_req, self.claims)
+        self.recalls = Recalls(name, resend_ms, next_req, self.claims, lambda key: cache.peek(key, NO_FLOOR))
         self.admission = Admission(cache, self.keeping, begin, pass_on)
         self.holder = Holder(cache, self.keeping, self.claims, self.admission, begin, pass_on, cancel)
         self._readings: dict[int, Reading] = {}
@@ -244,7 +244,8 @@ class Snapshots:
         asked = self.recalls.take(message.req)
         if asked is None:
             return []
-        reading, key, entry = asked.reading, asked.message.key, message.entry
+        reading, key = asked.reading, asked.message.key
+        entry = asked.at_hand if message.same else message.entry
         if entry is not None and is_lost(entry.lattice):
             return self.recalls.ask_plain(asked, now)
         if entry is None:
