@@ -600,7 +600,7 @@ def holding(caching: bool = True) -> Driven:
                 cache.core.interest.asked(key, {"node": 5})
     cache.read(1, "a", "b")
     cache.tell(GetReply(1, [Entry(0, Max(1), {"node": 5}), Entry(0, None, {"node": 5})], 5, 0, 1))
-    assert cache.read(2, "a", "b", floor=9)[0] == [Get(2, ["a", "b"], False, True, held=["a"])]
+    assert cache.read(2, "a", "b", floor=9)[0] == [Get(2, ["a", "b"], False, True, heads=["a"])]
     return cache
 
 
@@ -625,7 +625,7 @@ def test_nor_because_it_has_changed_itself() -> None:
 def test_what_is_held_and_lacks_something_is_read_anew(caching: bool, head: Entry) -> None:
     cache = holding(caching)
     [unwatch, get], answers = cache.tell(GetReply(2, [head, None], 9, 0, 1))
-    assert (unwatch, get.keys, get.held, answers) == (Unwatch(["a"], 3), ["a"], [], [])
+    assert (unwatch, get.keys, get.heads, answers) == (Unwatch(["a"], 3), ["a"], [], [])
     _, answers = cache.tell(GetReply(get.req, [Entry(8, Max(2), {"node": 10})], 10, 0, 1))
     assert answers == [Answer(2, [Max(2), None])]
 

@@ -197,8 +197,8 @@ def test_a_cache_that_holds_a_value_is_told_its_version_alone() -> None:
     bench = Bench("s2", replication=1)
     key = bench.key("node")
 
-    def answer(req: int, *held: str) -> list[Entry | None]:
-        [(_, reply)] = sent(bench.tell("e1", Get(req, [key], held=[*held])), GetReply)
+    def answer(req: int, *heads: str) -> list[Entry | None]:
+        [(_, reply)] = sent(bench.tell("e1", Get(req, [key], heads=[*heads])), GetReply)
         return list(reply.entries)
 
     assert answer(1, key) == [None]

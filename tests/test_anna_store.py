@@ -10,7 +10,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.arcs import Arcs
-from cloudburst_runtime.anna.pulls import Pulls
 from cloudburst_runtime.anna.reconcile import HASHED_MAX, PAUSE_MS
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -186,27 +185,34 @@ def test_a_store_that_is_pulled_sends_only_the_values_that_the_other_lacks() -> 
     bench, keys = Bench("s2"), ["same", "older", "never", "unknown"]
     for req, key in enumerate(["same", "older", "older", "never"]):
         bench.tell("c1", Put(req, key, Max(req)))
-    have = {key: Entry(0, None, {"node": 2, "s2": 7}) for key in ("same", "older", "unknown")}
-    [(_, pulled)] = sent(bench.tell("s2", Pull(1, keys, have=have)), Pulled)
+    has = {key: Entry(0, None, {"node": 2, "s2": 7}) for key in ("same", "older", "unknown")}
+    [(_, pulled)] = sent(bench.tell("s2", Pull(1, keys, has=has)), Pulled)
     assert [entry and entry.lattice for entry in pulled.entries] == [None, Max(2), Max(3), None]
-    assert (pulled.held, pulled.entries[0].version) == (["same"], {"node": 1})
+    assert (pulled.heads, pulled.entries[0].version) == (["same"], {"node": 1})
 
 
-@pytest.mark.parametrize("kept", [True, False])
-def test_a_store_that_pulls_says_what_it_has_and_looks_again_when_it_is_answered(kept: bool) -> None:
+def pulling() -> tuple[Bench, Pulled]:
+    """It has "k", and has asked s2 for that on behalf of a reader; with the answer that there is no more."""
     bench, head = Bench("s2"), Entry(0, None, {"s2": 1})
     bench.tell("s2", Gossip(bench.told(1, 1), ["k"], [Entry(0, Max(7), {"s2": 1})]))
     [(_, pull)] = sent(bench.tell("e1", Get(1, ["k"], floor={"s2": 5})), Pull)
-    assert pull.have == {"k": head}
-    if not kept:
-        bench.store.replica.discard("k")
-    answer = Pulled(pull.req, [head], bench.told(1, 5), held=["k"])
-    if not kept:
-        for _ in range(2):  # the first answer may come twice
-            [again] = bench.tell("s2", answer)
-            assert again.message == Pull(pull.req, ["k"], plain=True)
-        answer = Pulled(pull.req, [Entry(0, Max(7), {"s2": 1})], bench.told(1, 5))
+    assert pull.has == {"k": head}
+    return bench, Pulled(pull.req, [head], bench.told(1, 5), heads=["k"])
+
+
+def test_a_store_that_has_all_there_is_serves_its_own() -> None:
+    bench, answer = pulling()
     [(_, reply)] = sent(bench.tell("s2", answer), GetReply)
+    assert reply.entries[0].lattice == Max(7)
+
+
+def test_a_store_that_has_lost_what_it_said_it_had_pulls_the_whole() -> None:
+    bench, answer = pulling()
+    bench.store.replica.discard("k")
+    for _ in range(2):  # the first answer may come twice
+        assert bench.tell("s2", answer) == [Send("s2", Pull(answer.req, ["k"], plain=True))]
+    whole = Pulled(answer.req, [Entry(0, Max(7), {"s2": 1})], answer.told)
+    [(_, reply)] = sent(bench.tell("s2", whole), GetReply)
     assert reply.entries[0].lattice == Max(7)
 
 
@@ -487,20 +493,6 @@ def test_other_stores_are_told_nothing_again_while_it_is_on_its_way() -> None:
         effects = bench.store.handle(Timer("store"), bench.now)
         assert any(isinstance(each, Send) and type(each.message) is Gossip for each in effects) == again
         busy.clear()
-
-
-def test_a_request_does_not_look_at_all_that_wait_before_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    bench, looks = Bench("s2"), count()
-    due = Pulls.due
-    monkeypatch.setattr(Pulls, "due", property(lambda pulls: (next(looks), due.__get__(pulls))[1]))
-    effects = [
-        effect
-        for req in range(100)
-        for effect in bench.store.handle(Received("e1", Get(req, [f"k{req}"], floor={"s2": 7})), 10.0 + req)
-    ]
-    assert next(looks) == 1
-    assert [each.due for each in effects if type(each) is SetTimer] == [10.0 + CONFIG.resend_ms]
-    assert len(sent(bench.store.handle(Timer("store"), 2 * CONFIG.resend_ms)[:-1], Pull)) == 100
 
 
 def test_what_has_changed_is_compared_once_and_then_all_rests() -> None:

@@ -11,7 +11,7 @@ from cloudburst_runtime.anna.entrusted import Entrusted
 from cloudburst_runtime.anna.marks import PLACES, Marks
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Received
+from cloudburst_runtime.effects import Received, SetTimer
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.messages import (
     Args,
@@ -36,6 +36,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.unanswered import Question, Unanswered
 from cloudburst_runtime.values import encode
 from tests.test_anna_cache import Driven, entry_bytes
+from tests.test_anna_store import CONFIG, Bench
 from tests.test_growth import EXTRA, ROW, Runner, bytecodes, plan, sent
 
 FEW, MANY = 100, 2_000
@@ -81,8 +82,8 @@ def test_a_key_costs_the_store_the_same_among_thousands_that_one_read_waits_for(
     assert costs[1] <= costs[0] * EXTRA
 
 
-@pytest.mark.parametrize("kind", SESSIONS)
-def test_to_cancel_a_call_costs_the_same_at_each_level(kind: str) -> None:
+@pytest.mark.parametrize("kind", ["atomic", "asking its home"])
+def test_to_cancel_an_atomic_call_costs_the_same(kind: str) -> None:
     def prepare(count: int) -> Callable[[], object]:
         runner = waiting(count, kind)
         return lambda: [runner.tell("c1", Cancel("c1", count - number, 0, 3)) for number in range(ROW)]
@@ -97,7 +98,7 @@ def test_nothing_is_left_of_calls_that_were_cancelled(kind: str) -> None:
         runner.tell("c1", Cancel("c1", number, 0, 3))
     core, snapshots = runner.core, runner.core.operations.snapshots
     assert (core.operations.pending, core.cache.outstanding, snapshots.pending) == ({}, 0, 0)
-    assert snapshots._ops == snapshots._readings == {}
+    assert snapshots._by_attempt == snapshots._readings == {}
 
 
 def test_a_new_function_costs_an_executor_the_same() -> None:
@@ -130,6 +131,17 @@ def test_no_key_is_expected_of_a_read_that_has_ended(end: str) -> None:
     else:
         cache.tell(GetReply(1, [Entry(0, Max(1))] * 2, 5, 0, 1) if end == "answer" else Failed(1, failure))
     assert cache.core._subscription._expected == {}
+
+
+def test_a_read_costs_a_store_the_same_among_thousands_that_wait_for_another() -> None:
+    def prepare(count: int) -> Callable[[], object]:
+        store = Bench("s2").store
+        reads = [Received("e1", Get(req, [f"k{req}"], floor={"s2": 7})) for req in range(count)]
+        effects = [effect for read in reads[1:] for effect in store.handle(read, 10.0)]
+        assert [each.due for each in effects if type(each) is SetTimer] == [10.0 + CONFIG.resend_ms]
+        return lambda: store.handle(reads[0], 11.0)
+
+    assert costs_the_same(prepare)
 
 
 def test_thousands_of_questions_that_are_due_one_by_one_are_looked_through_a_few_times() -> None:

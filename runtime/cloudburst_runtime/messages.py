@@ -823,7 +823,7 @@ class Get(Wire, tag=42):
     """Read keys. ``wait``: answer when all exist. ``watch``: keep me informed of their changes.
 
     ``plain``: answer with the values themselves, not with where they lie in shared memory. ``floor``: the
-    answer must include these changes; with one store it does. ``held``: those of the keys whose entries are
+    answer must include these changes; with one store it does. ``heads``: those of the keys whose entries are
     wanted without their values, to compare versions, as by HTTP's ``HEAD``.
     """
 
@@ -833,7 +833,7 @@ class Get(Wire, tag=42):
     watch: bool = False
     plain: bool = False
     floor: Vector = {}
-    held: list[str] = []
+    heads: list[str] = []
 
 
 class GetReply(Wire, tag=43):
@@ -1074,7 +1074,7 @@ class Pull(Wire, tag=124):
     """Store → store: what do you have under these keys? ``plain`` as in `Get`.
 
     For a put that is made ``once``: answer when your ring is of this ``epoch``, and take no such put of
-    an earlier ``attempt`` from then on (`anna.fences`). ``have``: my own entries, without their values.
+    an earlier ``attempt`` from then on (`anna.fences`). ``has``: my own entries, without their values.
     """
 
     req: int
@@ -1082,17 +1082,17 @@ class Pull(Wire, tag=124):
     plain: bool = False
     epoch: int = 0
     attempt: int = 0
-    have: dict[str, Entry] = {}
+    has: dict[str, Entry] = {}
 
 
 class Pulled(Wire, tag=125):
-    """The answer, an entry per key; those of ``held`` are without values, for the asker had no less."""
+    """The answer, an entry per key; those of ``heads`` are without values, for the asker had no less."""
 
     req: int
     entries: list[Entry | None]
     told: Told
     origins: dict[str, tuple[Micros, PeerName]] = {}
-    held: list[str] = []
+    heads: list[str] = []
 
 
 class Compare(Wire, tag=126):

@@ -19,8 +19,8 @@ from cloudburst_runtime.ids import Millis, PeerName
 BACKOFF_MAX = 10
 """The longest interval, in first intervals."""
 
-REST_MS = 0.02
-"""For each question, the pause after a look at all. Thousands may wait, each due at another moment."""
+REST_PER_QUESTION_MS = 0.02
+"""The pause after a look at all, by which one may be late. Thousands may wait, each due at another moment."""
 
 BYTES_PER_MS = 1_000
 """How fast a slow link is: what takes longer by this than its interval is on its way, and not lost."""
@@ -106,7 +106,7 @@ class Unanswered(Generic[Q]):
 
     def overdue(self, now: Millis) -> list[Send]:
         """What to send again."""
-        self._rests_until = now + REST_MS * len(self.open)
+        self._rests_until = now + REST_PER_QUESTION_MS * len(self.open)
         sends: list[Send] = []
         for question in self.open.values():
             if question.due > now:

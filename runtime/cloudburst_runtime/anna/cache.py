@@ -18,7 +18,7 @@ A read or write is an *operation*, numbered by the embedding core and answered b
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Any
 
 from cloudburst_runtime.anna.interest import Interest
@@ -240,7 +240,7 @@ class CacheCore:
         ops += self._writes.give_up()
         for request in self._outbox.open.values():
             if isinstance(request, Reading):
-                self._subscription.conclude(request.message)
+                self._subscription.end_read(request.message)
         self._outbox.open.clear()
         self._waits.clear()
         return [Answer(op, failure) for op in ops if op is not None]
@@ -295,7 +295,7 @@ class CacheCore:
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
             if watch:
-                self._subscription.expect(get)
+                self._subscription.begin_read(get)
             if wait:
                 self._waits.setdefault(op, []).append(get.req)
             if len(groups) > 1:
@@ -318,10 +318,18 @@ class CacheCore:
         effects = self._subscription.account(
             fresh, reply, now, reply.known, request.confirmed and request.epoch == fresh.epoch
         )
-        watched = self._subscription.conclude(request.message)
-        hold = latest and reply.epoch == fresh.epoch
-        heads, behind = set(request.message.held), []
-        for key, entry in zip(request.message.keys, reply.entries, strict=False):
+        watched = self._subscription.end_read(request.message)
+        to_hold = watched if latest and reply.epoch == fresh.epoch else ()
+        if behind := self._take_entries(request, reply.entries, store, to_hold):
+            effects += self._subscription.give_up(behind)
+        return effects + self._subscription.shrink() + self._answer_read(request, now)
+
+    def _take_entries(
+        self, request: Reading, entries: list[Entry | None], store: PeerName, to_hold: Container[str]
+    ) -> list[str]:
+        """Note what a reading has found; returns the keys of which the head says that more is needed."""
+        heads, behind = set(request.message.heads), []
+        for key, entry in zip(request.message.keys, entries, strict=False):
             known = entry or Entry(0, None)
             self._subscription.observe(key, known)
             if self.interest is not None:
@@ -332,7 +340,7 @@ class CacheCore:
             if key in heads and not self._subscription.has_all(key, known):
                 behind.append(key)
                 continue
-            if hold and key in watched and key not in self._held:
+            if key in to_hold and key not in self._held:
                 self._shelf.put(key, known)
                 self._sources.hold(key, store)
             else:
@@ -340,15 +348,13 @@ class CacheCore:
             request.found[key] = known
             if key in self._held:
                 self._sources.include(key, request.message.floor)
-        if behind:
-            effects += self._subscription.give_up([key for key in behind if key in self._held])
-        return effects + self._subscription.shrink() + self._answer_read(request, now)
+        return behind
 
     def _answer_read(self, request: Reading, now: Millis) -> list[Effect]:
         if request.op is None:
             return []
         get = request.message
-        if not self._caching and not (request.parts or get.wait or get.held or request.lost):
+        if not self._caching and not (request.parts or get.wait or get.heads or request.lost):
             return [Answer(request.op, [request.found[key] for key in request.keys])]
         if request.parts:
             request.parts.remove(request)
@@ -368,7 +374,7 @@ class CacheCore:
         if isinstance(request, Change):
             return self._writes.refused(request, failed.failure, now)
         assert isinstance(request, Reading)
-        self._subscription.conclude(request.message)
+        self._subscription.end_read(request.message)
         effects = self._abandon_parts(request)
         if request.op is None:
             return effects
@@ -380,7 +386,7 @@ class CacheCore:
         if not isinstance(request, Reading):
             return []
         del self._outbox.open[req]
-        self._subscription.conclude(request.message)
+        self._subscription.end_read(request.message)
         return [Send(request.peer, Forget(req))] if request.message.wait else []
 
     def _abandon_parts(self, request: Reading) -> list[Effect]:

@@ -52,7 +52,7 @@ class Exchange:
         self._is_amid = is_amid
         self._out: dict[PeerName, Outgoing] = {}
         self._into: dict[PeerName, Incoming] = {}
-        self._among: dict[tuple[PeerName, ...], list[PeerName]] = {}  # a put asks three times
+        self._among: dict[tuple[PeerName, ...], tuple[PeerName, ...]] = {}  # a put asks three times
 
     # ------------------------------------------------------------ the stores
 
@@ -72,10 +72,10 @@ class Exchange:
         """Whether this is a store that runs."""
         return store in self._out
 
-    def among(self, stores: tuple[PeerName, ...]) -> list[PeerName]:
-        """Those of some stores that it `knows`; the list is not to be changed."""
+    def among(self, stores: tuple[PeerName, ...]) -> tuple[PeerName, ...]:
+        """Those of some stores that it `knows`."""
         if stores not in self._among:
-            self._among[stores] = [*filter(self.knows, stores)]
+            self._among[stores] = tuple(filter(self.knows, stores))
         return self._among[stores]
 
     def informed(self, store: PeerName) -> int:

@@ -42,7 +42,7 @@ class Owners:
         self.is_settled = not ring.former
         self._current = Circle(ring.current.names, ring.replication, ring.current.factors)
         self.of = self._current.owners
-        """Who keeps a key."""
+        """Who keeps a key; asked five times for each put, so without a call in between."""
         self._former = [Circle(each.names, ring.replication, each.factors) for each in ring.former]
         self._live = dict.fromkeys(ring.live)
         held = {name: Held(estate) for name, estate in ring.estates.items()}

@@ -84,7 +84,7 @@ class Partner:
             config.resend_ms, self._entry, lambda: replica.records.seq, self.deltas, is_amid
         )
         self.reconciler = Reconciler(config, replica, self.exchange, self._absorb)
-        self.pulls = Pulls(config.resend_ms, is_amid)
+        self.pulls = Pulls(config.resend_ms, replica.records.head, is_amid)
         self.fences = Fences()
         self.usage = Usage(config.stats_ms)
         self.safety = Safety(replica, self.exchange, self.deltas, self._partners, self._owns)
@@ -108,7 +108,7 @@ class Partner:
     def _is_store(self, name: PeerName) -> bool:
         return self.exchange.knows(name)
 
-    def _partners(self, key: str) -> list[PeerName]:
+    def _partners(self, key: str) -> tuple[PeerName, ...]:
         """The other owners of a key."""
         return self.exchange.among(self._ring().of(key))
 
@@ -233,11 +233,11 @@ class Partner:
         if message.attempt:
             self.fences.set(message.keys[0], message.attempt)
         as_plain = message.plain or peer in self.exchange.afar
-        held = self._heads(message.have)
-        entries = [held.get(key) or self._entry(key, as_plain) for key in message.keys]
+        heads = self._heads(message.has)
+        entries = [heads.get(key) or self._entry(key, as_plain) for key in message.keys]
         found = {key: each for key, each in zip(message.keys, entries, strict=True) if each is not None}
         told, origins = self.exchange.told(peer), self.deltas.origins(found)
-        return [Send(peer, Pulled(message.req, entries, told, origins, list(held)))]
+        return [Send(peer, Pulled(message.req, entries, told, origins, list(heads)))]
 
     def _heads(self, theirs: Mapping[str, Entry]) -> dict[str, Entry]:
         """Our entries without their values, of those keys of which another store has no less."""

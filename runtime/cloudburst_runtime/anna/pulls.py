@@ -43,10 +43,17 @@ class _Asked(Question):
 class Pulls:
     """What one store has asked others.
 
+    Parameters
+    ----------
+    resend_ms, is_amid
+        As `Unanswered` wants them.
+    head
+        What is here of a key, without its value. Mostly that is all there is, and nothing need be sent.
+
     Examples
     --------
     >>> from cloudburst_runtime.messages import Get
-    >>> pulls = Pulls(resend_ms=1000.0)
+    >>> pulls = Pulls(resend_ms=1000.0, head=lambda key: None)
     >>> get = Received("e1", Get(5, ["k"]))
     >>> [pull] = pulls.begin(get, {"s2": ["k"]}, now=0.0)
     >>> pulls.keys(pull.message.req), pulls.due
@@ -55,7 +62,13 @@ class Pulls:
     (True, None)
     """
 
-    def __init__(self, resend_ms: Millis, is_amid: Callable[[PeerName], bool] = at_rest) -> None:
+    def __init__(
+        self,
+        resend_ms: Millis,
+        head: Callable[[str], Entry | None],
+        is_amid: Callable[[PeerName], bool] = at_rest,
+    ) -> None:
+        self._head = head
         self._req = 0
         self._asked: Unanswered[_Asked] = Unanswered(resend_ms, is_amid)
         self._waiting: dict[tuple[PeerName, int], _Waiting] = {}
@@ -69,16 +82,12 @@ class Pulls:
         now: Millis,
         epoch: int = 0,
         attempt: int = 0,
-        head: Callable[[str], Entry | None] = lambda key: None,
     ) -> list[Send]:
-        """Let a request wait until these stores have said what they have under these keys, as of `Pull`.
-
-        ``head``: what is here of a key, without its value. Mostly that is all, and nothing need be sent.
-        """
+        """Let a request wait until these stores have said what they have under these keys, as of `Pull`."""
         asks = {}
         for store, keys in lacking.items():
-            have = {key: entry for key in keys if (entry := head(key)) is not None}
-            asks[store] = Pull(0, keys, epoch=epoch, attempt=attempt, have=have)
+            has = {key: entry for key in keys if (entry := self._head(key)) is not None}
+            asks[store] = Pull(0, keys, epoch=epoch, attempt=attempt, has=has)
         return self._begin(event, asks, now)
 
     def ask_all(self, event: Received, stores: list[PeerName], now: Millis) -> list[Send]:
@@ -98,11 +107,11 @@ class Pulls:
         return sends
 
     def again(self, req: int, now: Millis) -> list[Send]:
-        """Ask again, for the values themselves: their memory was lost on the way, or what was here is."""
+        """Ask again, for the values themselves: their memory was lost on the way, or ours are gone."""
         asked = self._asked.open.get(req)
         if asked is None or not isinstance(asked.message, Pull):
             return []
-        asked.message.plain, asked.message.have = True, {}
+        asked.message.plain, asked.message.has = True, {}
         return [self._asked.ask_again(asked, now)]
 
     def overdue(self, now: Millis) -> list[Send]:

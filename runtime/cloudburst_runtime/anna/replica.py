@@ -506,17 +506,14 @@ class ReplicaCore:
                 if key in self.keeper.unreadable:
                     failure = Failure("StorageError", self.keeper.unreadable[key])
                     return [Send(peer, Failed(get.req, failure))]
-        entries = self._entries(get) if get.held else [self.entry(key, get.plain) for key in get.keys]
+        heads = set(get.heads)
+        entries = [records.head(key) if key in heads else self.entry(key, get.plain) for key in get.keys]
         if get.watch:
             self.watches.add(peer, get)
         state = self.watches.peers.get(peer)
         if state is None:
             return [Send(peer, GetReply(get.req, entries, records.seq))]
         return [Send(peer, GetReply(get.req, entries, records.seq, state.pushed, state.epoch))]
-
-    def _entries(self, get: Get) -> list[Entry | None]:
-        held = set(get.held)
-        return [self.records.head(key) if key in held else self.entry(key, get.plain) for key in get.keys]
 
     def _lacks(self, key: str) -> bool:
         """Whether a read that waits for a key is to go on waiting."""

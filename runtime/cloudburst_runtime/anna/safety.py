@@ -41,7 +41,7 @@ class Safety:
         replica: ReplicaCore,
         exchange: Exchange,
         deltas: Deltas,
-        partners: Callable[[str], list[PeerName]],
+        partners: Callable[[str], tuple[PeerName, ...]],
         owns: Callable[[str], bool],
     ) -> None:
         self._replica = replica
@@ -74,7 +74,7 @@ class Safety:
         """
         partners = self._partners(key)
         having = 0
-        for name in partners:
+        for name in partners:  # asked twice for each put: a generator would take longer than the rest
             having += self._exchange.has(name, key, seq)
         return having == len(partners) or having >= 2 or (having == 1 and self._owns(key))
 

@@ -69,7 +69,7 @@ from cloudburst_runtime.vectors import Vector
 Request = Put | Delete | Get
 
 ROUTINE = frozenset((Put, Delete, Get, Gossip, Heard, Pull, Pulled))
-"""What one of these makes due is so after one of the configuration's intervals, and not sooner."""
+"""Messages that make nothing due sooner than the shortest of a store's intervals from now."""
 
 
 class StoreCore(Partner):
@@ -108,6 +108,7 @@ class StoreCore(Partner):
         """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
+        """The shortest interval of all that `_first_due` asks."""
         self._handlers |= {
             Ring: self._on_ring,
             Pulled: self._on_pulled,
@@ -288,9 +289,7 @@ class StoreCore(Partner):
         if attempt:
             lacking |= dict.fromkeys(self._holders(keys[0]), keys)
         if lacking:
-            return self.pulls.begin(
-                Received(peer, message), lacking, now, epoch, attempt, self.replica.records.head
-            )
+            return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
 
     def _is_absent(self, event: Received, keys: Iterable[str], now: Millis) -> bool:
@@ -308,7 +307,9 @@ class StoreCore(Partner):
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
         handover = self.reconciler.handover
-        for key in keys if unseen or handover else ():
+        if not unseen and not handover:
+            return {}
+        for key in keys:
             stores = dict.fromkeys(unseen)
             if handover:
                 stores.update(dict.fromkeys(self.reconciler.unready(key)))
@@ -375,7 +376,7 @@ class StoreCore(Partner):
         keys = self.pulls.keys(message.req)
         if any(entry is not None and is_lost(entry.lattice) for entry in message.entries):
             return self.pulls.again(message.req, now)
-        if message.held and not self._has_all(dict(zip(keys, message.entries, strict=False)), message.held):
+        if message.heads and not self._has_all(dict(zip(keys, message.entries, strict=False)), message.heads):
             return self.pulls.again(message.req, now)
         effects = self._absorb(message.told.epoch, keys, message.entries, now, message.origins)
         self.exchange.promise(peer, message.told)
@@ -384,10 +385,10 @@ class StoreCore(Partner):
             effects += self._serve(event.peer, event.message, now)  # type: ignore[arg-type]
         return effects
 
-    def _has_all(self, heads: dict[str, Entry | None], keys: list[str]) -> bool:
+    def _has_all(self, entries: dict[str, Entry | None], heads: list[str]) -> bool:
         """Whether what was said to be here still is: a version that cannot be read falls back to another."""
         mine = self.replica.records.head
-        return all(includes(mine(key), head) for key in keys if (head := heads.get(key)) is not None)
+        return all(includes(mine(key), head) for key in heads if (head := entries.get(key)) is not None)
 
     # ------------------------------------------------------------ all keys
 

@@ -57,18 +57,19 @@ class Subscription:
 
     # ------------------------------------------------------------ entries
 
-    def expect(self, get: Get) -> None:
-        """A read that asks to watch its keys is under way, until `conclude`."""
+    def begin_read(self, get: Get) -> None:
+        """A read that asks to watch its keys is under way, until `end_read`."""
         for key in get.keys:
             self._expected.setdefault(key, {})[get.req] = None
 
-    def conclude(self, get: Get) -> dict[str, None]:
+    def end_read(self, get: Get) -> set[str]:
         """A read has ended; returns those of its keys that the store watches for it, if it has answered."""
-        watched: dict[str, None] = {}
+        watched: set[str] = set()
         for key in get.keys if get.watch else ():
             reads = self._expected.get(key)
             if reads is not None and get.req in reads:
-                watched[key] = reads.pop(get.req)
+                watched.add(key)
+                del reads[get.req]
                 if not reads:
                     del self._expected[key]
         return watched
@@ -115,17 +116,18 @@ class Subscription:
         return includes(self._held.get(key), head)
 
     def give_up(self, keys: list[str]) -> list[Effect]:
-        """Hold these keys no longer."""
-        for key in keys:
+        """Hold none of these keys any longer."""
+        gone = [key for key in keys if key in self._held]
+        for key in gone:
             self._shelf.drop(key)
-        return self.let_go(keys)
+        return self._let_go(gone)
 
     def shrink(self) -> list[Effect]:
         """Hold no more than there is room for."""
         gone = self._shelf.evict()
-        return self.let_go(gone) if gone else []
+        return self._let_go(gone) if gone else []
 
-    def let_go(self, gone: list[str]) -> list[Effect]:
+    def _let_go(self, gone: list[str]) -> list[Effect]:
         """These keys are held no longer: nobody need watch them for us."""
         for key in gone:
             self._expected.pop(key, None)

@@ -1,8 +1,8 @@
 """Who watches which keys, and which reads wait for keys that do not exist.
 
 Law: this file knows names of peers and keys, and no values. A peer's *watches* end when it says so, when it
-begins a new epoch, and with its connection; a *parked* read is given out once, when its key comes to be.
-A read of many keys is parked at one after the other, so that it looks at each of them once.
+begins a new epoch, and with its connection; a *parked* read is given out once, when the last key that it
+lacks comes to be. Until then it goes on from the key that it has waited for.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ class Watches:
     def awaken(
         self, key: str, lacks: Callable[[str], bool] = lambda key: False
     ) -> list[tuple[PeerName, Get]]:
-        """The reads that waited for ``key`` and wait no more; who ``lacks`` a later key waits for that."""
+        """The reads that waited for ``key``, but for those with a later key that the store ``lacks``."""
         woken = []
         for (name, req), (get, index) in self.parked.pop(key, {}).items():
             del self.peers[name].parked[req]

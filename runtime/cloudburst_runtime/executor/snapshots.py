@@ -89,7 +89,7 @@ class Snapshots:
         self.admission = Admission(cache, self.keeping, begin, pass_on)
         self.holder = Holder(cache, self.keeping, self.claims, self.admission, begin, pass_on, cancel)
         self._readings: dict[int, Reading] = {}
-        self._ops: dict[Attempt, dict[int, None]] = {}  # those of each attempt: thousands of calls may wait
+        self._by_attempt: dict[Attempt, dict[int, None]] = {}  # the readings: thousands of calls may wait
 
     @property
     def pending(self) -> int:
@@ -181,7 +181,7 @@ class Snapshots:
             return self._pass_on(self._cache.read(op, keys, task.floor, now, wait), now)
         distinct = dict.fromkeys(keys)
         reading = self._readings[op] = Reading(op, task, keys, len(distinct), wait)
-        self._ops.setdefault(reading.attempt, {})[op] = None
+        self._by_attempt.setdefault(reading.attempt, {})[op] = None
         effects: Effects = []
         for key in distinct:
             entry = self.peek(task, key)
@@ -280,10 +280,10 @@ class Snapshots:
         return self._conclude(op, [reading.found[key] for key in reading.keys], now)
 
     def _end(self, reading: Reading) -> None:
-        ops = self._ops[reading.attempt]
+        ops = self._by_attempt[reading.attempt]
         del self._readings[reading.op], ops[reading.op]
         if not ops:
-            del self._ops[reading.attempt]
+            del self._by_attempt[reading.attempt]
 
     # ------------------------------------------------------------ what comes to nothing
 
@@ -325,14 +325,14 @@ class Snapshots:
         self.claims.release(attempt)
         self.recalls.release(attempt)
         effects = self.holder.release(attempt)
-        for op in list(self._ops.get(attempt, ())):
-            effects += self._cancel(op)
+        for op in list(self._by_attempt.get(attempt, ())):
+            effects += self._cancel(op)  # which calls `forget`
         return effects
 
     def release_all(self, client: PeerName) -> Effects:
         """This client is gone; what others still ask for its calls is not kept."""
         self.keeping.lose(client)
-        attempts = [*self._attempts(), *self._ops]
+        attempts = [*self._attempts(), *self._by_attempt]
         gone = [attempt for attempt in dict.fromkeys(attempts) if attempt[0] == client]
         return [effect for attempt in gone for effect in self.release(attempt)]
 

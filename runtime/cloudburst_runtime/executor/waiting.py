@@ -203,31 +203,26 @@ class Waiting:
         self._fetching[task.id] = None
         return self._catalog.fetch(what, now)
 
-    def _take_fetching(self) -> list[Task]:
-        """The tasks that have wanted a plan or a function, and still wait."""
+    def _advance_fetching(self, now: Millis) -> Effects:
+        """Move the tasks on that have wanted a plan or a function."""
         fetching, self._fetching = self._fetching, {}
-        return [task for task in map(self._tasks.get, fetching) if task and task.state == "waiting"]
+        tasks = filter(None, map(self._tasks.get, fetching))
+        return [effect for task in tasks for effect in self.advance(task, now)]
 
     def on_pin(self, message: Pin, now: Millis) -> Effects:
         """Plans and functions have come, or the word that there are none of that name."""
         self._catalog.learn(message)
         effects: Effects = []
-        fetching = self._take_fetching()
-        for task in self._waiting() if message.missing else fetching:
+        for task in self._waiting() if message.missing else ():
             failure = self._catalog.unknown(task, message.missing)
             if failure is not None:
                 effects += self._fail(task, failure, now)
-            elif task.known is None or task.function is None:
-                effects += self.advance(task, now)
-        return effects
+        return effects + self._advance_fetching(now)
 
     def on_fetch_timer(self, now: Millis) -> Effects:
         """Ask again for what is still missing."""
         self._catalog.despair()
-        effects: Effects = []
-        for task in self._take_fetching():
-            effects += self.advance(task, now)
-        return effects
+        return self._advance_fetching(now)
 
     def _waiting(self) -> list[Task]:
         return [task for task in self._tasks.values() if task.state == "waiting"]
