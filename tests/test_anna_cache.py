@@ -624,10 +624,18 @@ def test_nor_because_it_has_changed_itself() -> None:
 @pytest.mark.parametrize("head", [Entry(0, None, {"node": 9}), Entry(8, None)], ids=["changed", "deleted"])
 def test_what_is_held_and_lacks_something_is_read_anew(caching: bool, head: Entry) -> None:
     cache = holding(caching)
-    [unwatch, get], answers = cache.tell(GetReply(2, [head, None], 9, 0, 1))
-    assert (unwatch, get.keys, get.heads, answers) == (Unwatch(["a"], 3), ["a"], [], [])
+    [get], answers = cache.tell(GetReply(2, [head, None], 9, 0, 1))
+    assert (get.keys, get.heads, answers) == (["a"], [], [])
     _, answers = cache.tell(GetReply(get.req, [Entry(8, Max(2), {"node": 10})], 10, 0, 1))
     assert answers == [Answer(2, [Max(2), None])]
+
+
+def test_what_is_held_is_not_lost_to_a_store_that_has_another_change_and_lacks_this_one() -> None:
+    cache = holding()
+    [get], _ = cache.tell(GetReply(2, [Entry(0, None, {"s2": 1}), None], 9, 0, 1))
+    _, answers = cache.tell(GetReply(get.req, [Entry(0, Max(0), {"s2": 1})], 9, 0, 1))
+    assert answers == [Answer(2, [Max(1), None])]
+    assert cache.core.peek("a", {}) == Entry(0, Max(1), {"node": 5, "s2": 1})
 
 
 def test_what_was_let_go_while_its_version_was_asked_for_is_read_anew() -> None:

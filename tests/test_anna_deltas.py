@@ -13,7 +13,9 @@ from hypothesis import strategies as st
 from cloudburst_runtime.anna import deltas
 from cloudburst_runtime.anna.deltas import PARTS_MAX, Deltas
 from cloudburst_runtime.anna.records import Records
+from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Load, Received
 from cloudburst_runtime.lattices import AnyLattice, Causal, Max, SetLattice, lub
 from cloudburst_runtime.lattices.laws import exact
 from cloudburst_runtime.messages import (
@@ -207,6 +209,14 @@ def test_a_cache_that_holds_a_value_is_told_its_version_alone() -> None:
     assert answer(3, "another") == [Entry(0, whole(1000), {"node": 1})]
     bench.tell("c1", Delete(2, key, 9))
     assert answer(4, key) == answer(5) == [Entry(9, None, {"node": 2})]
+
+
+def test_a_value_that_has_left_memory_is_not_loaded_for_its_head() -> None:
+    replica = ReplicaCore(Config(memory_bytes_max=1000))
+    replica.handle(Received("c1", Put(1, "k", whole(1000))), 0.0)
+    assert [type(effect) for effect in replica.handle(Received("e1", Get(1, ["k"])), 0.0)] == [Load]
+    [(_, reply)] = sent(replica.handle(Received("e1", Get(2, ["k"], heads=["k"])), 0.0), GetReply)
+    assert reply.entries == [Entry(0, None, {"node": 1})]
 
 
 def test_where_siblings_are_too_many_a_cache_is_told_of_the_new_one_and_of_that_which_it_replaced() -> None:

@@ -8,7 +8,7 @@ keeps informed what is held; `shelf` keeps the entries, `freshness` knows how fa
 A key that is *held* misses no update (`subscription`). So a read at ``floor`` may be answered from the cache
 once that is synced up to there. Held entries include the known absence of a key. If it is not, a change of
 any key may be why. So of a value that is held only the version is asked for; the updates that it lacked come
-before the answer, and should it lack something even then, it is let go and read anew.
+before the answer. Should it lack something even then, the whole is asked for, and merged.
 
 A value in shared memory may be *lost* on its way here, because a later one has replaced it: then it is
 asked for again, plain, which succeeds whatever happens.
@@ -193,7 +193,7 @@ class CacheCore:
             entry = self.peek(key, floor)
             if entry is not None and not (wait and entry.lattice is None):
                 found[key] = entry
-        return self._conclude(op, keys, found, floor, wait, now)
+        return self._conclude(op, keys, found, floor, wait, now, first=True)
 
     def write(
         self,
@@ -273,7 +273,9 @@ class CacheCore:
         wait: bool,
         now: Millis,
         lost: bool = False,
+        first: bool = False,
     ) -> list[Effect]:
+        """Answer, or ask for what is missing; the ``first`` time, for the heads of what is held."""
         if wait:
             self._waits.pop(op, None)
         missing = (
@@ -291,7 +293,8 @@ class CacheCore:
             if watch and not fresh.announced:
                 effects.append(self._subscription.announce(fresh))
             asked = self._sources.asked(floor)
-            get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, self._with_values(some))
+            heads = self._with_values(some) if first else []
+            get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, heads)
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
             if watch:
@@ -320,15 +323,14 @@ class CacheCore:
         )
         watched = self._subscription.end_read(request.message)
         to_hold = watched if latest and reply.epoch == fresh.epoch else ()
-        if behind := self._take_entries(request, reply.entries, store, to_hold):
-            effects += self._subscription.give_up(behind)
+        self._take_entries(request, reply.entries, store, to_hold)
         return effects + self._subscription.shrink() + self._answer_read(request, now)
 
     def _take_entries(
         self, request: Reading, entries: list[Entry | None], store: PeerName, to_hold: Container[str]
-    ) -> list[str]:
-        """Note what a reading has found; returns the keys of which the head says that more is needed."""
-        heads, behind = set(request.message.heads), []
+    ) -> None:
+        """Note what a reading has found: not a value that is lost, nor a head of more than is held."""
+        heads = set(request.message.heads)
         for key, entry in zip(request.message.keys, entries, strict=False):
             known = entry or Entry(0, None)
             self._subscription.observe(key, known)
@@ -338,7 +340,6 @@ class CacheCore:
                 request.lost = True
                 continue
             if key in heads and not self._subscription.has_all(key, known):
-                behind.append(key)
                 continue
             if key in to_hold and key not in self._held:
                 self._shelf.put(key, known)
@@ -348,7 +349,6 @@ class CacheCore:
             request.found[key] = known
             if key in self._held:
                 self._sources.include(key, request.message.floor)
-        return behind
 
     def _answer_read(self, request: Reading, now: Millis) -> list[Effect]:
         if request.op is None:

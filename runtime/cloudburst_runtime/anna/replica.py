@@ -225,10 +225,12 @@ class ReplicaCore:
         return self.keeper.cold(self._read(message))
 
     def _read(self, message: Message) -> list[str]:
-        """The keys whose values a request looks at: not that which a later write replaces."""
+        """The keys whose values a request looks at: no head, nor what a later write replaces."""
         if isinstance(message, Get):
-            self.keeper.use(message.keys)
-            return message.keys
+            heads = set(message.heads)
+            keys = [key for key in message.keys if key not in heads]
+            self.keeper.use(keys)
+            return keys
         if not isinstance(message, Put):
             return []
         record = self.records.live.get(message.key)

@@ -116,11 +116,10 @@ class Subscription:
         return includes(self._held.get(key), head)
 
     def give_up(self, keys: list[str]) -> list[Effect]:
-        """Hold none of these keys any longer."""
-        gone = [key for key in keys if key in self._held]
-        for key in gone:
+        """Hold these keys no longer."""
+        for key in keys:
             self._shelf.drop(key)
-        return self._let_go(gone)
+        return self._let_go(keys)
 
     def shrink(self) -> list[Effect]:
         """Hold no more than there is room for."""
