@@ -293,7 +293,7 @@ class CacheCore:
             if watch and not fresh.announced:
                 effects.append(self._subscription.announce(fresh))
             asked = self._sources.asked(floor)
-            heads = self._with_values(some) if first else []
+            heads = self._with_values(some) if first and self._held else []
             get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, heads)
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
@@ -321,7 +321,7 @@ class CacheCore:
         effects = self._subscription.account(
             fresh, reply, now, reply.known, request.confirmed and request.epoch == fresh.epoch
         )
-        watched = self._subscription.end_read(request.message)
+        watched = self._subscription.end_read(request.message) if request.message.watch else ()
         to_hold = watched if latest and reply.epoch == fresh.epoch else ()
         self._take_entries(request, reply.entries, store, to_hold)
         return effects + self._subscription.shrink() + self._answer_read(request, now)

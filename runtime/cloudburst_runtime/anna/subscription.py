@@ -65,7 +65,7 @@ class Subscription:
     def end_read(self, get: Get) -> set[str]:
         """A read has ended; returns those of its keys that the store watches for it, if it has answered."""
         watched: set[str] = set()
-        for key in get.keys if get.watch else ():
+        for key in get.keys:
             reads = self._expected.get(key)
             if reads is not None and get.req in reads:
                 watched.add(key)
