@@ -6,9 +6,11 @@ keeps informed what is held; `shelf` keeps the entries, `freshness` knows how fa
 `interest` what a client holds, `sources` which store is asked, and `outbox` what has not been answered.
 
 A key that is *held* misses no update (`subscription`). So a read at ``floor`` may be answered from the cache
-once that is synced up to there. Held entries include the known absence of a key. If it is not, a change of
-any key may be why. So of a value that is held only the version is asked for; the updates that it lacked come
-before the answer. Should it lack something even then, the whole is asked for, and merged.
+once that is synced up to there. Held entries include the known absence of a key.
+
+A cache may be behind a floor for a change of any key. So of a value that is held only the *head* is asked
+for, the entry without the value; the updates that it lacked come before the answer. Should it lack something
+even then, the whole is asked for, and merged.
 
 A value in shared memory may be *lost* on its way here, because a later one has replaced it: then it is
 asked for again, plain, which succeeds whatever happens.

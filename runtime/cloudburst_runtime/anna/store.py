@@ -178,7 +178,7 @@ class StoreCore(Partner):
         handler = self._handlers.get(kind)
         if handler is None:
             return self._informed(self.replica.handle(event, now))
-        if records.cold and (loads := self._loads(event)):
+        if loads := self._loads(event):
             return loads
         effects = handler(event.peer, event.message, now)
         if records.results.too_many:
