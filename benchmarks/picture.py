@@ -14,6 +14,7 @@ from benchmarks.cases.growth import GROUP as GROWTH
 
 OURS_COLOUR, LIMIT_COLOUR = "#c1440e", "#555555"
 PEER_COLOURS = ("#1f77b4", "#2ca02c", "#9467bd", "#17becf", "#8c564b", "#bcbd22", "#e377c2")
+STYLES = ("-", "--", ":")
 LEAST_SHOWN = 1e-9
 ROLES_SHOWN = ("limit", "ours", "peer")
 
@@ -26,7 +27,7 @@ def draw(result: dict[str, Any], target: Path) -> None:
     from matplotlib import pyplot
 
     colours = colours_of(result)
-    figure, axes = pyplot.subplots(3, 2, figsize=(13, 14.5))
+    figure, axes = pyplot.subplots(3, 2, figsize=(13, 16))
     panels: list[Callable[[Any, dict[str, Any], dict[str, str]], None]] = [
         _calls,
         _throughput,
@@ -40,7 +41,10 @@ def draw(result: dict[str, Any], target: Path) -> None:
         if not axis.has_data():
             axis.text(0.5, 0.5, "not measured in this run", ha="center", transform=axis.transAxes)
     _legend(figure, axes.flat[2:5])
-    figure.tight_layout(h_pad=3, w_pad=3, rect=(0, 0, 1, 0.95))
+    figure.tight_layout(h_pad=3, w_pad=3, rect=(0, 0.105, 1, 0.955))
+    if axes.flat[-1].has_data():
+        growth = axes.flat[-1].get_legend_handles_labels()
+        figure.legend(*growth, loc="lower center", ncols=3, fontsize=9, title="Growth", handlelength=3.5)
     figure.savefig(target, dpi=110)
     pyplot.close(figure)
 
@@ -164,14 +168,13 @@ def _growth(axis: Any, result: dict[str, Any], colours: dict[str, str]) -> None:
         for points in curves(result, name, ("ours",)).values():
             first = points[0][1] or LEAST_SHOWN
             colour = PEER_COLOURS[number % len(PEER_COLOURS)]
-            style = "-" if number < len(PEER_COLOURS) else "--"
-            label = textwrap.fill(name, 55)
+            style = STYLES[number // len(PEER_COLOURS) % len(STYLES)]
+            label = textwrap.fill(name, 62)
             multiples = [value / first for _, value in points]
-            axis.plot([size for size, _ in points], multiples, style, color=colour, marker="o", label=label)
+            axis.plot([size for size, _ in points], multiples, style, color=colour, marker=".", label=label)
     if series:
         axis.set_xscale("log")
         axis.axhline(1, color=LIMIT_COLOUR, linewidth=0.8)
-        axis.set_ylim(0, 3.4 * axis.get_ylim()[1])  # the legend stands above the curves
+        axis.set_ylim(bottom=0)
         axis.grid(alpha=0.3)
-        axis.legend(fontsize=8, loc="upper left")
     axis.set(title="Growth of this project's costs", xlabel="how many", ylabel="multiple of the first point")
