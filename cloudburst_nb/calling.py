@@ -117,12 +117,16 @@ class Caller(Connection):
         """The common call: arguments for the only source, and no options; without detours."""
         shell = self._shell
         number = shell.begin(kind, name)
-        packed = None if ENTERED.get() is not None else plain_arguments(name, args, kwargs, shell.settled)
+        session = ENTERED.get() and current(self)
+        is_atomic = session is not None and session.level == "atomic"
+        packed = None if is_atomic else plain_arguments(name, args, kwargs, shell.settled)
         if packed is None:
             return self._submit(kind, name, {None: (args, kwargs)}, number=number)
         now = now_ms()
         future = CloudburstFuture(self, number, name, nodes, now)
         call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
+        if session is not None:
+            call.level, call.session = session.level, session
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
@@ -154,16 +158,18 @@ class Caller(Connection):
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
-        now, new_number, level = now_ms(), self._shell.new_number, ENTERED.get()
-        settled = self._shell.settled
+        now, new_number, session = now_ms(), self._shell.new_number, current(self)
+        settled, level = self._shell.settled, level_of(None, session)
         for row in rows:
-            packed = None if level is not None else plain_arguments(name, row, {}, settled)
+            packed = None if level == "atomic" else plain_arguments(name, row, {}, settled)
             if packed is None:
                 futures.append(self._submit("function", name, {None: (row, {})}))
                 continue
             number = new_number()
             future = CloudburstFuture(self, number, name, _NO_NODES, now)
             call = OwnedCall(number, "function", name, {None: packed}, True)
+            if session is not None:
+                call.level, call.session = level, session
             if packed.refs:
                 call.refs = future._refs = keys_of(packed.refs)
             calls.append(call)

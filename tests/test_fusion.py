@@ -297,11 +297,17 @@ def test_one_long_call_ends_it(client: clients.Bench) -> None:
 
 
 @pytest.mark.parametrize(
-    "option", [{"output_key": "k"}, {"record": True}, {"watched": True}, {"level": "dsc"}]
+    "option", [{"output_key": "k"}, {"record": True}, {"watched": True}, {"level": "atomic"}]
 )
 def test_a_call_with_options_is_sent_in_parts(client: clients.Bench, option: dict[str, Any]) -> None:
     settle(client)
     assert set(plans_called(client.submit(10, "wide", **option))) == {5}
+
+
+def test_a_call_at_another_level_is_one_task_too_and_takes_its_session_along(client: clients.Bench) -> None:
+    settle(client)
+    _, call = clients.one(client.submit(10, "wide", level="dsc"), Call)
+    assert (call.header.plan, call.header.session.level) == (-5, "dsc")
 
 
 def test_arguments_that_no_function_takes_are_refused_as_ever(client: clients.Bench) -> None:

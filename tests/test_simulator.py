@@ -54,6 +54,7 @@ FULL_SEEDS = 3
 RACE_SEEDS = 10
 OVERTAKING_SEEDS = 4
 CHAINS_SEEDS = 4
+VOLLEYS_SEEDS = 3
 
 SHOWN_BY = {
     "atomic-record-early": 661,
@@ -201,6 +202,12 @@ def test_levels_keep_their_promise_in_races(level):
 def test_levels_keep_their_promise_when_a_session_overtakes_its_calls(level):
     for seed in range(OVERTAKING_SEEDS):
         check(seed, f"{level}/overtaking")
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_levels_keep_their_promise_when_calls_travel_together(level):
+    for seed in range(VOLLEYS_SEEDS):
+        check(seed, f"{level}/volleys")
 
 
 @pytest.mark.parametrize("first", range(0, SWAPS_SEEDS, 8))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import math
 import os
 import sys
 import threading
@@ -12,6 +13,8 @@ import tracemalloc
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb import runtimes
+from cloudburst_runtime.client.calls import Store
 from tests.interrupted import at_each_point
 from tests.processes.watching import eventually
 
@@ -290,3 +293,45 @@ def test_a_call_of_a_map_says_which_key_it_waits_for():
     futures = cb.function(lambda value: value, name="same").map(cb.ref(f"not/{n}") for n in range(MANY))
     with pytest.raises(cb.errors.CallTimeout, match="once 'not/5' is in the store"):
         futures[5].get(timeout=0.01)
+
+
+@cb.function
+def write(cloudburst, key, value):
+    cloudburst.put(key, value)
+
+
+@pytest.mark.parametrize("level", ["sk", "dsc"])
+def test_many_calls_of_a_session_replace_what_it_had_put_and_it_replaces_what_they_have(level):
+    keys = [f"k{n}" for n in range(MANY)]
+    with cb.session(level):
+        for key in keys:
+            cb.put(key, "before")
+        cb.gather(write.map(keys[::2], keys[::2]) + [write(key, key) for key in keys[1::2]], timeout=LIMIT)
+    assert [cb.get(key, siblings=True) for key in keys] == [[key] for key in keys]
+    with cb.session(level):
+        cb.gather(write.map([f"new/{key}" for key in keys], keys), timeout=LIMIT)
+        for key in keys:
+            cb.put(f"new/{key}", "after")
+    assert [cb.get(f"new/{key}", siblings=True) for key in keys] == [["after"]] * MANY
+
+
+def test_calls_that_wait_for_company_leave_before_a_put_of_their_session(monkeypatch):
+    """Else a thread that is reading could take its answer first, and they would replace it."""
+    write("other", 0).get(timeout=LIMIT)
+    shell, left_behind = runtimes.ensure()._shell, []
+    company, post = shell._company, shell.loop.post
+
+    def looking(event, *more):
+        if type(event) is Store:
+            left_behind.extend(company.calls)
+        post(event, *more)
+
+    monkeypatch.setattr(shell.loop, "post", looking)
+    monkeypatch.setattr(company, "is_due", lambda now: False)
+    monkeypatch.setattr(company, "streams_until", math.inf)
+    with cb.session("sk"):
+        future = write("k", "call")
+        cb.put("k", "put")
+        future.get(timeout=LIMIT)
+    assert not left_behind
+    assert sorted(cb.get("k", siblings=True)) == ["call", "put"]

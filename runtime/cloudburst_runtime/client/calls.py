@@ -296,7 +296,9 @@ def _pass_on(session: ClientSession, given: SeenByKey, waiting: list[OwnedCall])
 
 
 def is_plain(call: OwnedCall) -> bool:
-    """Whether what travels with a call is its arguments for the only source, and nothing else.
+    """Whether what travels with a call is its arguments for the only source, and its session if any.
+
+    At ``atomic`` it is not: there is something to publish before its result leaves.
 
     Examples
     --------
@@ -306,8 +308,7 @@ def is_plain(call: OwnedCall) -> bool:
     False
     """
     return (
-        call.level == "lww"
-        and call.session is None
+        call.level != "atomic"
         and call.output_key is None
         and call.continuation is None
         and not (call.watched or call.pinned)
@@ -326,7 +327,8 @@ class Submit(Record, frozen=True):
 
 
 class SubmitAll(Record, frozen=True):
-    """Run these calls, which differ in number and arguments alone: plain ones of one function or DAG."""
+    """Run these calls, which differ in number and arguments alone: plain ones of one function or DAG, and
+    of one session."""
 
     calls: list[OwnedCall]
 

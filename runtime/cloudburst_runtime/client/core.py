@@ -260,14 +260,14 @@ class ClientCore:
             return [Resolve(call.number, failed(call, self.unavailable))]
         call.submitted = now
         self.calls[call.number] = call
+        if call.session is not None and call.level in CAUSAL:
+            call.past = call.session.past()
         if call.common or (call.plain and call.timeout is call.retries is None and not call.depends):
             held = self.leases.held.get((call.kind, call.target, None, call.refs))
             if held is not None and held.simple and held.lease.plan.timeout is None:
                 call.retries = held.lease.plan.retries
                 sends = self.dispatcher.send_plain(call, held, self.floor, now)
                 return sends if self._tick_armed else [*sends, *self._arm_tick(now)]
-        if call.session is not None and call.level in CAUSAL:
-            call.past = call.session.past()
         effects: Effects = []
         if call.timeout is not None:
             effects += self._deadlines.add(call)
@@ -278,7 +278,11 @@ class ClientCore:
         held = self.leases.held.get(self.leases.key_of(calls[0], self.load, len(calls)))
         if self.unavailable is not None or held is None or not may_go_together(calls, held):
             return [effect for call in calls for effect in self._on_submit(call, now)]
-        retries, owned = held.lease.plan.retries, self.calls
+        retries, owned, session = held.lease.plan.retries, self.calls, calls[0].session
+        if session is not None and calls[0].level in CAUSAL:
+            past = session.past()
+            for call in calls:
+                call.past = past
         if held.fusing is not None:
             for call in calls:
                 make_one_task(call, held)
@@ -325,8 +329,7 @@ class ClientCore:
             elif call.plain and held.simple and call.attempt == 0:
                 effects += self.dispatcher.send_plain(call, held, self.floor, now)
             elif held.simple or call.attempt or self.windows.admit(call, now):
-                floor = self.floor if call.session is None else joined(self.floor, call.session.floor)
-                effects += self.dispatcher.send(call, held, floor, now)
+                effects += self.dispatcher.send(call, held, self.floor, now)
         except LookupError as error:
             return effects + self._resolve(call, Failure("InvalidDag", str(error.args[0])), now)
         if not self._tick_armed:
@@ -460,15 +463,16 @@ class ClientCore:
         return [ResolveAll(results), *self._on_result(last, now)]
 
     def _are_alike(self, numbers: list[int], executor: PeerName) -> bool:
-        """Whether these are plain first attempts on one lease, there, that no other call waits for."""
+        """Whether these are plain first attempts of one session on one lease, there, that no other call waits
+        for."""
         last, schedule = self.calls.get(numbers[-1]), [executor]
-        held = None if last is None else last.held
+        held, session = (None, None) if last is None else (last.held, last.session)
         if held is None or held.warmth is not None or not self.blocked.keys().isdisjoint(numbers):
             return False
         for call in map(self.calls.get, numbers):
             if call is None or call.attempt or not call.plain or call.held is not held:
                 return False
-            if call.header is None or call.header.schedule != schedule:
+            if call.session is not session or call.header is None or call.header.schedule != schedule:
                 return False
         return True
 

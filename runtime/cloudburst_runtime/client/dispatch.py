@@ -25,7 +25,7 @@ from cloudburst_runtime.levels import REPEATABLE
 from cloudburst_runtime.messages import Args, Call, Cancel, Header, Session, Step
 from cloudburst_runtime.scheduler.dag import alone
 from cloudburst_runtime.scheduler.policy import assign, deal, least, pick, spread
-from cloudburst_runtime.vectors import Vector
+from cloudburst_runtime.vectors import Vector, joined
 
 Effects = list[Any]
 
@@ -95,7 +95,7 @@ class Dispatcher:
         self.silence = Silence(self.load, has_read)
 
     def send(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
-        """Begin an attempt.
+        """Begin an attempt; ``floor`` is the client's.
 
         Raises
         ------
@@ -106,7 +106,7 @@ class Dispatcher:
         if self.silence.doubted:
             self.silence.look()
         self._turn += 1
-        schedule = self._schedule(held)
+        schedule, floor = self._schedule(held), _floor_of(call, floor)
         header = Header(
             self._name,
             call.number,
@@ -176,6 +176,9 @@ class Dispatcher:
         call.header = header = Header(
             self._name, call.number, 0, plan, [peer], b"", last, floor, None, call.record
         )
+        if call.session is not None or call.level != "lww":
+            header.floor = _floor_of(call, floor)
+            header.session = _session_of(call, held, header.schedule, floor)
         return header
 
     def _one_for(self, held: Held, count: int) -> PeerName | None:
@@ -246,13 +249,16 @@ class Dispatcher:
         """As `_begin`, of calls that differ in number and arguments alone, to one executor."""
         name, plan, last, resend_ms = self._name, held.lease.plan.number, self._clock.last, self._resend_ms
         schedule, turn, record = [peer], self._turn, calls[0].record
+        floor, session = _floor_of(calls[0], floor), _session_of(calls[0], held, schedule, floor)
         for call in calls:
             turn += 1
             call.turn = turn
             call.held = held
             call.probe_after = resend_ms
             call.probe_at = probe_at
-            call.header = Header(name, call.number, 0, plan, schedule, b"", last, floor, None, record)
+            call.header = Header(
+                name, call.number, 0, plan, schedule, b"", last, floor, None, record, False, session
+            )
         self._turn = turn
         self.load[peer] = self.load.get(peer, 0) + len(calls)
         if held.brief < BRIEF_MIN:
@@ -292,6 +298,11 @@ class Dispatcher:
         effects = cancels(header, call.involved)
         call.header = None
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
+
+
+def _floor_of(call: OwnedCall, floor: Vector) -> Vector:
+    """The changes that a call must find: those that its client knows of, and its session."""
+    return floor if call.session is None else joined(floor, call.session.floor)
 
 
 def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Vector) -> Session | None:

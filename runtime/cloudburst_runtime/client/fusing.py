@@ -1,8 +1,8 @@
 """Which DAGs are sent to one executor as a single task: those whose functions are over in a moment.
 
 Law: decided from what earlier calls took, and only where that changes nothing but the time: for calls
-without options at ``lww``, of functions that ask nobody for anything. An executor that finds one of them to
-take long gives back what there is, and the rest of that call runs apart (`executor.fusion`).
+without options, below ``atomic``, of functions that ask nobody for anything. An executor that finds one of
+them to take long gives back what there is, and the rest of that call runs apart (`executor.fusion`).
 """
 
 from __future__ import annotations
@@ -87,8 +87,7 @@ class Fusing:
         return (
             self.is_on
             and call.attempt == 0
-            and call.level == "lww"
-            and call.session is None
+            and call.level != "atomic"
             and call.output_key is None
             and call.continuation is None
             and not (call.record or call.watched or call.pinned)

@@ -20,7 +20,7 @@ TOGETHER_BYTES_MAX = 32_768
 
 
 class Gathered:
-    """First attempts of a client's calls of one node, at ``lww``; or the nodes of one attempt of one call.
+    """First attempts of a client's calls of one node; or the nodes of one attempt of one call.
 
     Attributes
     ----------
@@ -107,7 +107,7 @@ class _Open:
         self.calls: Calls | None = None
 
 
-_shape = attrgetter("plan", "clock", "floor", "record", "schedule")
+_shape = attrgetter("plan", "clock", "floor", "record", "schedule", "session")
 """Headers that have these in common differ in the number at most."""
 
 

@@ -127,7 +127,9 @@ class Endings:
         else:
             is_kept = self._is_kept(outcome.value, outcome.given)
             self._past.finish(task_id, [(task.prompt_for, given)] if is_kept else None)
-        return [] if task.session is None else self._let_go(task, type(given) is Result, now)
+        if task.plain or task.session is None:  # for a step that is all of its call nothing is kept
+            return []
+        return self._let_go(task, type(given) is Result, now)
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
         """The common case, without detours: plain tasks give their client a result."""

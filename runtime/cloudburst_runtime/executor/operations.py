@@ -106,7 +106,7 @@ class Operations:
         return [entry.lattice for entry in entries]
 
     def resolve(self, task: Task, refs: list[Ref]) -> bool:
-        """Give a task at ``lww`` the values of its references, if all of them are held, and exist."""
+        """Give a task the values of its references, if all of them are held, and exist."""
         resolved = self.levels.peek_refs(task, refs)
         if resolved is None:
             return False

@@ -107,10 +107,10 @@ def carried(message: Trigger | Handover | Handovers) -> list[Value]:
 def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Result:
     """What comes of a `Task.plain` task, the only node of a first attempt: as of others, without detours."""
     assert task.function is not None
-    number = task.id.number
+    number, session = task.id.number, None if task.header.session is None else _told(task.session)
     if outcome.steps is not None:
         value, steps, failure, given = outcome.value, outcome.steps, outcome.failure, outcome.given
-        return Result(number, 0, value, steps, failure, clock, floor, given=given)
+        return Result(number, 0, value, steps, failure, clock, floor, session, given=given)
     told = task.hits or task.misses or outcome.load_ms  # as in `step_of`
     intake = _intake(task, outcome) if told else None
     version, printed, errors = task.function.version, outcome.stdout, outcome.stderr
@@ -118,7 +118,7 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
     step = Step(
         0, executor, task.ready_at, started, ended, printed, errors, None, intake, task.stamps, version, shown
     )
-    return Result(number, 0, outcome.value, [step], outcome.failure, clock, floor)
+    return Result(number, 0, outcome.value, [step], outcome.failure, clock, floor, session)
 
 
 def returns(
@@ -130,7 +130,7 @@ def returns(
     bytes_max: int,
 ) -> Returns | None:
     """What comes of a row of `Task.plain` tasks, if that is the same for all but for times, and for values
-    of up to so many bytes."""
+    of up to so many bytes. Of a session they tell nothing but the floor."""
     first = tasks[0]
     client, function, known = first.id.client, first.function, None
     assert function is not None
@@ -142,6 +142,8 @@ def returns(
         if outcome.stdout or outcome.stderr or outcome.figures or outcome.steps or outcome.load_ms:
             return None
         if task.cancelled or task.id.client != client:
+            return None
+        if task.header.session is not None and _has_news(task.session):
             return None
         if task.floor is not known:
             known = task.floor
@@ -182,11 +184,15 @@ def _produced(task: Task, value: Value | None, failure: Failure | None) -> Outpu
 def _told(session: Session | None) -> Session | None:
     """What a client gets back of a session: what its own next writes replace, what the call wrote, and at
     ``atomic`` what its reads and writes make due."""
-    if session is None or not (session.seen or session.wrote or session.due):
+    if session is None or not _has_news(session):
         return None
     return Session(
         session.level, "", session.seen, {}, session.wrote, due=session.due, committed=session.committed
     )
+
+
+def _has_news(session: Session | None) -> bool:
+    return session is not None and bool(session.seen or session.wrote or session.due)
 
 
 def keepers(task: Task) -> list[PeerName]:

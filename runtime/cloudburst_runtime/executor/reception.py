@@ -19,7 +19,7 @@ from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import Outputs, carried, has_writes, probes_behind, sending
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import Task, is_plain, is_prompt, sole_recipient
+from cloudburst_runtime.executor.tasks import Task, is_prompt, sole_recipient
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
@@ -99,7 +99,7 @@ class Reception:
         """A client calls one function, or starts a node of a DAG."""
         header, args = message.header, message.args
         ready = self._catalog.ready(header.plan)
-        if ready is not None and is_plain(header):
+        if ready is not None and is_prompt(header):
             task = self._begin_plain(header, header.number, args, ready, now)
             if task is not None:
                 return self._runner.start(task, now)
@@ -108,7 +108,7 @@ class Reception:
     def on_calls(self, message: Calls, now: Millis) -> Effects:
         """Calls whose headers differ in the number alone."""
         first, begun = message.header, []
-        ready = self._catalog.ready(first.plan) if is_plain(first) else None
+        ready = self._catalog.ready(first.plan) if is_prompt(first) else None
         effects: Effects = []
         for number, node, args in zip(message.numbers, message.nodes, message.args, strict=True):
             task = None if ready is None else self._begin_plain(first, number, args, ready, now)
@@ -149,6 +149,8 @@ class Reception:
             floor,
             floor,
         )
+        if header.session is not None:
+            self._operations.levels.ready(task)
         if args.refs and not self._operations.resolve(task, args.refs):
             return None
         self._tasks[task_id] = task

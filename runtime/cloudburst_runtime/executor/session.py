@@ -127,13 +127,15 @@ class Levels:
         return found
 
     def peek_refs(self, task: Task, refs: list[Ref]) -> dict[int | str, AnyLattice] | None:
-        """By slot, what the references of a task without a session are, if all of them are held, and exist.
+        """By slot, what the references of a task are, if all of them are held, and exist.
 
-        If not, no session is begun for it: it is to wait with others (`waiting`).
+        If not, no session is begun for one that has none: it is to wait with others (`waiting`).
         """
         found, with_siblings = {}, []
         for ref in refs:
-            entry = self._cache.peek(ref.key, task.floor)
+            entry = (
+                self._cache.peek(ref.key, task.floor) if task.session is None else self.peek(task, ref.key)
+            )
             if entry is None or entry.lattice is None:  # it may have been looked for before it was there
                 return None
             found[ref.slot] = entry.lattice

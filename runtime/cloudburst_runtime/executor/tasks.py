@@ -109,7 +109,7 @@ class Task(msgspec.Struct, eq=False, gc=False):
     batching: bool = False
     """Whether its DAG or its function says that waiting requests become one call."""
     plain: bool = False
-    """Whether it is all of a call without options (`is_plain`)."""
+    """Whether it is all of a call that `is_prompt`: nothing comes of it but a result for the client."""
     prompt_for: PeerName = ""
     """Who is sent what it gives, if it does, before all else that its end takes (`Gave`); empty: nobody."""
     function: FunctionSpec | None = None
@@ -195,11 +195,6 @@ class Task(msgspec.Struct, eq=False, gc=False):
         """Who gets its outcome: the executors of its `targets`, or its client."""
         targets = self.targets
         return [self.header.place(target) for target in targets] if targets else [self.id.client]
-
-
-def is_plain(header: Header) -> bool:
-    """Whether nothing comes of a call, if its plan is `Known.single`, but a result for the client."""
-    return header.session is None and is_prompt(header)
 
 
 def is_prompt(header: Header) -> bool:

@@ -510,6 +510,13 @@ class _Confusing(ExecutorCore):
         return super().handle(event, now)
 
 
+class _Levelling(ExecutorCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is Calls:
+            event.message.header.session = None
+        return super().handle(event, now)
+
+
 class _Muddling(ExecutorCore):
     def _on_ran(self, event: Ran, now: Millis) -> Any:
         effects = super()._on_ran(event, now)
@@ -568,6 +575,9 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "executor-confuses": Mutant(
         "calls that came together get each other's arguments", executor=_Confusing, scenario="many"
+    ),
+    "executor-levels": Mutant(
+        "calls that came together run without their session", executor=_Levelling, scenario="sk/volleys"
     ),
     "executor-crosses": Mutant(
         "inputs that go together are taken for each other", executor=_Crossing, scenario="many"

@@ -22,6 +22,7 @@ from cloudburst_runtime.sim import (
     races,
     restarts,
     versions,
+    volleys,
 )
 from cloudburst_runtime.sim.faults import Faults
 from cloudburst_runtime.sim.mutant import HONEST, Mutant
@@ -53,6 +54,9 @@ RACES = "/races"
 
 OVERTAKING = "/overtaking"
 """How those end in which a session writes while its calls wait to be sent."""
+
+VOLLEYS = "/volleys"
+"""How those end in which the calls of a session travel together."""
 
 CHAINS = "/chains"
 """How those end in which futures order the writes of calls."""
@@ -105,6 +109,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
     **{level + OVERTAKING: overtaking.at(level) for level in LEVELS},
+    **{level + VOLLEYS: volleys.at(level) for level in LEVELS},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
     **{level + RESTARTS: restarts.at(level) for level in LEVELS},
     **{level + ESTATES: restarts.at(level, several=True) for level in LEVELS},
@@ -172,7 +177,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, SILENT, RELIEF):
+    if scenario in (MANY, SILENT, RELIEF) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)

@@ -319,10 +319,11 @@ class Session:
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
             op = self._invoke(Act("call", name, {None: row}, dag, call=known_as, level=self.level), number)
-            call = OwnedCall(number, "dag" if dag else "function", name, {}, plain=True)
+            call = OwnedCall(number, "dag" if dag else "function", name, {})
+            call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
             call.args[None] = self._packed(row, call, refs)
-            call.refs = tuple(refs)
+            call.refs, call.plain = tuple(refs), is_plain(call)
             calls.append(call)
             self.results[op] = (number, None)
             ops.append(op)

@@ -1,0 +1,37 @@
+"""The scenario of sessions whose calls travel together and run in rows.
+
+Law: draws what clients do; `executions` runs and judges it. Calls outside the session go between the others,
+with which they have all else in common; they touch no key, which is judged at the session's level.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from cloudburst_runtime.sim import executions
+from cloudburst_runtime.sim.visits import FUNCTIONS, Visitor
+from cloudburst_runtime.sim.world import World
+
+
+def at(level: str) -> Callable[[World], list[str]]:
+    """The scenario at a level."""
+    return partial(executions.drive, level, _round)
+
+
+def _round(visitor: Visitor) -> None:
+    """Now and then many calls of one function, in one piece or one after the other."""
+    random = visitor.random
+    if random.random() < 0.6:
+        executions.one(visitor)
+        return
+    visitor.begin()
+    rows: list[list[Any]] = [
+        [executions.script(visitor) if random.random() < 0.4 else []] for _ in range(random.randint(4, 12))
+    ]
+    if random.random() < 0.5 and visitor.level != "atomic":
+        visitor.call_all(FUNCTIONS[0], rows)
+        return
+    for row in rows:
+        visitor.call(FUNCTIONS[0], {None: row}, outside=row == [[]])
