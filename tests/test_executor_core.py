@@ -21,9 +21,10 @@ from cloudburst_runtime.executor.tasks import (
     StillRunning,
 )
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.lattices import Counter, Max
+from cloudburst_runtime.lattices import LWW, Counter, Max
 from cloudburst_runtime.lattices.causal import EMPTY
 from cloudburst_runtime.lattices.wrap import delta, dotted
+from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.messages import (
     Args,
     Call,
@@ -55,6 +56,7 @@ from cloudburst_runtime.messages import (
     Retire,
     Returns,
     Running,
+    Session,
     Shed,
     Trigger,
     Unknown,
@@ -419,6 +421,42 @@ def test_calls_that_want_the_same_value_ask_for_it_once(bench):
     assert (executed(effects), messages(effects, Get)) == ([["c1.1.0.0"]], [])
     assert executed(bench.ran()) == [["c1.2.0.0"]]
     assert executed(bench.ran()) == [["c1.3.0.0"]]
+
+
+def referring_at(bench, number, level, *keys, client="c1", **session):
+    refs = [Ref(slot, key) for slot, key in enumerate(keys or ["k"])]
+    header = Header(client, number, 0, SINGLE, ["e1"], session=Session(level, **session))
+    return bench.tell(client, Call(header, 0, Args(encode(((None,) * len(refs), {})), refs)))
+
+
+@pytest.mark.parametrize("level", LEVELS[1:])
+def test_so_it_is_at_every_level(bench, level):
+    _, get = one(referring_at(bench, 1, level), Get)
+    assert [messages(referring_at(bench, number, level)) for number in (2, 3, 4)] == [[], [], []]
+    _, get = one(bench.tell("c1", Cancel("c1", 1, 0)), Get)
+    effects = bench.tell("node", GetReply(get.req, [Entry(0, Max(3))], 1, epoch=1))
+    assert (executed(effects), messages(effects, Get)) == ([["c1.2.0.0"]], [])
+    assert [task.resolved for task in bench.core.tasks.values()] == [{0: Max(3)}] * 3
+
+
+def test_nobody_waits_behind_an_atomic_call_of_another_client(bench):
+    """That one may go astray, and then stays until its client says so."""
+    referring_at(bench, 1, "atomic")
+    assert messages(referring_at(bench, 1, "atomic", client="c2"), Get)
+    assert messages(referring(bench, 2), Get)
+
+
+def test_nor_does_a_call_that_has_written_the_key_wait_until_others_find_it(bench):
+    referring_at(bench, 1, "atomic")
+    assert executed(referring_at(bench, 2, "atomic", writes={"k": LWW(1, "e2", encode(0))})) == [["c1.2.0.0"]]
+
+
+def test_a_key_that_is_known_to_be_absent_is_waited_for_at_dsrr_and_not_read_as_such(bench):
+    _, get = one(bench.core.cache.read(900, ["k"], {}, 0.0), Get)
+    bench.tell("node", GetReply(get.req, [None], 1, epoch=1))
+    _, get = one(referring_at(bench, 1, "dsrr"), Get)
+    bench.tell("node", GetReply(get.req, [Entry(0, Max(3), {"node": 2})], 2, epoch=1))
+    assert bench.core.running[0].resolved == {0: Max(3)}
 
 
 def test_of_calls_that_come_together_those_run_whose_references_are_held(bench):

@@ -129,21 +129,30 @@ class Levels:
     def peek_refs(self, task: Task, refs: list[Ref]) -> dict[int | str, AnyLattice] | None:
         """By slot, what the references of a task are, if all of them are held, and exist.
 
-        If not, no session is begun for one that has none: it is to wait with others (`waiting`).
+        If not, no session is begun for it, and none takes a key for absent: it is to wait for that.
         """
         found, with_siblings = {}, []
         for ref in refs:
-            entry = (
-                self._cache.peek(ref.key, task.floor) if task.session is None else self.peek(task, ref.key)
-            )
+            entry = self._cache.peek(ref.key, task.floor)
             if entry is None or entry.lattice is None:  # it may have been looked for before it was there
                 return None
             found[ref.slot] = entry.lattice
             task.met[ref.key] = entry.version
             if type(entry.lattice) in _KEEPS_SIBLINGS:
                 with_siblings.append((ref.key, entry))
+        if task.session is not None:
+            return self._peek_refs_at_level(task, refs)
         for key, entry in with_siblings:
             self.see(task, key, entry)
+        return found
+
+    def _peek_refs_at_level(self, task: Task, refs: list[Ref]) -> dict[int | str, AnyLattice] | None:
+        found = {}
+        for ref in refs:
+            entry = self.peek(task, ref.key)
+            if entry is None or entry.lattice is None:
+                return None
+            found[ref.slot] = entry.lattice
         return found
 
     def see(self, task: Task, key: str, entry: Entry) -> None:

@@ -24,7 +24,8 @@ from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
 Effects = list[Any]
 Fail: TypeAlias = Callable[[Task, Failure, Millis], Effects]
-Keys: TypeAlias = tuple[str, ...]
+Wanted: TypeAlias = tuple[PeerName, tuple[str, ...]]
+"""Keys that tasks refer to; at ``atomic`` also their client, whose word a read that goes astray waits for."""
 
 WANTED_AFTER = 10
 """After so many resend intervals it is asked whether a waiting task is still wanted."""
@@ -88,8 +89,10 @@ class Waiting:
         self._joins: dict[TaskId, None] = {}
         self._fetching: dict[TaskId, None] = {}
         """Those that want a plan or a function next: thousands of others may wait for keys or inputs."""
-        self._behind: dict[Keys, deque[TaskId]] = {}
-        """By keys that a task reads, those that want the same: each value comes once, not once for each."""
+        self._behind: dict[Wanted, deque[TaskId]] = {}
+        """By what a task reads, those that want the same: each value comes once, not once for each."""
+        self._first: dict[TaskId, Wanted] = {}
+        """The tasks that read it."""
 
     def advance(self, task: Task, now: Millis) -> Effects:
         """Move a waiting task on as far as it goes."""
@@ -154,48 +157,49 @@ class Waiting:
             return self.advance(task, later)
 
         keys = list(map(_key, refs))
-        if _reads_alone(task):
+        if _reads_alone(task, keys):
             effects = self._operations.read(task, keys, resolved, now, wait=before is None)
             return effects + self._ask_later(now) if task.reading else effects
         if self._operations.resolve(task, refs):
             return self.advance(task, now)
-        behind = self._behind.get(tuple(keys))
+        wanted = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
+        behind = self._behind.get(wanted)
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
-        return self._read_first(task, tuple(keys), resolved, now)
+        return self._read_first(task, wanted, resolved, now)
 
     def _read_first(
-        self, task: Task, keys: Keys, resolved: Callable[[Any, Millis], Effects], now: Millis
+        self, task: Task, wanted: Wanted, resolved: Callable[[Any, Millis], Effects], now: Millis
     ) -> Effects:
         """Read for a task what others may want as well; mostly it is held then."""
-        self._behind[keys] = deque()
+        self._behind[wanted], self._first[task.id] = deque(), wanted
 
         def answered(result: Any, later: Millis) -> Effects:
-            return resolved(result, later) + self._go_on(keys, later)
+            del self._first[task.id]
+            return resolved(result, later) + self._go_on(wanted, later)
 
-        effects = self._operations.read(task, list(keys), answered, now, wait=True)
+        effects = self._operations.read(task, list(wanted[1]), answered, now, wait=True)
         return effects + self._ask_later(now) if task.reading else effects
 
-    def _go_on(self, keys: Keys, now: Millis) -> Effects:
+    def _go_on(self, wanted: Wanted, now: Millis) -> Effects:
         """Nobody reads these any more: let those go on that want them, until one has to read them, too."""
         effects: Effects = []
-        behind = self._behind.pop(keys)
-        while behind and keys not in self._behind:
+        behind = self._behind.pop(wanted)
+        while behind and wanted not in self._behind:
             task = self._tasks.get(behind.popleft())
             if task is not None:
                 effects += self.advance(task, now)
         if behind:
-            behind += self._behind[keys]
-            self._behind[keys] = behind
+            behind += self._behind[wanted]
+            self._behind[wanted] = behind
         return effects
 
     def leave(self, task: Task, now: Millis) -> Effects:
         """A task that reads its references is not wanted any more."""
         effects = self._operations.cancel(task.reading)
-        if _reads_alone(task) or task.args is None:
-            return effects
-        return effects + self._go_on(tuple(map(_key, task.args.refs)), now)
+        wanted = self._first.pop(task.id, None)
+        return effects if wanted is None else effects + self._go_on(wanted, now)
 
     # ------------------------------------------------------------ plans and functions
 
@@ -286,9 +290,17 @@ class Waiting:
         return [news(task, self._name) for task in joins[:JOINS_TOLD_MAX]]
 
 
-def _reads_alone(task: Task) -> bool:
-    """Whether its references are read for it alone, and not for all that want the same."""
-    return task.session is not None or task.resolved_before is not None
+def _reads_alone(task: Task, keys: list[str]) -> bool:
+    """Whether it may get other values of these keys than the store has, so that what others wait for is no
+    reason to wait: those of an earlier try, or what its own call has read or written."""
+    session = task.session
+    if task.resolved_before is not None:
+        return True
+    if session is None:
+        return False
+    return bool(session.home) or any(
+        key in session.fixed or key in session.writes or key in session.due for key in keys
+    )
 
 
 def _take_inputs(task: Task, known: Known) -> bool:
