@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Send, SetTimer, Timer
@@ -436,7 +437,7 @@ def test_a_write_replaces_what_its_call_has_seen_on_another_executor(cluster, le
     cluster.end("e3")
     result = cluster.told[-1]
     assert isinstance(result, Result)
-    assert result.session.seen["k"][1].upto == {"e2": 1, "e3": 1}
+    assert sessions.terms(result.session, "k", {}, {}).seen.upto == {"e2": 1, "e3": 1}
 
 
 def test_at_dsc_what_was_read_comes_with_all_that_it_depends_on(cluster):
@@ -487,4 +488,4 @@ def test_a_plain_call_carries_nothing_until_it_meets_siblings(cluster):
     cluster.tell("c9", "node", Put(5, "k", Causal(context=Context({"c9": 1}))))
     cluster.get("e1", "k")
     cluster.end("e1")
-    assert cluster.running("e2").session.seen["k"][1].upto == {"c9": 1}
+    assert sessions.terms(cluster.running("e2").session, "k", {}, {}).seen.upto == {"c9": 1}

@@ -93,7 +93,7 @@ def test_what_one_of_a_row_has_seen_comes_back_with_its_result_alone():
     assert not sent(effects, Returns)
     assert [result.session and result.session.seen for result in row.results] == [
         None,
-        {"k": (0, Context({"e2": 4}))},
+        {"k": sessions.sight(0, Context({"e2": 4}))},
         None,
     ]
 

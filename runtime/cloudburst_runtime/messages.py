@@ -23,7 +23,6 @@ import msgspec
 
 from .ids import CallId, Micros, PeerName, TaskId
 from .lattices import LWW, AnyLattice
-from .lattices.causal import Context as Writes
 from .values import Value
 from .vectors import Vector
 
@@ -270,7 +269,7 @@ class Session(Wire):
         most of them run on.
     seen
         Of each key that is or may become a causal value: its generation, and the writes that the session
-        has read or made. A write replaces these.
+        has read or made (`anna.sessions.sight`). A write replaces these.
     fixed, wrote
         At ``dsrr``, what is read of each key after the call's own writes; and by key those: by node, how
         many.
@@ -291,7 +290,7 @@ class Session(Wire):
 
     level: str
     home: PeerName = ""
-    seen: dict[str, tuple[Micros, Writes]] = {}
+    seen: dict[str, bytes] = {}
     fixed: dict[str, Fix] = {}
     wrote: dict[str, dict[int, int]] = {}
     writes: dict[str, LWW] = {}

@@ -6,9 +6,11 @@ message is never changed: whoever goes on from there takes a copy (`begun`), and
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from itertools import compress
+from operator import ne
+from typing import TypeAlias, TypeVar
 
-from msgspec import Raw, msgpack
+from msgspec import msgpack
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.outbox import Terms
@@ -19,14 +21,23 @@ from cloudburst_runtime.messages import Due, Entry, Fix, Session
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector, covers, joined
 
+T = TypeVar("T")
+
 SEEN_MAX = 1024
 """Keys of which a session remembers what it has seen; of those before, its writes replace nothing."""
 
-SeenByKey: TypeAlias = dict[str, tuple[Micros, Context]]
+SeenByKey: TypeAlias = dict[str, bytes]
 """As `Session.seen`; what was seen last comes last."""
 
-_by_key = msgpack.Decoder(dict[str, Raw])
+_by_key = msgpack.Decoder(SeenByKey)
 _of_key = msgpack.Decoder(tuple[Micros, Context])
+_encode = msgpack.Encoder().encode
+
+
+def sight(generation: Micros, writes: Context) -> bytes:
+    """What is seen of one key, as a session keeps it: to unpack it at each hop would cost a DAG as much for
+    each key that it has ever touched as it does to read one."""
+    return _encode((generation, writes))
 
 
 def packed(seen: SeenByKey) -> bytes:
@@ -37,7 +48,7 @@ def packed(seen: SeenByKey) -> bytes:
 
     Examples
     --------
-    >>> session = Session("sk", seen_before=packed({"k": (0, Context({"c1": 2}))}))
+    >>> session = Session("sk", seen_before=packed({"k": sight(0, Context({"c1": 2}))}))
     >>> terms(session, "k", {}, {}).seen
     Context(upto={'c1': 2}, beyond={}, plain=(0, ''))
     """
@@ -48,8 +59,7 @@ def seen_by_both(earlier: SeenByKey, later: SeenByKey) -> SeenByKey:
     """What two have seen, taken together."""
     seen = earlier.copy()
     for key, more in later.items():
-        known = seen.pop(key, more)
-        seen[key] = more if known is more else _joined(known, *more)
+        seen[key] = _joined(seen.pop(key, more), more)
     return seen
 
 
@@ -82,7 +92,7 @@ def join(session: Session, other: Session) -> None:
     What is fixed of a key stands only if it was fixed after all own writes that are known of now, or is later
     than what was: nobody goes back behind what a step before has read.
     """
-    see_all(session, other.seen)
+    see_all(session, _differing(other.seen, session.seen))
     session.seen_before = session.seen_before or other.seen_before
     for key, write in other.writes.items():
         session.writes[key] = session.writes[key].merge(write) if key in session.writes else write
@@ -95,7 +105,7 @@ def join(session: Session, other: Session) -> None:
         session.fixed, session.wrote = dict(other.fixed), dict(other.wrote)
         return
     wrote = dict(session.wrote)
-    for key, nodes in other.wrote.items():
+    for key, nodes in _differing(other.wrote, wrote).items():
         wrote[key] = _most(wrote.get(key, {}), nodes)
     fixed = {**_standing(other, wrote), **_standing(session, wrote)}
     session.fixed = {**fixed, **_later(other, fixed), **_later(session, fixed)} if wrote else fixed
@@ -121,23 +131,23 @@ def see(session: Session, key: str, entry: Entry) -> None:
     """A session has read an entry, or made this write."""
     writes = seen_of(entry.lattice)
     if writes is not None:
-        _see(session, key, entry.generation, writes)
+        _see(session, key, sight(entry.generation, writes))
 
 
 def see_all(session: Session, seen: SeenByKey) -> None:
     """A session learns what another has seen."""
-    for key, (generation, writes) in seen.items():
-        _see(session, key, generation, writes)
+    for key, more in seen.items():
+        _see(session, key, more)
 
 
 def terms(session: Session | None, key: str, deps: Vector, known: Vector) -> Terms:
     """What a write of the key by this session comes with, if its writer may have known of ``known``."""
     seen = None if session is None else session.seen.get(key)
     if session is not None and key.encode() in session.seen_before:  # else it is no key there, as mostly
-        packed = _by_key.decode(session.seen_before).get(key)
-        if packed is not None:
-            seen = _joined(seen, *_of_key.decode(packed))
-    return Terms(deps, known=known) if seen is None else Terms(deps, *seen, known=known)
+        before = _by_key.decode(session.seen_before).get(key)
+        if before is not None:
+            seen = _joined(seen or before, before)
+    return Terms(deps, known=known) if seen is None else Terms(deps, *_of_key.decode(seen), known=known)
 
 
 def write_at(session: Session, key: str, node: int) -> None:
@@ -152,19 +162,25 @@ def after(entry: Entry) -> Vector:
     return joined(entry.version, entry.deps)
 
 
-def _see(session: Session, key: str, generation: Micros, writes: Context) -> None:
-    session.seen[key] = _joined(session.seen.pop(key, None), generation, writes)
+def _differing(theirs: dict[str, T], mine: dict[str, T]) -> dict[str, T]:
+    """Branches that meet have in common all from before they parted: that is compared, and not joined."""
+    return dict(compress(theirs.items(), map(ne, theirs.values(), map(mine.get, theirs))))
+
+
+def _see(session: Session, key: str, more: bytes) -> None:
+    session.seen[key] = _joined(session.seen.pop(key, more), more)
     if len(session.seen) > SEEN_MAX:
         del session.seen[next(iter(session.seen))]
 
 
-def _joined(
-    known: tuple[Micros, Context] | None, generation: Micros, writes: Context
-) -> tuple[Micros, Context]:
-    """What was seen of a key, and these writes: only those of its latest generation count."""
-    if known is None or known[0] < generation:
-        return generation, writes
-    return (generation, known[1].joined(writes)) if known[0] == generation else known
+def _joined(known: bytes, more: bytes) -> bytes:
+    """Two sights of a key: only the writes of its latest generation count."""
+    if known == more:
+        return known
+    (generation, writes), (other, others) = _of_key.decode(known), _of_key.decode(more)
+    if generation != other:
+        return known if generation > other else more
+    return sight(generation, writes.joined(others))
 
 
 def _standing(session: Session, wrote: dict[str, dict[int, int]]) -> dict[str, Fix]:

@@ -38,9 +38,10 @@ class Past:
     Examples
     --------
     >>> from cloudburst_runtime.lattices.causal import Context
-    >>> past = Past({"k": (0, Context({"c1": 1}))}, {})
-    >>> past.after({"k": (0, Context({"e1": 1}))}).seen()["k"][1].upto
-    {'c1': 1, 'e1': 1}
+    >>> past = Past({"k": sessions.sight(0, Context({"c1": 1}))}, {})
+    >>> later = past.after({"k": sessions.sight(0, Context({"e1": 1}))})
+    >>> later.seen() == {"k": sessions.sight(0, Context({"c1": 1, "e1": 1}))}
+    True
     """
 
     __slots__ = ("_packed", "_seen", "carried", "given", "made")
