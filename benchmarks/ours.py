@@ -307,6 +307,26 @@ cb.down()
         same, gather = self.same, self.cb.gather
         return timed(lambda: gather(same.map(range(count))), expect=list(range(count)), each=count)
 
+    def mapped_in_session(self, count: int) -> Probe:
+        def once() -> Any:
+            with self.cb.session("dsc"):
+                return self.cb.gather(self.same.map(range(count)))
+
+        return timed(once, expect=list(range(count)), each=count)
+
+    def sharing_in_session(self, count: int) -> Probe:
+        """So many calls are made, and then the set is put that all refer to."""
+        size, value = self._function("size", lambda value: len(value)), set(range(5_000))
+
+        def once() -> Any:
+            key = f"shared{next(self._names)}"
+            with self.cb.session("dsc"):
+                futures = size.map([self.cb.ref(key, copy=False)] * count)
+                self.cb.put(key, value)
+                return self.cb.gather(futures)
+
+        return timed(once, expect=[len(value)] * count, each=count)
+
     def mapped_keys(self, count: int) -> Probe:
         """The same over references to so many keys."""
         refs = [self.cb.ref(f"element{index}") for index in range(count)]

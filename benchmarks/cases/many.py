@@ -11,6 +11,8 @@ OURS_ALONE = (
     ("map over {:,} references", "mapped_keys", "element"),
     ("{:,} calls of a chain of two", "chains", "call"),
     ("{:,} calls that count a word each", "words", "call"),
+    ("map over {:,} elements in a session at dsc", "mapped_in_session", "element"),
+    ("{:,} calls of a session that refer to one new set", "sharing_in_session", "call"),
 )
 UNEVEN = {
     "one call of 40 ms and twenty of 2 ms": (0.04, *[0.002] * 20),
