@@ -117,7 +117,7 @@ class Caller(Connection):
         """The common call: arguments for the only source, and no options; without detours."""
         shell = self._shell
         number = shell.begin(kind, name)
-        session = ENTERED.get() and current(self)
+        session = ENTERED.get() and current(self)  # mostly there is none, and no function is called
         is_atomic = session is not None and session.level == "atomic"
         packed = None if is_atomic else plain_arguments(name, args, kwargs, shell.settled)
         if packed is None:
@@ -127,13 +127,15 @@ class Caller(Connection):
         call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
         if session is not None:
             call.level, call.session = session.level, session
+            with shell.loop.lock:
+                call.take_past()
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
         return future
 
     def _call_nodes(self, name: str, node_args: dict[str, Any], nodes: list[str]) -> CloudburstFuture:
-        """The same of a DAG whose functions are given arguments by name."""
+        """The same of a DAG whose functions are given numbers by name, outside of sessions."""
         shell = self._shell
         number = shell.begin("dag", name)
         rows = rows_of(node_args)

@@ -6,7 +6,7 @@ import time
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_runtime.client.recovery import CLEAN_SPARED_MAX, SPARED_MAX
+from cloudburst_runtime.client.recovery import CLEAN_SPARED_MAX, SPARED_MAX, may_have_begun
 from cloudburst_runtime.ids import NODE, TaskId
 from cloudburst_runtime.messages import ExecutorLost
 from cloudburst_runtime.shell.slate import BYTES, Slate
@@ -16,9 +16,9 @@ from tests.test_client_core import Bench
 def three_in_no_order(**options):
     """Calls at e1, of which the client cannot tell which begins first."""
     bench = Bench()
-    bench.running(1, level="sk", **options)
+    bench.running(1, level="atomic", **options)
     for number in (2, 3):
-        bench.submit(number, level="sk", **options)
+        bench.submit(number, level="atomic", **options)
     return bench
 
 
@@ -113,3 +113,12 @@ def test_calls_that_kill_take_no_others_with_them(kind):
                     future.get(timeout=60)
             else:
                 assert future.get(timeout=60) == i
+
+
+@pytest.mark.parametrize("level", ["dsrr", "dsc"])
+def test_below_atomic_the_order_of_a_sessions_calls_says_which_may_have_begun(level):
+    bench = Bench()
+    bench.running(1, level=level)
+    for number in (2, 3):
+        bench.submit(number, level=level)
+    assert list(may_have_begun(list(bench.core.calls.values()), 1)) == [1]

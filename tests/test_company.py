@@ -10,6 +10,8 @@ import pytest
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.client.dispatch import REMINDER_MS, TOGETHER_MAX
 from cloudburst_runtime.client.gathering import Gathered
+from cloudburst_runtime.client.pasts import Past
+from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.messages import Args, Header
 from cloudburst_runtime.shell.company import STREAM_MIN, Company
 from cloudburst_runtime.values import encode
@@ -48,6 +50,15 @@ class Bench:
 )
 def test_a_call_that_is_not_like_the_others_does_not_wait(own: OwnedCall) -> None:
     assert not Bench().company.takes(own)
+
+
+def test_the_core_hears_together_only_of_those_with_one_session_and_one_past() -> None:
+    bench, one, other, later = Bench(), ClientSession("sk"), ClientSession("sk"), Past({}, {})
+    made: list[dict[str, Any]] = [{}, {"session": one}, {"session": one}, {"session": other}]
+    for number, options in enumerate([*made, {"session": other, "past": later}]):
+        assert bench.company.takes(call(number, **options))
+    bench.leave()
+    assert bench.heard == [[0], [1, 2], [3], [4]]
 
 
 def test_the_core_hears_of_them_in_their_order_and_those_of_a_function_at_once() -> None:

@@ -32,10 +32,12 @@ from cloudburst_runtime.messages import (
     Cancel,
     DagNode,
     Doing,
+    Due,
     Entry,
     ExecutorLost,
     Failure,
     Fetch,
+    Fix,
     FunctionSpec,
     Get,
     GetReply,
@@ -437,6 +439,7 @@ def test_so_it_is_at_every_level(bench, level):
     effects = bench.tell("node", GetReply(get.req, [Entry(0, Max(3))], 1, epoch=1))
     assert (executed(effects), messages(effects, Get)) == ([["c1.2.0.0"]], [])
     assert [task.resolved for task in bench.core.tasks.values()] == [{0: Max(3)}] * 3
+    assert bench.core.waiting._readers == bench.core.waiting._behind == {}
 
 
 def test_nobody_waits_behind_an_atomic_call_of_another_client(bench):
@@ -449,6 +452,15 @@ def test_nobody_waits_behind_an_atomic_call_of_another_client(bench):
 def test_nor_does_a_call_that_has_written_the_key_wait_until_others_find_it(bench):
     referring_at(bench, 1, "atomic")
     assert executed(referring_at(bench, 2, "atomic", writes={"k": LWW(1, "e2", encode(0))})) == [["c1.2.0.0"]]
+
+
+@pytest.mark.parametrize(
+    "session",
+    [{"home": "e2"}, {"fixed": {"k": Fix({"node": 1}, "e2")}}, {"due": {"k": Due((5, "e2"), "c1.9")}}],
+)
+def test_nor_does_one_that_may_get_it_from_elsewhere(bench, session):
+    referring_at(bench, 1, "atomic")
+    assert messages(referring_at(bench, 2, "atomic", **session))
 
 
 def test_a_key_that_is_known_to_be_absent_is_waited_for_at_dsrr_and_not_read_as_such(bench):

@@ -35,7 +35,7 @@ class Notebook(Bench):
         return self.submit(number, target, {None: args}, depends=depends, **options)
 
     def ended(self, number, **seen):
-        told = Session("sk", seen={key: sessions.sight(0, Context(upto)) for key, upto in seen.items()})
+        told = Session("sk", seen={key: sessions.packed_seen(0, Context(upto)) for key, upto in seen.items()})
         return self.result(number, session=told if seen else None)
 
 
@@ -174,7 +174,7 @@ def test_what_an_argument_wrote_goes_through_calls_outside_the_session_and_is_no
 def test_a_call_carries_that_for_the_latest_sessions():
     past, others = NO_PAST, [ClientSession("sk") for _ in range(CARRIED_MAX + 1)]
     for other in others:
-        past = past.carrying(other, {"k": sessions.sight(0, Context({"e1": 1}))})
+        past = past.carrying(other, {"k": sessions.packed_seen(0, Context({"e1": 1}))})
     assert list(past.carried) == others[1:]
 
 

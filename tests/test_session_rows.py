@@ -3,12 +3,28 @@
 import pytest
 
 from cloudburst_runtime.anna import sessions
+from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.client.calls import ResolveAll, SendNow, Submit, SubmitAll, is_plain
 from cloudburst_runtime.client.session import ClientSession
-from cloudburst_runtime.effects import Received
+from cloudburst_runtime.effects import Received, SetTimer
+from cloudburst_runtime.executor import releases
+from cloudburst_runtime.executor.tasks import Gave, Ran
+from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import Args, Calls, Entry, Header, Ref, Results, Returns, Session
+from cloudburst_runtime.messages import (
+    Args,
+    Call,
+    Calls,
+    Entry,
+    Get,
+    GetReply,
+    Header,
+    Ref,
+    Results,
+    Returns,
+    Session,
+)
 from cloudburst_runtime.values import encode
 from tests.test_columns import row_of
 from tests.test_sessions import causal
@@ -40,6 +56,16 @@ def test_they_leave_in_one_message_with_what_the_session_has_seen(level, submit)
     assert (calls.numbers, calls.header.session.level) == ([1, 2, 3], level)
     assert sessions.terms(calls.header.session, "k", {}, {}).seen.upto == {"c1": 3}
     assert calls.header.floor == session.floor
+
+
+@pytest.mark.parametrize("plain", [True, False])
+def test_a_call_at_lww_within_a_causal_session_finds_what_that_has_seen(plain):
+    around = ClientSession("dsc")
+    around.read("k", Entry(0, Max(1), {"s2": 7}))
+    [call] = made_in(ClientSession("lww").within(around), 1)
+    call.plain = plain
+    [(_, message)] = sent(Client().take(Submit(call)))
+    assert message.header.floor == {"s2": 7}
 
 
 def test_calls_at_other_levels_or_with_other_pasts_go_in_other_messages():
@@ -77,6 +103,24 @@ def test_they_run_in_a_row_each_with_a_session_of_its_own(level):
     assert ("c1", "Returns", [20, 21, 22]) in shapes(executor.ran())
 
 
+def test_so_they_do_after_they_have_waited_for_a_key():
+    executor = Executor().settled(2)
+    header = Header("c1", 20, 0, F, ["e1"], session=Session("dsc"))
+    calls = Calls(header, [20, 21, 22], [0] * 3, [Args(encode(((None,), {})), [Ref(0, "k")])] * 3)
+    [(_, get)] = sent(executor.tell(calls), Get)
+    executor.tell(GetReply(get.req, [Entry(0, Max(3))], 1, epoch=1), "node")
+    executor.ran()
+    assert executor.row() == [20, 21, 22]
+
+
+def test_nothing_is_to_be_released_after_one_at_dsrr():
+    executor = Executor()
+    executor.tell(Call(Header("c1", 1, 0, F, ["e1"], session=Session("dsrr")), 0, Args(encode(((), {})))))
+    [task], outcome = executor.core.running, executor.outcome()
+    effects = executor.take(Gave(task, outcome)) + executor.take(Ran([task], [outcome]))
+    assert not [each for each in effects if type(each) is SetTimer and each.key == releases.TIMER]
+
+
 def test_at_atomic_they_do_not():
     executor = with_row("atomic")
     executor.ran()
@@ -93,14 +137,15 @@ def test_what_one_of_a_row_has_seen_comes_back_with_its_result_alone():
     assert not sent(effects, Returns)
     assert [result.session and result.session.seen for result in row.results] == [
         None,
-        {"k": sessions.sight(0, Context({"e2": 4}))},
+        {"k": sessions.packed_seen(0, Context({"e2": 4}))},
         None,
     ]
 
 
 def test_references_that_are_held_are_read_at_their_level(monkeypatch):
-    entry = Entry(0, causal({"e2": 4}).lattice, version={"node": 3}, deps={"s2": 9})
-    monkeypatch.setattr("cloudburst_runtime.anna.cache.CacheCore.peek", lambda cache, key, floor: entry)
+    entry = Entry(0, Max(3), version={"node": 3}, deps={"s2": 9})
+    monkeypatch.setattr(CacheCore, "peek", lambda cache, key, floor: entry)
+    monkeypatch.setattr(CacheCore, "peek_all", lambda cache, keys, floor: [entry])
     executor = with_row("dsc", [Ref(0, "k")])
     executor.ran()
     assert [task.floor for task in executor.core.running] == [{"node": 3, "s2": 9}] * 3

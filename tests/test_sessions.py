@@ -60,7 +60,11 @@ def test_what_a_session_remembers_is_bounded():
 
 def test_what_a_call_was_given_counts_for_its_writes_in_every_step_and_is_not_what_it_has_seen():
     caller = Session(
-        "sk", seen={"key": sessions.sight(0, Context({"c1": 2})), "ü": sessions.sight(5, Context({"c1": 1}))}
+        "sk",
+        seen={
+            "key": sessions.packed_seen(0, Context({"c1": 2})),
+            "ü": sessions.packed_seen(5, Context({"c1": 1})),
+        },
     )
     first, last = sessions.begun(Session("sk", seen_before=sessions.packed(caller.seen))), Session("sk")
     sessions.see(first, "key", causal({"e1": 3}))
@@ -70,14 +74,14 @@ def test_what_a_call_was_given_counts_for_its_writes_in_every_step_and_is_not_wh
     assert sessions.terms(last, "ü", {}, {}) == Terms({}, 5, Context({"c1": 1}))
     assert sessions.terms(last, "ke", {}, {}) == Terms({})
     assert last.seen == {
-        "key": sessions.sight(0, Context({"e1": 3})),
-        "ü": sessions.sight(0, Context({"e1": 4})),
+        "key": sessions.packed_seen(0, Context({"e1": 3})),
+        "ü": sessions.packed_seen(0, Context({"e1": 4})),
     }
 
 
 def test_a_client_session_goes_on_from_its_calls():
     session = ClientSession("dsc")
-    told = Session("dsc", seen={"k": sessions.sight(0, Context({"e1": 1}))})
+    told = Session("dsc", seen={"k": sessions.packed_seen(0, Context({"e1": 1}))})
     session.came_back(Result(1, 0, None, [], floor={"node": 7}, session=told), "c1.1")
     assert session.floor == {"node": 7}
     assert session.terms("k", {"node": 9}, {}) == Terms({"node": 9}, 0, Context({"e1": 1}))
@@ -97,7 +101,9 @@ def test_a_session_within_another_has_seen_what_that_has_and_the_other_way_round
     within.wrote("a", causal({"e1": 1, "c1": 1}), {"node": 7})
     within.read("c", causal({"e2": 1}))
     within.came_back(
-        Result(1, 0, None, [], session=Session(inner, seen={"d": sessions.sight(0, Context({"e3": 1}))})),
+        Result(
+            1, 0, None, [], session=Session(inner, seen={"d": sessions.packed_seen(0, Context({"e3": 1}))})
+        ),
         "c1.1",
     )
     for session, levels in ((around, {outer}), (own, {inner}), (within, {outer, inner})):
@@ -117,7 +123,7 @@ def test_of_what_two_sessions_have_seen_of_a_key_the_other_replaces_both():
     within = own.within(ClientSession("mk").within(around))
     assert within.terms("k", {}, {}).seen == Context({"e1": 1, "e2": 3})
     assert within.onward("sk", "e1", within.past()).seen == {
-        "k": sessions.sight(0, Context({"e1": 1, "e2": 3}))
+        "k": sessions.packed_seen(0, Context({"e1": 1, "e2": 3}))
     }
     around.read("k", Entry(9, Causal(context=Context({"e1": 5}))))  # it was deleted in between
     assert within.terms("k", {}, {}) == Terms({}, 9, Context({"e1": 5}))
@@ -184,6 +190,13 @@ def test_of_a_session_that_was_entered_twice_the_inner_time_is_left_first():
         with twice:
             pass
         assert notebook.current(client).level == "sk"
+
+
+def test_writes_that_both_branches_know_of_are_not_merged(monkeypatch):
+    left, merged = Session("dsrr", wrote={"common": {0: 1}, "k": {1: 1}}), []
+    monkeypatch.setattr(sessions, "_most", lambda mine, theirs: merged.append(theirs))
+    sessions.join(left, Session("dsrr", wrote={"common": {0: 1}, "k": {2: 1}}))
+    assert merged == [{2: 1}]
 
 
 def test_what_branches_have_in_common_costs_no_bytecode_where_they_meet():

@@ -269,7 +269,7 @@ class Session(Wire):
         most of them run on.
     seen
         Of each key that is or may become a causal value: its generation, and the writes that the session
-        has read or made (`anna.sessions.sight`). A write replaces these.
+        has read or made (`anna.sessions.packed_seen`). A write replaces these.
     fixed, wrote
         At ``dsrr``, what is read of each key after the call's own writes; and by key those: by node, how
         many.
@@ -1376,7 +1376,8 @@ class Results(Wire, tag=78):
 
 class Returns(Wire, tag=95):
     """Executor → client: the same in columns (`columns`), of first attempts of one function that have
-    returned a short pickle each, and have printed and shown nothing. The times are those of a `Step`."""
+    returned a short pickle each, have printed and shown nothing, and have nothing to tell their sessions.
+    The times are those of a `Step`."""
 
     executor: PeerName
     version: int

@@ -14,7 +14,6 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb import runtimes
-from cloudburst_runtime.client.calls import Store
 from tests.interrupted import at_each_point
 from tests.processes.watching import eventually
 
@@ -315,23 +314,30 @@ def test_many_calls_of_a_session_replace_what_it_had_put_and_it_replaces_what_th
     assert [cb.get(f"new/{key}", siblings=True) for key in keys] == [["after"]] * MANY
 
 
-def test_calls_that_wait_for_company_leave_before_a_put_of_their_session(monkeypatch):
-    """Else a thread that is reading could take its answer first, and they would replace it."""
+def test_a_call_that_waits_for_company_replaces_nothing_that_its_session_hears_of_meanwhile(monkeypatch):
     write("other", 0).get(timeout=LIMIT)
-    shell, left_behind = runtimes.ensure()._shell, []
-    company, post = shell._company, shell.loop.post
-
-    def looking(event, *more):
-        if type(event) is Store:
-            left_behind.extend(company.calls)
-        post(event, *more)
-
-    monkeypatch.setattr(shell.loop, "post", looking)
-    monkeypatch.setattr(company, "is_due", lambda now: False)
-    monkeypatch.setattr(company, "streams_until", math.inf)
+    shell = runtimes.ensure()._shell
     with cb.session("sk"):
-        future = write("k", "call")
-        cb.put("k", "put")
+        cb.put("k", "before")
+        with monkeypatch.context() as patch:  # as if another thread were reading, and no alarm due yet
+            patch.setattr(shell, "_submit_company", lambda: None)
+            patch.setattr(shell._company, "streams_until", math.inf)
+            future = write("k", "call")
+            cb.put("k", "put")
+            assert shell._company.calls
         future.get(timeout=LIMIT)
-    assert not left_behind
     assert sorted(cb.get("k", siblings=True)) == ["call", "put"]
+
+
+def test_calls_of_an_atomic_session_keep_their_level_in_a_stream():
+    @cb.function
+    def write_and_fail(cloudburst, key):
+        cloudburst.put(key, 1)
+        raise ValueError(key)
+
+    keys = [f"k{n}" for n in range(4 * MANY)]
+    with cb.session("atomic"):
+        futures = [write_and_fail(key) for key in keys[::2]] + write_and_fail.map(keys[1::2])
+        assert not any(call.plain for call in list(runtimes.ensure()._shell.core.calls.values()))
+        cb.wait(futures, timeout=LIMIT)
+    assert [cb.get(key, None) for key in keys] == [None] * len(keys)

@@ -34,7 +34,7 @@ _of_key = msgpack.Decoder(tuple[Micros, Context])
 _encode = msgpack.Encoder().encode
 
 
-def sight(generation: Micros, writes: Context) -> bytes:
+def packed_seen(generation: Micros, writes: Context) -> bytes:
     """What is seen of one key, as a session keeps it: to unpack it at each hop would cost a DAG as much for
     each key that it has ever touched as it does to read one."""
     return _encode((generation, writes))
@@ -48,7 +48,7 @@ def packed(seen: SeenByKey) -> bytes:
 
     Examples
     --------
-    >>> session = Session("sk", seen_before=packed({"k": sight(0, Context({"c1": 2}))}))
+    >>> session = Session("sk", seen_before=packed({"k": packed_seen(0, Context({"c1": 2}))}))
     >>> terms(session, "k", {}, {}).seen
     Context(upto={'c1': 2}, beyond={}, plain=(0, ''))
     """
@@ -131,7 +131,7 @@ def see(session: Session, key: str, entry: Entry) -> None:
     """A session has read an entry, or made this write."""
     writes = seen_of(entry.lattice)
     if writes is not None:
-        _see(session, key, sight(entry.generation, writes))
+        _see(session, key, packed_seen(entry.generation, writes))
 
 
 def see_all(session: Session, seen: SeenByKey) -> None:
@@ -174,13 +174,13 @@ def _see(session: Session, key: str, more: bytes) -> None:
 
 
 def _joined(known: bytes, more: bytes) -> bytes:
-    """Two sights of a key: only the writes of its latest generation count."""
+    """What two have seen of a key: only the writes of its latest generation count."""
     if known == more:
         return known
     (generation, writes), (other, others) = _of_key.decode(known), _of_key.decode(more)
     if generation != other:
         return known if generation > other else more
-    return sight(generation, writes.joined(others))
+    return packed_seen(generation, writes.joined(others))
 
 
 def _standing(session: Session, wrote: dict[str, dict[int, int]]) -> dict[str, Fix]:

@@ -15,6 +15,7 @@ from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.warmth import Warmth
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import (
     Args,
     Due,
@@ -141,7 +142,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     plain
         Whether it is like most calls (`is_plain`).
     common
-        Whether it is a plain call, and says nothing else either: it may go with others.
+        Whether it is a plain call, and says nothing else either: it may go with others. So the core may
+        hear of it late, and its maker gives it its ``past``.
     asked
         The number of the latest question after it (`Probe`); 1 if there was none.
     args_by_node
@@ -220,6 +222,11 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     windowed: bool = False
     past: Past = NO_PAST
 
+    def take_past(self) -> None:
+        """It is made now: note what a causal session has seen."""
+        if self.session is not None and self.level in CAUSAL:
+            self.past = self.session.past()
+
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""
         if self.numbers:
@@ -245,7 +252,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         assert header is not None
         if held.multiexec or len(set(header.schedule)) > 1 or any(n.batching for n in held.lease.plan.nodes):
             return False
-        return self.level == "lww" and not (self.refs or self.output_key)
+        return self.level != "atomic" and not (self.refs or self.output_key)
 
     @property
     def involved(self) -> list[PeerName]:
@@ -328,7 +335,7 @@ class Submit(Record, frozen=True):
 
 class SubmitAll(Record, frozen=True):
     """Run these calls, which differ in number and arguments alone: plain ones of one function or DAG, and
-    of one session."""
+    of one session and past."""
 
     calls: list[OwnedCall]
 

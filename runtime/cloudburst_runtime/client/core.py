@@ -59,7 +59,6 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
@@ -260,8 +259,8 @@ class ClientCore:
             return [Resolve(call.number, failed(call, self.unavailable))]
         call.submitted = now
         self.calls[call.number] = call
-        if call.session is not None and call.level in CAUSAL:
-            call.past = call.session.past()
+        if call.session is not None and not call.common:
+            call.take_past()
         if call.common or (call.plain and call.timeout is call.retries is None and not call.depends):
             held = self.leases.held.get((call.kind, call.target, None, call.refs))
             if held is not None and held.simple and held.lease.plan.timeout is None:
@@ -278,11 +277,10 @@ class ClientCore:
         held = self.leases.held.get(self.leases.key_of(calls[0], self.load, len(calls)))
         if self.unavailable is not None or held is None or not may_go_together(calls, held):
             return [effect for call in calls for effect in self._on_submit(call, now)]
-        retries, owned, session = held.lease.plan.retries, self.calls, calls[0].session
-        if session is not None and calls[0].level in CAUSAL:
-            past = session.past()
+        retries, owned = held.lease.plan.retries, self.calls
+        if calls[0].session is not None and not calls[0].common:
             for call in calls:
-                call.past = past
+                call.take_past()
         if held.fusing is not None:
             for call in calls:
                 make_one_task(call, held)

@@ -38,9 +38,9 @@ class Past:
     Examples
     --------
     >>> from cloudburst_runtime.lattices.causal import Context
-    >>> past = Past({"k": sessions.sight(0, Context({"c1": 1}))}, {})
-    >>> later = past.after({"k": sessions.sight(0, Context({"e1": 1}))})
-    >>> later.seen() == {"k": sessions.sight(0, Context({"c1": 1, "e1": 1}))}
+    >>> past = Past({"k": sessions.packed_seen(0, Context({"c1": 1}))}, {})
+    >>> later = past.after({"k": sessions.packed_seen(0, Context({"e1": 1}))})
+    >>> later.seen() == {"k": sessions.packed_seen(0, Context({"c1": 1, "e1": 1}))}
     True
     """
 

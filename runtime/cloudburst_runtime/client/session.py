@@ -246,10 +246,10 @@ class _Seen:
         self.changes = 0
 
     def see(self, key: str, entry: Entry) -> None:
-        self.changes += 1
         sessions.see(self.session, key, entry)
+        self.changes += 1  # only now: a finalizer that makes a call in between takes a past that is not kept
 
     def join(self, seen: sessions.SeenByKey) -> None:
         if seen:
-            self.changes += 1
             sessions.see_all(self.session, seen)
+            self.changes += 1

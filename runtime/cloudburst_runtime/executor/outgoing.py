@@ -143,7 +143,7 @@ def returns(
             return None
         if task.cancelled or task.id.client != client:
             return None
-        if task.header.session is not None and _has_news(task.session):
+        if task.header.session is not None and _has_to_tell(task.session):
             return None
         if task.floor is not known:
             known = task.floor
@@ -184,14 +184,14 @@ def _produced(task: Task, value: Value | None, failure: Failure | None) -> Outpu
 def _told(session: Session | None) -> Session | None:
     """What a client gets back of a session: what its own next writes replace, what the call wrote, and at
     ``atomic`` what its reads and writes make due."""
-    if session is None or not _has_news(session):
+    if session is None or not _has_to_tell(session):
         return None
     return Session(
         session.level, "", session.seen, {}, session.wrote, due=session.due, committed=session.committed
     )
 
 
-def _has_news(session: Session | None) -> bool:
+def _has_to_tell(session: Session | None) -> bool:
     return session is not None and bool(session.seen or session.wrote or session.due)
 
 

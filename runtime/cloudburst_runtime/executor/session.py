@@ -131,6 +131,8 @@ class Levels:
 
         If not, no session is begun for it, and none takes a key for absent: it is to wait for that.
         """
+        if task.session is not None:
+            return self._peek_refs_at_level(task, refs)
         found, with_siblings = {}, []
         for ref in refs:
             entry = self._cache.peek(ref.key, task.floor)
@@ -140,20 +142,15 @@ class Levels:
             task.met[ref.key] = entry.version
             if type(entry.lattice) in _KEEPS_SIBLINGS:
                 with_siblings.append((ref.key, entry))
-        if task.session is not None:
-            return self._peek_refs_at_level(task, refs)
         for key, entry in with_siblings:
             self.see(task, key, entry)
         return found
 
     def _peek_refs_at_level(self, task: Task, refs: list[Ref]) -> dict[int | str, AnyLattice] | None:
-        found = {}
-        for ref in refs:
-            entry = self.peek(task, ref.key)
-            if entry is None or entry.lattice is None:
-                return None
-            found[ref.slot] = entry.lattice
-        return found
+        keys = [ref.key for ref in refs]
+        if _by_slot(refs, self._cache.peek_all(keys, task.floor)) is None:
+            return None
+        return _by_slot(refs, self._peek_each(task, keys))
 
     def see(self, task: Task, key: str, entry: Entry) -> None:
         """The task has read this entry."""
@@ -217,6 +214,13 @@ class Levels:
             sessions.write_at(session, key, task.id.node)
             if task.own:
                 task.own.pop(key, None)
+
+
+def _by_slot(refs: list[Ref], entries: list[Entry] | None) -> dict[int | str, AnyLattice] | None:
+    """The values of references, if each has one."""
+    pairs = zip(refs, entries or (), strict=False)
+    found = {ref.slot: entry.lattice for ref, entry in pairs if entry.lattice is not None}
+    return found if len(found) == len(refs) else None
 
 
 _KEEPS_SIBLINGS = frozenset((Causal, Custom))

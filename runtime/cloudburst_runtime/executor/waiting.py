@@ -24,7 +24,7 @@ from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
 Effects = list[Any]
 Fail: TypeAlias = Callable[[Task, Failure, Millis], Effects]
-Wanted: TypeAlias = tuple[PeerName, tuple[str, ...]]
+Referred: TypeAlias = tuple[PeerName, tuple[str, ...]]
 """Keys that tasks refer to; at ``atomic`` also their client, whose word a read that goes astray waits for."""
 
 WANTED_AFTER = 10
@@ -89,9 +89,9 @@ class Waiting:
         self._joins: dict[TaskId, None] = {}
         self._fetching: dict[TaskId, None] = {}
         """Those that want a plan or a function next: thousands of others may wait for keys or inputs."""
-        self._behind: dict[Wanted, deque[TaskId]] = {}
+        self._behind: dict[Referred, deque[TaskId]] = {}
         """By what a task reads, those that want the same: each value comes once, not once for each."""
-        self._first: dict[TaskId, Wanted] = {}
+        self._readers: dict[TaskId, Referred] = {}
         """The tasks that read it."""
 
     def advance(self, task: Task, now: Millis) -> Effects:
@@ -162,44 +162,44 @@ class Waiting:
             return effects + self._ask_later(now) if task.reading else effects
         if self._operations.resolve(task, refs):
             return self.advance(task, now)
-        wanted = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
-        behind = self._behind.get(wanted)
+        referred = (task.id.client if self._operations.levels.level(task) == "atomic" else "", tuple(keys))
+        behind = self._behind.get(referred)
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
-        return self._read_first(task, wanted, resolved, now)
+        return self._read_first(task, referred, resolved, now)
 
     def _read_first(
-        self, task: Task, wanted: Wanted, resolved: Callable[[Any, Millis], Effects], now: Millis
+        self, task: Task, referred: Referred, resolved: Callable[[Any, Millis], Effects], now: Millis
     ) -> Effects:
         """Read for a task what others may want as well; mostly it is held then."""
-        self._behind[wanted], self._first[task.id] = deque(), wanted
+        self._behind[referred], self._readers[task.id] = deque(), referred
 
         def answered(result: Any, later: Millis) -> Effects:
-            del self._first[task.id]
-            return resolved(result, later) + self._go_on(wanted, later)
+            del self._readers[task.id]
+            return resolved(result, later) + self._go_on(referred, later)
 
-        effects = self._operations.read(task, list(wanted[1]), answered, now, wait=True)
+        effects = self._operations.read(task, list(referred[1]), answered, now, wait=True)
         return effects + self._ask_later(now) if task.reading else effects
 
-    def _go_on(self, wanted: Wanted, now: Millis) -> Effects:
+    def _go_on(self, referred: Referred, now: Millis) -> Effects:
         """Nobody reads these any more: let those go on that want them, until one has to read them, too."""
         effects: Effects = []
-        behind = self._behind.pop(wanted)
-        while behind and wanted not in self._behind:
+        behind = self._behind.pop(referred)
+        while behind and referred not in self._behind:
             task = self._tasks.get(behind.popleft())
             if task is not None:
                 effects += self.advance(task, now)
         if behind:
-            behind += self._behind[wanted]
-            self._behind[wanted] = behind
+            behind += self._behind[referred]
+            self._behind[referred] = behind
         return effects
 
     def leave(self, task: Task, now: Millis) -> Effects:
         """A task that reads its references is not wanted any more."""
         effects = self._operations.cancel(task.reading)
-        wanted = self._first.pop(task.id, None)
-        return effects if wanted is None else effects + self._go_on(wanted, now)
+        referred = self._readers.pop(task.id, None)
+        return effects if referred is None else effects + self._go_on(referred, now)
 
     # ------------------------------------------------------------ plans and functions
 
@@ -292,7 +292,7 @@ class Waiting:
 
 def _reads_alone(task: Task, keys: list[str]) -> bool:
     """Whether it may get other values of these keys than the store has, so that what others wait for is no
-    reason to wait: those of an earlier try, or what its own call has read or written."""
+    reason to wait: those of an earlier try, or what its own call has read or written, perhaps at its home."""
     session = task.session
     if task.resolved_before is not None:
         return True

@@ -410,8 +410,6 @@ class ClientShell:
         if self.loop.amid():
             return self._store_amid(kind, arguments, session)
         self.looks += kind == "read"
-        if session is not None and self._company.calls:
-            self._submit_company()  # what it reads or writes now is not in their past
         if kind == "read" and session is None:
             found = None
             if self.core.requests.store.holds(arguments[0]):

@@ -100,4 +100,4 @@ class Company:
             yield SubmitAll(list(alike))
 
 
-_target = attrgetter("kind", "target", "session")
+_target = attrgetter("kind", "target", "session", "past")
