@@ -143,6 +143,7 @@ LEVEL_REGRESSIONS = (
     ("atomic/abroad/full", 26),  # a store that was on its way back stood in for one that was away
     ("calls/tight", 1195),  # of many puts that had to load their key, the last took it along unwritten
     ("calls/tight", 1211),  # values left memory while a store listed its keys, which ended it
+    ("atomic/races", 710015),  # the checker took a read of an own write for fractured, by an outrun step
 )
 
 

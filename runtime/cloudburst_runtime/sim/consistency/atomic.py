@@ -38,13 +38,24 @@ def fractured(causality: Causality) -> Iterator[Violation]:
             if _is_stranger(access, record.accesses[source]):
                 of_key = seen.setdefault(_reader(access), {})
                 of_key[access.key] = of_key.get(access.key, 0) | causality.bits(left[writer].values())
-    required = [_elsewhere(seen.get(_reader(access), {}), access.key) for access in record]
+    required = [
+        0 if _reads_own(causality, position) else _elsewhere(seen.get(_reader(access), {}), access.key)
+        for position, access in enumerate(record)
+    ]
     yield from missing("fractured", causality, required, "of whose execution it read another write")
 
 
 def _reader(access: Access) -> str:
     """Whose reads this one is to go with; empty if it stands alone."""
     return access.execution or access.block
+
+
+def _reads_own(causality: Causality, position: int) -> bool:
+    """Whether an execution reads what it has written itself, which it does whatever else it reads: a step
+    that a race has outrun may see what was written after its call had ended."""
+    accesses = causality.record.accesses
+    own = accesses[position].execution
+    return bool(own) and any(accesses[source].execution == own for source in causality.read_from[position])
 
 
 def _is_stranger(read: Access, write: Access) -> bool:
