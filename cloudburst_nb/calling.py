@@ -39,6 +39,7 @@ from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.values import Value
 
 if TYPE_CHECKING:
+    from cloudburst_runtime.client.session import ClientSession
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.shell.client import ClientShell
 
@@ -118,21 +119,28 @@ class Caller(Connection):
         shell = self._shell
         number = shell.begin(kind, name)
         session = ENTERED.get() and current(self)  # mostly there is none, and no function is called
-        is_atomic = session is not None and session.level == "atomic"
-        packed = None if is_atomic else plain_arguments(name, args, kwargs, shell.settled)
+        packed = (
+            None
+            if session and session.level == "atomic"
+            else plain_arguments(name, args, kwargs, shell.settled)
+        )
         if packed is None:
             return self._submit(kind, name, {None: (args, kwargs)}, number=number)
         now = now_ms()
         future = CloudburstFuture(self, number, name, nodes, now)
         call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
         if session is not None:
-            call.level, call.session = session.level, session
-            with shell.loop.lock:
-                call.take_past()
+            self._make_in(session, call)
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
         return future
+
+    def _make_in(self, session: ClientSession, call: OwnedCall) -> None:
+        """A common call is made in this session, now."""
+        call.level, call.session = session.level, session
+        with self._shell.loop.lock:
+            call.take_past()
 
     def _call_nodes(self, name: str, node_args: dict[str, Any], nodes: list[str]) -> CloudburstFuture:
         """The same of a DAG whose functions are given numbers by name, outside of sessions."""
@@ -160,18 +168,23 @@ class Caller(Connection):
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
-        now, new_number, session = now_ms(), self._shell.new_number, current(self)
-        settled, level = self._shell.settled, level_of(None, session)
+        now, new_number, settled = now_ms(), self._shell.new_number, self._shell.settled
         for row in rows:
-            packed = None if level == "atomic" else plain_arguments(name, row, {}, settled)
+            session = ENTERED.get() and current(self)  # a generator of rows may enter one, or put
+            packed = (
+                None if session and session.level == "atomic" else plain_arguments(name, row, {}, settled)
+            )
             if packed is None:
                 futures.append(self._submit("function", name, {None: (row, {})}))
                 continue
             number = new_number()
             future = CloudburstFuture(self, number, name, _NO_NODES, now)
-            call = OwnedCall(number, "function", name, {None: packed}, True)
+            call = OwnedCall(number, "function", name, {None: packed}, True, True)
             if session is not None:
-                call.level, call.session = level, session
+                self._make_in(session, call)
+            if calls and (session is not calls[0].session or call.past is not calls[0].past):
+                self._shell.submit_all(calls, plain)
+                calls, plain = [], []
             if packed.refs:
                 call.refs = future._refs = keys_of(packed.refs)
             calls.append(call)

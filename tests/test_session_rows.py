@@ -35,7 +35,8 @@ def made_in(session, *numbers):
     calls = [own(number) for number in numbers]
     for call in calls:
         call.level, call.session = session.level, session
-        call.plain = is_plain(call)
+        call.plain = call.common = is_plain(call)
+        call.take_past()
     return calls
 
 
@@ -63,7 +64,7 @@ def test_a_call_at_lww_within_a_causal_session_finds_what_that_has_seen(plain):
     around = ClientSession("dsc")
     around.read("k", Entry(0, Max(1), {"s2": 7}))
     [call] = made_in(ClientSession("lww").within(around), 1)
-    call.plain = plain
+    call.plain = call.common = plain
     [(_, message)] = sent(Client().take(Submit(call)))
     assert message.header.floor == {"s2": 7}
 

@@ -211,3 +211,12 @@ def test_what_branches_have_in_common_costs_no_bytecode_where_they_meet():
         return spent
 
     assert meeting(1_000) == meeting(10)
+
+
+def test_a_call_replaces_the_last_put_of_its_session_though_the_one_around_it_has_seen_much_since():
+    around = ClientSession("sk")
+    within = ClientSession("sk").within(around)
+    within.wrote("k", causal({"c1": 1}), {})
+    for number in range(SEEN_SENT_MAX):
+        around.wrote(f"other/{number}", causal({"c1": 1}), {})
+    assert "k" in within.past().seen()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import itertools
 import math
 import os
 import sys
@@ -14,6 +15,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb import runtimes
+from cloudburst_runtime.executor.session import Levels
 from tests.interrupted import at_each_point
 from tests.processes.watching import eventually
 
@@ -341,3 +343,30 @@ def test_calls_of_an_atomic_session_keep_their_level_in_a_stream():
         assert not any(call.plain for call in list(runtimes.ensure()._shell.core.calls.values()))
         cb.wait(futures, timeout=LIMIT)
     assert [cb.get(key, None) for key in keys] == [None] * len(keys)
+
+
+def test_each_call_of_a_map_is_made_when_its_row_is_drawn():
+    def keys():
+        for number in range(3):
+            yield f"k{number}"
+            cb.put(f"k{number}", "later")
+
+    write("other", 0).get(timeout=LIMIT)
+    with cb.session("sk"):
+        cb.gather(write.map(keys(), itertools.repeat("call")), timeout=LIMIT)
+    assert [sorted(cb.get(f"k{number}", siblings=True)) for number in range(3)] == [["call", "later"]] * 3
+
+
+def test_and_in_the_session_that_is_in_force_then():
+    @cb.function
+    def level(cloudburst, row):
+        return Levels.level(cloudburst._current)
+
+    def rows():
+        yield 0
+        with cb.session("sk"):
+            yield 1
+        yield 2
+
+    level(0).get(timeout=LIMIT)
+    assert cb.gather(level.map(rows()), timeout=LIMIT) == ["lww", "sk", "lww"]

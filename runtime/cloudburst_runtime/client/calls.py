@@ -334,7 +334,7 @@ class Submit(Record, frozen=True):
 
 
 class SubmitAll(Record, frozen=True):
-    """Run these calls, which differ in number and arguments alone: plain ones of one function or DAG, and
+    """Run these calls, which differ in number and arguments alone: common ones of one function or DAG, and
     of one session and past."""
 
     calls: list[OwnedCall]

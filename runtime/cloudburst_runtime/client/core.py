@@ -278,9 +278,6 @@ class ClientCore:
         if self.unavailable is not None or held is None or not may_go_together(calls, held):
             return [effect for call in calls for effect in self._on_submit(call, now)]
         retries, owned = held.lease.plan.retries, self.calls
-        if calls[0].session is not None and not calls[0].common:
-            for call in calls:
-                call.take_past()
         if held.fusing is not None:
             for call in calls:
                 make_one_task(call, held)

@@ -217,7 +217,7 @@ class ClientSession:
         for session in (*reversed(self._around), self):
             seen = session._seen.session.seen
             part = seen if key is None else {key: seen[key]} if key in seen else {}
-            sessions.join(known, Session(self.level, "", part))
+            sessions.see_all(known, part)
         return known
 
     def came_back(self, result: Result, transaction: str) -> None:

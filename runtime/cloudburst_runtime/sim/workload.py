@@ -323,7 +323,8 @@ class Session:
             call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
             call.args[None] = self._packed(row, call, refs)
-            call.refs, call.plain = tuple(refs), is_plain(call)
+            call.refs, call.plain, call.common = tuple(refs), True, True
+            call.take_past()
             calls.append(call)
             self.results[op] = (number, None)
             ops.append(op)
