@@ -5,7 +5,7 @@ Law: this module encodes and names what cannot be encoded; it sends nothing.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
@@ -37,12 +37,18 @@ def pack_arguments(
     client: Caller, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], call: OwnedCall
 ) -> Args:
     """Encode arguments; a reference or a future leaves a hole, to be filled with its value."""
-    settled = client._shell.settled
-    plain = plain_arguments(name, args, kwargs, settled)
-    if plain is not None:
-        return plain
-    packed = _with_holes(name, args, kwargs, settled)
-    slots: list[tuple[int | str, Any]] = [*enumerate(args), *kwargs.items()]
+    plain = plain_arguments(name, args, kwargs, client._shell.settled)
+    return plain or with_futures(client, name, args, kwargs, call)
+
+
+def with_futures(
+    client: Caller, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], call: OwnedCall
+) -> Args:
+    """The same where there are futures among them. A call that has to wait for one is no common one."""
+    packed = _with_holes(name, args, kwargs, client._shell.settled)
+    slots: Iterable[tuple[int | str, Any]] = (
+        chain(enumerate(args), kwargs.items()) if kwargs else enumerate(args)
+    )
     for slot, arg in slots:
         if type(arg) is CloudburstFuture:
             _pack_future(client, arg, slot, packed, call)
@@ -60,6 +66,8 @@ def _pack_future(
     if number in call.depends:
         call.depends[number].append((packed, slot))
     elif result is None or result.failure is not None:
+        if not call.depends:
+            call.depends, call.common = {}, False
         call.depends[number] = [(packed, slot)]
         future._subscribe(partial(_arrive, call))
     else:

@@ -20,6 +20,7 @@ from cloudburst_nb.arguments import (
     pack_arguments,
     plain_arguments,
     rows_of,
+    with_futures,
 )
 from cloudburst_nb.connection import Connection
 from cloudburst_nb.enums import Consistency
@@ -109,6 +110,9 @@ class Caller(Connection):
         check_name(name, "DAG" if kind == "dag" else kind)
         check_arguments(args, kwargs, node_args)
         runtimes.settle(self)
+        plain = consistency is None and output_key is None and timeout is None and continuation is None
+        if plain and retries is None and not node_args:
+            return self._call_plain(kind, name, tuple(args), kwargs or {}, self._nodes.get(name, _NO_NODES))
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
         return self._submit(kind, name, by_node, consistency, output_key, timeout, continuation, retries)
 
@@ -119,16 +123,15 @@ class Caller(Connection):
         shell = self._shell
         number = shell.begin(kind, name)
         session = ENTERED.get() and current(self)  # mostly there is none, and no function is called
-        packed = (
-            None
-            if session and session.level == "atomic"
-            else plain_arguments(name, args, kwargs, shell.settled)
-        )
-        if packed is None:
+        if session and session.level == "atomic":
             return self._submit(kind, name, {None: (args, kwargs)}, number=number)
-        now = now_ms()
+        packed, now = plain_arguments(name, args, kwargs, shell.settled), now_ms()
+        if packed is None:
+            call = OwnedCall(number, kind, name, {}, True, True, submitted=now)
+            packed = call.args[None] = with_futures(self, name, args, kwargs, call)
+        else:
+            call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
         future = CloudburstFuture(self, number, name, nodes, now)
-        call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
         if session is not None:
             self._make_in(session, call)
         if packed.refs:
@@ -137,10 +140,11 @@ class Caller(Connection):
         return future
 
     def _make_in(self, session: ClientSession, call: OwnedCall) -> None:
-        """A common call is made in this session, now."""
+        """A plain call is made in this session, now."""
         call.level, call.session = session.level, session
-        with self._shell.loop.lock:
-            call.take_past()
+        if call.common:
+            with self._shell.loop.lock:
+                call.take_past()
 
     def _call_nodes(self, name: str, node_args: dict[str, Any], nodes: list[str]) -> CloudburstFuture:
         """The same of a DAG whose functions are given numbers by name, outside of sessions."""
@@ -164,32 +168,33 @@ class Caller(Connection):
         return futures
 
     def _call_together(self, name: str, rows: Iterable[tuple[Any, ...]]) -> list[CloudburstFuture]:
-        """Some calls that are sent in one piece; those that are given futures are sent by themselves."""
+        """Some calls that are sent in one piece; those that wait for futures are submitted by themselves."""
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
         now, new_number, settled = now_ms(), self._shell.new_number, self._shell.settled
         for row in rows:
             session = ENTERED.get() and current(self)  # a generator of rows may enter one, or put
-            packed = (
-                None if session and session.level == "atomic" else plain_arguments(name, row, {}, settled)
-            )
-            if packed is None:
+            if session and session.level == "atomic":
                 futures.append(self._submit("function", name, {None: (row, {})}))
                 continue
-            number = new_number()
-            future = CloudburstFuture(self, number, name, _NO_NODES, now)
-            call = OwnedCall(number, "function", name, {None: packed}, True, True)
+            call = OwnedCall(new_number(), "function", name, {}, True, True, submitted=now)
+            packed = plain_arguments(name, row, {}, settled) or with_futures(self, name, row, {}, call)
+            call.args[None] = packed
+            future = CloudburstFuture(self, call.number, name, _NO_NODES, now)
+            futures.append(future)
             if session is not None:
                 self._make_in(session, call)
+            if packed.refs:
+                call.refs = future._refs = keys_of(packed.refs)
+            if not call.common:
+                self._shell.submit(call, future)
+                continue
             if calls and (session is not calls[0].session or call.past is not calls[0].past):
                 self._shell.submit_all(calls, plain)
                 calls, plain = [], []
-            if packed.refs:
-                call.refs = future._refs = keys_of(packed.refs)
             calls.append(call)
             plain.append(future)
-            futures.append(future)
             if packed.value.shared is not None:
                 break  # a large one leaves now: before the last is encoded, its memory may be free again
         if calls:
@@ -263,7 +268,6 @@ class Caller(Connection):
             retries=_retries(retries),
             watched=make is not CloudburstFuture,
             pinned=pinned or {},
-            depends={},
         )
         refs: list[Ref] = []
         for node, (args, kwargs) in by_node.items():

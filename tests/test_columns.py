@@ -90,7 +90,18 @@ def test_they_are_not_if_their_arguments_or_results_take_long():
 
 def row_of(numbers):
     times, pickles = [1.0] * len(numbers), [encode(number).data for number in numbers]
-    return Returns("e1", 1, 77, {"node": 5}, numbers, pickles, times, times, times, [None] * len(numbers))
+    return Returns(
+        "e1",
+        [1] * len(numbers),
+        77,
+        {"node": 5},
+        numbers,
+        pickles,
+        times,
+        times,
+        times,
+        [None] * len(numbers),
+    )
 
 
 def busy_client(happened):

@@ -61,25 +61,27 @@ def test_the_core_hears_together_only_of_those_with_one_session_and_one_past() -
     assert bench.heard == [[0], [1, 2], [3], [4]]
 
 
-def test_the_core_hears_of_them_in_their_order_and_those_of_a_function_at_once() -> None:
+def test_the_core_hears_of_them_at_once_and_in_their_order() -> None:
     bench = Bench()
     for number, target in enumerate("ffgff"):
         assert bench.company.takes(call(number, target))
     assert bench.heard == []
     assert bench.company.calls
     bench.leave()
-    assert bench.heard == [[0, 1], [2], [3, 4]]
+    assert bench.heard == [[0, 1, 2, 3, 4]]
     assert not bench.company.calls
     bench.leave()
-    assert len(bench.heard) == 3
+    assert len(bench.heard) == 1
 
 
-def test_a_dag_is_not_taken_for_the_function_of_its_name() -> None:
-    bench = Bench()
-    bench.company.takes(call(1))
-    bench.company.takes(OwnedCall(2, "dag", "f", {None: ARGS}, True, True))
-    bench.leave()
-    assert bench.heard == [[1], [2]]
+def test_calls_that_pass_them_to_wait_for_results_count_for_a_stream() -> None:
+    for depends, is_stream in (({}, False), ({1: [(ARGS, 0)]}, True)):
+        company = Bench().company
+        company.takes(call(1))
+        for number in range(2, STREAM_MIN + 1):
+            assert not company.takes(OwnedCall(number, "function", "g", {None: ARGS}, True, depends=depends))
+        company.note_left(1, 5.0)
+        assert (company.streams_until > 5.0) is is_stream
 
 
 def test_they_leave_when_they_are_many_or_have_waited_long() -> None:
@@ -141,11 +143,11 @@ def test_calls_that_come_slowly_are_no_stream() -> None:
 
 
 def test_each_call_is_heard_of_once_though_several_threads_submit() -> None:
-    bench = Bench()
+    bench, sessions = Bench(), (None, ClientSession("sk"))
 
     def submit(first: int) -> None:
         for number in range(first, first + 5_000):
-            bench.company.takes(call(number, "fg"[number % 2]))
+            bench.company.takes(call(number, session=sessions[number % 2]))
             if not number % 7:
                 bench.leave()
 

@@ -30,6 +30,7 @@ from cloudburst_runtime.sim.run import (
     SILENT,
     SWAPS,
     VERSIONS,
+    WEBS,
     run,
 )
 
@@ -44,6 +45,7 @@ MUTANT_SEEDS = 128
 RESTART_SEEDS = 24
 LEVEL_RESTART_SEEDS = 6
 MANY_SEEDS = 32
+WEBS_SEEDS = 8
 SILENT_SEEDS = 16
 SWAPS_SEEDS = 16
 ALONE_SEEDS = 32
@@ -306,6 +308,11 @@ def test_the_versions_of_keys_go_from_store_to_store():
 def test_what_travels_together_is_right_under_every_kind_of_fault(first):
     for seed in range(first, first + 8):
         check(seed, MANY)
+
+
+@pytest.mark.parametrize("seed", range(WEBS_SEEDS))
+def test_calls_that_wait_for_volleys_get_their_own_arguments_under_every_kind_of_fault(seed):
+    check(seed, WEBS)
 
 
 @pytest.mark.parametrize("seed", range(32, 40))

@@ -310,14 +310,14 @@ def test_a_row_is_as_long_as_its_results_may_wait():
     executor = Executor()
     executor.calls(*range(1, 60))
     for _ in range(8):
-        executor.ran(0.05)
-    assert len(executor.row()) == 20  # of the 1 ms that they may wait
+        executor.ran(1 / 16)
+    assert len(executor.row()) == 16  # of the 1 ms that they may wait
     executor = Executor(row_max=4).settled()
     assert len(executor.row()) == 4
     assert len(Executor(row_max=1).settled().row()) == 1
 
 
-def test_only_calls_without_more_ado_of_one_function_make_a_row():
+def test_only_calls_without_more_ado_that_are_known_to_be_short_make_a_row():
     executor = Executor()
     executor.calls(*range(1, 12))
     executor.calls(12, plan=G)

@@ -17,12 +17,12 @@ def results_of(row: Returns, begin: int = 0, end: int | None = None) -> list[Res
 
     Examples
     --------
-    >>> row = Returns("e1", 3, 0, {}, [7, 8], [b"a", b"b"], [1.0, 1.0], [2.0, 4.0], [3.0, 5.0], [None, None])
+    >>> row = Returns("e1", [3, 1], 0, {}, [7, 8], [b"a", b"b"], [1, 1], [2, 4], [3.0, 5.0], [None, None])
     >>> [(result.number, result.value.data, result.steps[0].ended) for result in results_of(row)]
     [(7, b'a', 3.0), (8, b'b', 5.0)]
     """
-    executor, version, clock, floor = row.executor, row.version, row.clock, row.floor
-    columns = (row.numbers, row.pickles, row.ready, row.started, row.ended, row.intakes)
+    executor, clock, floor = row.executor, row.clock, row.floor
+    columns = (row.numbers, row.pickles, row.ready, row.started, row.ended, row.intakes, row.versions)
     return [
         Result(
             number,
@@ -33,7 +33,7 @@ def results_of(row: Returns, begin: int = 0, end: int | None = None) -> list[Res
             clock,
             floor,
         )
-        for number, data, ready, started, ended, intake in zip(
+        for number, data, ready, started, ended, intake, version in zip(
             *(column[begin:end] for column in columns), strict=True
         )
     ]

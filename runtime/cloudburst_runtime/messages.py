@@ -1305,12 +1305,16 @@ class Call(Wire, tag=60):
 
 
 class Calls(Wire, tag=77):
-    """Client → executor: several `Call` whose headers differ in the number alone; this is the first one."""
+    """Client → executor: several `Call` whose headers differ in the number alone; this is the first one.
+
+    With ``plans`` they differ in that as well, and each has one node.
+    """
 
     header: Header
     numbers: list[int]
     nodes: list[int]
     args: list[Args]
+    plans: list[int] = []
 
 
 class Trigger(Wire, tag=61):
@@ -1375,12 +1379,12 @@ class Results(Wire, tag=78):
 
 
 class Returns(Wire, tag=95):
-    """Executor → client: the same in columns (`columns`), of first attempts of one function that have
+    """Executor → client: the same in columns (`columns`), of first attempts of functions that have
     returned a short pickle each, have printed and shown nothing, and have nothing to tell their sessions.
-    The times are those of a `Step`."""
+    The times and versions are those of a `Step`."""
 
     executor: PeerName
-    version: int
+    versions: list[int]
     clock: Micros
     floor: Vector
     numbers: list[int]

@@ -44,7 +44,7 @@ LeaseKey: TypeAlias = tuple[str, str, str | None, tuple[str, ...]]
 """(kind, target, continuation, keys referred to): what a lease was asked for, as in `Place`."""
 
 
-class Held(msgspec.Struct):
+class Held(msgspec.Struct, eq=False):
     """A lease in use, with what is looked up in its plan on every call."""
 
     lease: Lease
@@ -334,8 +334,7 @@ class Submit(Record, frozen=True):
 
 
 class SubmitAll(Record, frozen=True):
-    """Run these calls, which differ in number and arguments alone: common ones of one function or DAG, and
-    of one session and past."""
+    """Run these calls, in this order: common ones of one session and past."""
 
     calls: list[OwnedCall]
 

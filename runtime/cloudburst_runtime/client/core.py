@@ -14,9 +14,9 @@ revocation. When an executor is lost, its calls run again as another *attempt*, 
 a lost message delays it and nothing more.
 
 This file routes events and ends calls; `leases` are what calls are placed with, `dependencies` and `windows`
-hold some back, `dispatch` sends them, `recovery` looks after those that are not answered, and `requests` are
-all else that is asked of the node and the store. Each call gets exactly one `Resolve`, or is in one
-`ResolveAll`.
+hold some back, `volleys` says which go together, `dispatch` sends them, `recovery` looks after those that are
+not answered, and `requests` are all else that is asked of the node and the store. Each call gets exactly one
+`Resolve`, or is in one `ResolveAll`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.client import deadlines, relief, silence, windows
+from cloudburst_runtime.client import deadlines, relief, silence, volleys, windows
 from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
     Answered,
@@ -52,7 +52,7 @@ from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
-from cloudburst_runtime.client.starts import make_one_task, may_go_together
+from cloudburst_runtime.client.starts import make_one_task
 from cloudburst_runtime.client.windows import Windows
 from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.config import Config
@@ -149,7 +149,7 @@ class ClientCore:
             name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
         )
         self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
-        self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place, self._end)
+        self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place_all, self._end)
         self.blocked = self._dependencies.blocked
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
@@ -270,25 +270,33 @@ class ClientCore:
         effects: Effects = []
         if call.timeout is not None:
             effects += self._deadlines.add(call)
-        return effects + (self._dependencies.add(call, now) if call.depends else self._place(call, now))
+        effects += self._place(call, now)
+        return effects + self._dependencies.add(call, now) if call.depends else effects
 
     def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
-        """Calls that have so much in common are sent together, once there is a lease."""
-        held = self.leases.held.get(self.leases.key_of(calls[0], self.load, len(calls)))
-        if self.unavailable is not None or held is None or not may_go_together(calls, held):
+        """Calls that have so much in common are sent together, once there are leases."""
+        if self.unavailable is not None:
             return [effect for call in calls for effect in self._on_submit(call, now)]
-        retries, owned = held.lease.plan.retries, self.calls
-        if held.fusing is not None:
-            for call in calls:
-                make_one_task(call, held)
-            held = held.fusing.fused
-        effects = self.dispatcher.send_all(calls, held, self.floor, now)
-        for call in calls:  # only now: one that is known here is under way, whatever comes between
-            call.submitted = now
-            call.retries = retries
-            owned[call.number] = call
-        if not self._tick_armed:
-            effects += self._arm_tick(now)
+        effects: Effects = []
+        owned = self.calls
+        for some, leases in volleys.of_submitted(calls, self.leases, self.load):
+            if not leases:
+                effects += [effect for call in some for effect in self._on_submit(call, now)]
+                continue
+            effects += self.dispatcher.send_all(some, leases, self.floor, now)
+            for call in some:  # only now: one that is known here is under way, whatever comes between
+                call.submitted = now
+                owned[call.number] = call
+        return effects if self._tick_armed else effects + self._arm_tick(now)
+
+    def _place_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
+        """Calls have their last argument."""
+        effects: Effects = []
+        for some, leases in volleys.of_unblocked(calls, self.leases, self.load):
+            if leases:
+                effects += self.dispatcher.send_all(some, leases, self.floor, now)
+            else:
+                effects += [effect for call in some for effect in self._place(call, now)]
         return effects
 
     def _place(self, call: OwnedCall, now: Millis) -> Effects:
@@ -447,29 +455,22 @@ class ClientCore:
         return [effect for result in results for effect in self._on_result(result, now)]
 
     def _on_returns(self, message: Returns, now: Millis) -> Effects:
-        """What there is to learn from calls that are all alike, the last one tells."""
+        """What there is to learn from calls that are all alike, the last one on each lease tells."""
         results = results_of(message)
-        if not self._are_alike(message.numbers, message.executor):
+        calls: list[Any] = list(map(self.calls.get, message.numbers))
+        lasts = volleys.lasts_of(calls, message.executor)
+        if not lasts:
             return self._on_results(results, now)
-        last = results.pop()
-        for result in results:
-            del self.calls[result.number]
-        self.dispatcher.release([message.executor], len(results))
-        return [ResolveAll(results), *self._on_result(last, now)]
-
-    def _are_alike(self, numbers: list[int], executor: PeerName) -> bool:
-        """Whether these are plain first attempts of one session on one lease, there, that no other call waits
-        for."""
-        last, schedule = self.calls.get(numbers[-1]), [executor]
-        held, session = (None, None) if last is None else (last.held, last.session)
-        if held is None or held.warmth is not None or not self.blocked.keys().isdisjoint(numbers):
-            return False
-        for call in map(self.calls.get, numbers):
-            if call is None or call.attempt or not call.plain or call.held is not held:
-                return False
-            if call.session is not session or call.header is None or call.header.schedule != schedule:
-                return False
-        return True
+        unblocked = self._dependencies.take_all(calls, results) if self.blocked else []
+        effects: Effects = []
+        begin = 0
+        for last in lasts:
+            for number in message.numbers[begin:last]:
+                del self.calls[number]
+            self.dispatcher.release([message.executor], last - begin)
+            effects += [ResolveAll(results[begin:last]), *self._on_result(results[last], now)]
+            begin = last + 1
+        return effects + self._place_all(unblocked, now) if unblocked else effects
 
     def _on_produced(self, message: Produced, now: Millis) -> Effects:
         """A task of a watched call is done; that is news even if the call is, too."""

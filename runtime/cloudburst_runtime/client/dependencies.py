@@ -29,8 +29,8 @@ class Dependencies:
         How many tasks of these each executor has.
     passed_on
         What a call has given, in the form in which another is to get it.
-    place, end
-        Send a call where its lease says, or ask for that; end one with a result that was made here.
+    place_all, end
+        Send calls where their leases say, or ask for those; end one with a result that was made here.
 
     Attributes
     ----------
@@ -43,24 +43,25 @@ class Dependencies:
         calls: Mapping[int, OwnedCall],
         load: Mapping[PeerName, int],
         passed_on: Callable[[Value], Value],
-        place: Callable[[OwnedCall, Millis], Effects],
+        place_all: Callable[[list[OwnedCall], Millis], Effects],
         end: Callable[[OwnedCall, Result, Millis], Effects],
     ) -> None:
         self.blocked: dict[int, list[OwnedCall]] = {}
         self._calls = calls
         self._load = load
         self._passed_on = passed_on
-        self._place = place
+        self._place_all = place_all
         self._end = end
 
     def add(self, call: OwnedCall, now: Millis) -> Effects:
-        """A call is submitted that waits for others, of which some may have ended while it was made."""
+        """A call was placed that waits for others, of which some may have ended while it was made."""
         for number in call.depends:
             self.blocked.setdefault(number, []).append(call)
-        effects = self._place(call, now)
-        for result in call.arrived:
-            effects += self.unblock(result, now)
-        return effects
+        return (
+            [effect for result in call.arrived for effect in self.unblock(result, now)]
+            if call.arrived
+            else []
+        )
 
     def note(self, ended: OwnedCall, result: Result) -> None:
         """A call has come back: what follows from that for those that wait for it, besides its value."""
@@ -72,8 +73,20 @@ class Dependencies:
         """Give a result to the calls that have it as an argument; a failure becomes theirs."""
         if result.failure is not None:
             return self._fail(result, now)
-        effects: Effects = []
-        value = result.value
+        unblocked = self._give(result)
+        return self._place_all(unblocked, now) if unblocked else []
+
+    def take_all(self, ended: list[OwnedCall], results: list[Result]) -> list[OwnedCall]:
+        """Note and give the values of several calls; returns those that are to be placed now."""
+        unblocked: list[OwnedCall] = []
+        for call, result in zip(ended, results, strict=True):
+            if call.number in self.blocked:
+                self.note(call, result)
+                unblocked += self._give(result)
+        return unblocked
+
+    def _give(self, result: Result) -> list[OwnedCall]:
+        value, unblocked = result.value, []
         for call in self.blocked.pop(result.number, []):
             if call.number not in self._calls:
                 continue
@@ -83,8 +96,8 @@ class Dependencies:
             for args, slot in call.depends.pop(result.number):
                 args.inline.append(Inline(slot, value, sequels.is_sequel(call)))
             if not call.depends and call.plan is not None:  # else its lease is on the way
-                effects += self._place(call, now)
-        return effects
+                unblocked.append(call)
+        return unblocked
 
     def _fail(self, result: Result, now: Millis) -> Effects:
         """End the calls that wait for one that failed, those that wait for these, and so on."""

@@ -7,7 +7,8 @@ to send, and when to give an attempt up, is decided elsewhere.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from operator import attrgetter
 from typing import Any
 
 import msgspec
@@ -47,6 +48,8 @@ BEHIND_MAX = 16
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
+
+_brief = attrgetter("brief")
 
 
 class Dispatcher:
@@ -223,37 +226,46 @@ class Dispatcher:
             return waiting.take()
         return [SetTimer(TIMER, now + REMINDER_MS)] if first else []
 
-    def send_all(self, calls: list[OwnedCall], held: Held, floor: Vector, now: Millis) -> Effects:
-        """Begin plain calls of one node; what goes to one executor goes in one message, up to a size."""
+    def send_all(self, calls: list[OwnedCall], leases: list[Held], floor: Vector, now: Millis) -> Effects:
+        """Begin the calls of a `Volley`; what goes to one executor goes in one message, up to a size."""
         if self.silence.doubted:
             self.silence.look()
         gathered, probe_at = Gathered(), now + self._resend_ms
+        held = min(leases, key=_brief)  # it stands for all: they are as brief, and on the same executors
         near, warmth = held.nearest, held.warmth
         if near is None or (warmth is not None and not warmth.is_everywhere(near)):
             for call in calls:  # one of them may be to have another executor load the function
                 header = self._begin(call, held, floor, probe_at)
                 gathered.add(header.schedule[0], header, 0, call.args[None])
         else:
-            if one := self._one_for(held, len(calls)):
-                near = [one]
-            shares = spread(near, self.load, len(calls))
-            for peer, some in zip(near, deal(calls, shares), strict=True):
+            for peer, some in self._dealt(calls, held, near):
                 if some:
                     self._begin_at(peer, some, held, floor, probe_at)
-                    gathered.add_all(peer, some)
+                    gathered.add_all(peer, some, len(leases) > 1)
         return [*self.waiting.take(), *gathered.sends]
+
+    def _dealt(
+        self, calls: list[OwnedCall], held: Held, near: list[PeerName]
+    ) -> Iterable[tuple[PeerName, list[OwnedCall]]]:
+        """Who gets which. A few brief ones are not worth two messages, nor is what waits for them."""
+        one = self._one_for(held, len(calls))
+        if one is None and held.brief >= BRIEF_MIN and len(calls) <= TOGETHER_MAX:
+            one = least(near, self.load)
+        if one is not None:
+            return [(one, calls)]
+        return zip(near, deal(calls, spread(near, self.load, len(calls))), strict=True)
 
     def _begin_at(
         self, peer: PeerName, calls: list[OwnedCall], held: Held, floor: Vector, probe_at: Millis
     ) -> None:
-        """As `_begin`, of calls that differ in number and arguments alone, to one executor."""
-        name, plan, last, resend_ms = self._name, held.lease.plan.number, self._clock.last, self._resend_ms
+        """As `_begin`, of calls that have their leases, to one executor; ``held`` stands for these."""
+        name, last, resend_ms = self._name, self._clock.last, self._resend_ms
         schedule, turn, record = [peer], self._turn, calls[0].record
         floor, session = _floor_of(calls[0], floor), _session_of(calls[0], held, schedule, floor)
         for call in calls:
-            turn += 1
+            assert call.held is not None
+            turn, plan = turn + 1, call.held.lease.plan.number
             call.turn = turn
-            call.held = held
             call.probe_after = resend_ms
             call.probe_at = probe_at
             call.header = Header(

@@ -64,27 +64,21 @@ class Gathered:
         calls.nodes.append(node)
         calls.args.append(args)
 
-    def add_all(self, peer: PeerName, calls: list[OwnedCall]) -> None:
-        """Calls whose headers differ in the number alone, for ``peer``; with nothing else added for it."""
-        numbers: list[int] = []
+    def add_all(self, peer: PeerName, calls: list[OwnedCall], are_mixed: bool) -> None:
+        """Calls whose headers differ in the number alone, and if they ``are_mixed`` in the plan, for
+        ``peer``; with nothing else added for it."""
         args: list[Args] = []
-        header, size = calls[0].header, 0
+        begin = size = 0
         for call in calls:
             given = call.args[None]
             more = _size(given)
             size += more
-            if size > TOGETHER_BYTES_MAX and numbers:
-                self._send_all(peer, header, numbers, args)
-                header, numbers, args, size = call.header, [], [], more
-            numbers.append(call.number)
+            if size > TOGETHER_BYTES_MAX and args:
+                self.sends.append(Send(peer, _in_one(calls[begin : begin + len(args)], args, are_mixed)))
+                begin, args, size = begin + len(args), [], more
             args.append(given)
-        self._send_all(peer, header, numbers, args)
-
-    def _send_all(self, peer: PeerName, header: Any, numbers: list[int], args: list[Args]) -> None:
-        self.count += len(numbers)
-        several = len(numbers) > 1
-        message = Calls(header, numbers, [0] * len(numbers), args) if several else Call(header, 0, args[0])
-        self.sends.append(Send(peer, message))
+        self.sends.append(Send(peer, _in_one(calls[begin:], args, are_mixed)))
+        self.count += len(calls)
 
     def take(self) -> list[Send]:
         """The messages, which leave now."""
@@ -107,12 +101,25 @@ class _Open:
         self.calls: Calls | None = None
 
 
+_number, _plan = attrgetter("number"), attrgetter("header.plan")
 _shape = attrgetter("plan", "clock", "floor", "record", "schedule", "session")
 """Headers that have these in common differ in the number at most."""
 
 
+def _in_one(calls: list[OwnedCall], args: list[Args], are_mixed: bool) -> Call | Calls:
+    header = calls[0].header
+    assert header is not None
+    if len(calls) == 1:
+        return Call(header, 0, args[0])
+    plans = list(map(_plan, calls)) if are_mixed else []
+    return Calls(header, list(map(_number, calls)), [0] * len(calls), args, plans)
+
+
 def _size(args: Args) -> int:
     value = args.value
-    if value.buffers or args.inline:
-        return value.nbytes + sum(inline.value.nbytes for inline in args.inline)
-    return len(value.data)
+    if not (value.buffers or args.inline):
+        return len(value.data)
+    size = value.nbytes
+    for inline in args.inline:  # they are few: a loop begins sooner than `sum`
+        size += inline.value.nbytes
+    return size

@@ -458,7 +458,7 @@ class ExecutorCore:
         if outcomes[0].load_ms:
             self.load.loaded(tasks[0], outcomes[0].load_ms)
             self.runner.since += outcomes[0].load_ms  # which the next run will not take
-        self.runner.ended(tasks, outcomes[0], now)
+        self.runner.ended(tasks, outcomes, now)
         effects: Effects = []
         if tasks[0].given is not None:
             effects = self.endings.after_giving(tasks[0], outcomes[0], now)

@@ -6,6 +6,7 @@ goes out with an outcome is what its step has seen of the store, so that whoever
 
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import TypeAlias
 
 from cloudburst_runtime.anna import sessions
@@ -39,6 +40,8 @@ from cloudburst_runtime.vectors import Vector, joined
 
 Outputs: TypeAlias = list[tuple[PeerName, Message]]
 """Messages, and whom each is for; that may be this very executor."""
+
+_version = attrgetter("function.version")
 
 
 # ---------------------------------------------------------------- outcomes
@@ -131,10 +134,8 @@ def returns(
 ) -> Returns | None:
     """What comes of a row of `Task.plain` tasks, if that is the same for all but for times, and for values
     of up to so many bytes. Of a session they tell nothing but the floor."""
-    first = tasks[0]
-    client, function, known = first.id.client, first.function, None
-    assert function is not None
-    row = Returns(executor, function.version, clock, floor, [], [], [], [], [], [])
+    client, known = tasks[0].id.client, None
+    row = Returns(executor, list(map(_version, tasks)), clock, floor, [], [], [], [], [], [])
     for task, outcome in zip(tasks, outcomes, strict=True):
         value = outcome.value
         if value is None or value.buffers or value.shared is not None or len(value.data) > bytes_max:

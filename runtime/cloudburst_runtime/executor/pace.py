@@ -1,4 +1,4 @@
-"""Which functions are over in a moment, time after time.
+"""Which functions are over in a moment, time after time, and which calls are short enough for rows.
 
 Law: a guess from the latest runs, on which only speed depends. While any other function runs, an executor
 sees to it that nothing is held up meanwhile, which would cost a quick one a good part of its time.
@@ -16,6 +16,10 @@ RUNS_AT_FIRST, RUNS_AFTER_SLOW = 3, 16
 """After so many quick runs in a row, so is their function."""
 
 FUNCTIONS_MAX = 20_000
+PLANS_MAX = 1_000
+
+RECENT_MAX = 128
+"""How many short runs of one plan count at most."""
 
 
 class Pace:
@@ -53,3 +57,49 @@ class Pace:
                 self._owed[function] = owed
             else:
                 self.quick[function] = None
+
+
+class ShortRuns:
+    """Of each plan of one node, the runs since the last one that took ``short_ms``.
+
+    Attributes
+    ----------
+    each_ms
+        By plan, how long a call takes; of those that have had ``runs_min`` such runs.
+
+    Examples
+    --------
+    >>> short = ShortRuns(short_ms=0.3, runs_min=8)
+    >>> short.note(plan=1, busy_ms=1.0, runs=8)
+    >>> short.note(plan=2, busy_ms=1.0, runs=7)
+    >>> short.each_ms
+    {1: 0.125}
+    >>> short.note(plan=1, busy_ms=1.0, runs=1)
+    >>> short.each_ms
+    {}
+    """
+
+    def __init__(self, short_ms: Millis, runs_min: int) -> None:
+        self.each_ms: dict[int, Millis] = {}
+        self._short_ms = short_ms
+        self._runs_min = runs_min
+        self._sums: dict[int, list[float]] = BoundedDict(PLANS_MAX, self._forget)
+        """By plan: how many runs, and how long they took together."""
+
+    def note(self, plan: int, busy_ms: Millis, runs: int) -> None:
+        """Calls of a plan have run, for so long together."""
+        if busy_ms >= self._short_ms * runs:
+            if self._sums.pop(plan, None):
+                self._forget([plan])
+            return
+        sums = self._sums.get(plan) or self._sums.setdefault(plan, [0, 0.0])
+        count, spent_ms = sums[0] + runs, sums[1] + busy_ms
+        if count >= self._runs_min:
+            self.each_ms[plan] = spent_ms / count
+        sums[:] = (
+            (count / 2, spent_ms / 2) if count > RECENT_MAX else (count, spent_ms)
+        )  # the last count most
+
+    def _forget(self, plans: list[int]) -> None:
+        for plan in plans:
+            self.each_ms.pop(plan, None)

@@ -106,18 +106,21 @@ class Reception:
         return self._begin(header, message.node, args, now)
 
     def on_calls(self, message: Calls, now: Millis) -> Effects:
-        """Calls whose headers differ in the number alone."""
-        first, begun = message.header, []
-        ready = self._catalog.ready(first.plan) if is_prompt(first) else None
+        """Calls whose headers differ in the number alone, and perhaps in the plan."""
+        first, numbers, begun = message.header, message.numbers, []
+        plans = message.plans or [first.plan] * len(numbers)
+        headers = {plan: replace(first, plan=plan) for plan in dict.fromkeys(plans)}
+        at_hand = {plan: self._catalog.ready(plan) if is_prompt(first) else None for plan in headers}
         effects: Effects = []
-        for number, node, args in zip(message.numbers, message.nodes, message.args, strict=True):
-            task = None if ready is None else self._begin_plain(first, number, args, ready, now)
+        for number, plan, node, args in zip(numbers, plans, message.nodes, message.args, strict=True):
+            header, ready = headers[plan], at_hand[plan]
+            task = None if ready is None else self._begin_plain(header, number, args, ready, now)
             if task is not None and not (args.inline and task.is_sequel):
                 begun.append(task)
                 continue
             effects += self._runner.add_all(begun, now)
             if task is None:
-                effects += self._begin(first.numbered(number), node, args, now)
+                effects += self._begin(header.numbered(number), node, args, now)
             else:
                 effects += self._runner.add(task, now)
             begun = []

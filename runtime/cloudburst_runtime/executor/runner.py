@@ -4,16 +4,18 @@ Law: one task, one batch or one row runs at a time; a task gets here with everyt
 becomes of it afterwards is not known here.
 
 To ask the core after each call what to run next costs more than a tiny call itself, and so does a message for
-each result. So when a function has run several times in a row, shortly each time, its next calls are run as a
-*row*: as many as should take no longer than results may wait. For one that turns out to take long there is
-a timer, which the shell fires even while user code runs: then the row ends with that one, and the others wait
-again. Clients are told beforehand what is in a row: once C code keeps the interpreter, it is too late.
+each result. So calls of functions whose last several runs were all short are run as a *row*, in their order:
+as many as should take no longer than results may wait. For one that turns out to take long there is a timer,
+which the shell fires even while user code runs: then the row ends with that one, and the others wait again.
+Clients are told beforehand what is in a row: once C code keeps the interpreter, it is too late.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from itertools import islice
+from itertools import islice, pairwise
+from math import inf
+from operator import attrgetter
 from typing import Any
 
 from cloudburst_runtime.config import Config
@@ -21,22 +23,21 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
-from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace
+from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import FunctionSpec, InRow
+from cloudburst_runtime.messages import InRow
 
 Effects = list[Any]
 
 TIMER = "row"
 
-RECENT_MAX = 128
-"""How many short runs are remembered at most."""
-
 REMINDER_MS = 3.0
 """When a row has taken longer than was to be expected."""
+
+_plan = attrgetter("header.plan")
 
 
 class Runner:
@@ -75,9 +76,8 @@ class Runner:
         self._batch_max = config.batch_max
         self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
-        self._row_after = config.together_after
         self._row_ms = config.row_ms
-        self._short_ms = config.short_run_ms
+        self._short = ShortRuns(config.short_run_ms, config.together_after)
         self._load = load
         self._stealing = stealing
         self.queue = Queue()
@@ -88,10 +88,7 @@ class Runner:
         self.ran_count = 0
         self.pace = Pace()
         self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
-        self._function: FunctionSpec | None = None
-        self._short_runs = 0
         self._rows_told = 0
-        self._spent_ms: Millis = 0.0
         self._gathers = False
 
     def add(self, task: Task, now: Millis) -> Effects:
@@ -144,7 +141,7 @@ class Runner:
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.popleft()
         self.since = now
-        if self.queue.count and task.function is self._function and self._short_runs >= self._row_after:
+        if self.queue.count and task.header.plan in self._short.each_ms:
             row = self._row(task)
             if len(row) > 1:
                 self.running = row
@@ -167,11 +164,12 @@ class Runner:
         row = [first]
         if first.batching or not first.plain or first.is_sequel or self.queue.has_preferred:
             return row
-        function, queue = first.function, self.queue
-        most = min(self._row_max, int(self._row_ms * self._short_runs / max(self._spent_ms, 1e-6)))
-        while queue.count and len(row) < most:
+        queue, each_ms = self.queue, self._short.each_ms
+        left_ms = self._row_ms - each_ms[first.header.plan]
+        for _ in range(min(queue.count, self._row_max - 1)):
             task = queue.first
-            if task.function is not function or not task.plain or task.batching:
+            left_ms -= each_ms.get(task.header.plan, inf)
+            if left_ms < 0 or not task.plain or task.batching:
                 break
             row.append(queue.popleft())
         for task in row:
@@ -193,27 +191,31 @@ class Runner:
 
         return self.queue.take(self._batch_max - 1, fits) if first.is_batchable else []
 
-    def ended(self, tasks: list[Task], first: Outcome, now: Millis) -> None:
-        """What ran has ended, the first of it with this outcome; of a row, perhaps only some."""
-        count, took_ms, function = len(tasks), now - self.since, tasks[0].function
+    def ended(self, tasks: list[Task], outcomes: list[Outcome], now: Millis) -> None:
+        """What ran has ended; of a row, perhaps only some."""
+        count, took_ms, task, first = len(tasks), now - self.since, tasks[0], outcomes[0]
         self.running = self.running[count:]
         self.since = now
         self.ran_count += count
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
-        if function is not None and (took_ms >= QUICK_MS or function.name not in self.pace.quick):
-            self.pace.note(function.name, took_ms / count, count)
+        if count > 1 and not task.batching and len(set(map(_plan, tasks))) > 1:
+            for one, runs, busy_ms in _by_plan(tasks, outcomes):
+                self._note(one, runs, busy_ms, busy_ms)
+            return
         # Without the messages before and after it: whoever they wake may have this processor for a while.
-        busy_ms = (now if tasks[0].given is None else self.gave_at) - first.started + first.decode_ms
-        short = busy_ms < self._short_ms * count
-        if not short or function is not self._function:
-            self._function, self._short_runs, self._spent_ms = function, 0, 0.0
-            if function is not None and self.versions.get(function.name) != function.version:
-                self.versions[function.name] = function.version
-        if short:
-            self._short_runs += count
-            self._spent_ms += busy_ms
-        if self._short_runs > RECENT_MAX:  # what the last ones took counts most
-            self._short_runs, self._spent_ms = self._short_runs // 2, self._spent_ms / 2
+        busy_ms = (now if task.given is None else self.gave_at) - first.started + first.decode_ms
+        self._note(task, count, took_ms, busy_ms)
+
+    def _note(self, task: Task, runs: int, took_ms: Millis, busy_ms: Millis) -> None:
+        """So many tasks like this one have run; ``busy_ms``: the part of their time that a row would take."""
+        function = task.function
+        assert function is not None
+        if took_ms >= QUICK_MS or function.name not in self.pace.quick:
+            self.pace.note(function.name, took_ms / runs, runs)
+        if self.versions.get(function.name) != function.version:
+            self.versions[function.name] = function.version
+        if task.plain:
+            self._short.note(task.header.plan, busy_ms, runs)
 
     def on_timer(self, now: Millis) -> Effects:
         """A row takes longer than was to be expected; it may not even have begun, so look again."""
@@ -275,3 +277,13 @@ class Runner:
             assert task.state == "running", task
         if self.queue:
             assert self.running, "tasks wait, and nothing runs"
+
+
+def _by_plan(tasks: list[Task], outcomes: list[Outcome]) -> list[tuple[Task, int, Millis]]:
+    """Of each plan in a row: one of its tasks, how many there are, and how long they took together."""
+    plans = list(map(_plan, tasks))
+    times = [*(outcome.started - outcome.decode_ms for outcome in outcomes), outcomes[-1].ended]
+    spent_ms = dict.fromkeys(plans, 0.0)
+    for plan, (began, ended) in zip(plans, pairwise(times), strict=True):
+        spent_ms[plan] += ended - began
+    return [(tasks[plans.index(plan)], plans.count(plan), took_ms) for plan, took_ms in spent_ms.items()]

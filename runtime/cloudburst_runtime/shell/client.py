@@ -236,7 +236,7 @@ class ClientShell:
                 if company.is_due(now):
                     self._stream_on(now)
                 return
-            if company.calls:
+            if company.calls and not call.depends:
                 self._submit_company()  # they were first
             spin = self.hub.spin if len(self._sinks) == 1 else None
             # To send the common call takes about as long as to wake its executor; others take longer.
@@ -244,6 +244,8 @@ class ClientShell:
             self.loop.post(Submit(call), self.core.to_wake(call.kind, call.target) if rings else None)
             if call.header is None:  # it waits for its placement, or for another call
                 self.loop.hurry()
+                if call.depends and len(self._sinks) >= CROWD_MIN:
+                    self.loop.pass_by()
             elif spin is not None:
                 spin.sit_out(dispatch.expected_ms(call) * 1000)
         except BaseException:
@@ -263,7 +265,7 @@ class ClientShell:
         self.loop.settle()
 
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
-        """Start calls of one function or DAG that differ in their arguments alone (`SubmitAll`)."""
+        """Start calls that may go together (`SubmitAll`)."""
         self.check()
         if self._company.calls:
             self._submit_company()

@@ -2,7 +2,8 @@
 
 Law: a call waits here only if the core lets such calls wait for company (`client.gathering`), or if it goes
 on with a *stream* that began so. It waits until there are enough, somebody waits or looks for results, or an
-alarm goes off. Calls reach the core in the order in which each thread submits them.
+alarm goes off. Calls reach the core in the order in which each thread submits them, but for those that wait
+for others' results: these pass, and are sent later all the same.
 
 To tell the core of a call, and to carry out what it says, takes longer than the call's own share of both. And
 executors that keep up with a stream have nothing to do each time that the client looks: calls that went
@@ -64,16 +65,19 @@ class Company:
         self.calls: deque[OwnedCall] = deque()
         self.streams_until = self._due = 0.0
         self._growth = 1
+        self._passed = 0
+        """Calls that were made among those that wait here, and wait for results."""
 
     def takes(self, call: OwnedCall) -> bool:
         """Let a call wait here, while others do or in a stream; False: it is to be submitted."""
         if not call.common or call.record or (call.kind == "dag" and not self._is_one_task(call)):
+            self._passed += bool(call.depends)
             return False
         calls, now = self.calls, call.submitted
         if not calls:
             self._growth = min(self._growth + 1, GROWTH_MAX) if now < self.streams_until else 1
             self._due = now + self._growth * self._together_ms
-            self.streams_until = 0.0
+            self.streams_until, self._passed = 0.0, 0
         calls.append(call)
         try:  # only now: another thread may send the others at any moment, and then their alarm is over
             is_first = calls[0] is call
@@ -89,15 +93,15 @@ class Company:
 
     def note_left(self, count: int, now: Millis) -> None:
         """So many that were due have left, and whoever submits them goes on."""
-        if count >= STREAM_MIN:
+        if count + self._passed >= STREAM_MIN:
             self.streams_until = now + self._together_ms
 
     def leave(self, leaving: list[OwnedCall]) -> Iterator[SubmitAll]:
         """What the core is to hear, of all that wait; ``leaving`` gets them, and no signal comes between."""
         with suppress(IndexError):  # there are no more
             leaving.extend(iter(self.calls.popleft, None))
-        for _, alike in groupby(leaving, _target):
+        for _, alike in groupby(leaving, _session):
             yield SubmitAll(list(alike))
 
 
-_target = attrgetter("kind", "target", "session", "past")
+_session = attrgetter("session", "past")

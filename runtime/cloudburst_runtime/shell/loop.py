@@ -424,6 +424,12 @@ class Loop:
         else:
             self._refuse()
 
+    def pass_by(self) -> None:
+        """This thread is busy with what it will glance for in a moment: the background thread need not."""
+        self._background.visits += 1
+        if self._reads:
+            self._refuse()
+
     def look(self, eager: bool = False) -> bool:
         """Handle what is there, unless this thread is amid that; False if another one is about to."""
         thread = threading.get_ident()

@@ -42,6 +42,11 @@ def drive_many(world: World) -> list[str]:
     return _drive(world, sessions.fill_many, [partial(Session.define, name=WIDE, variant=0)])
 
 
+def drive_webs(world: World) -> list[str]:
+    """Run it with volleys of several functions, whose results go into other calls."""
+    return _drive(world, sessions.fill_webs)
+
+
 def drive_relief(world: World) -> list[str]:
     """Run it with volleys alone, of which no call is to begin twice."""
     return [*_drive(world, sessions.fill_volleys), *checkers.begun_once(world.begun)]

@@ -38,6 +38,7 @@ from cloudburst_runtime.messages import (
     InRow,
     Moved,
     Reclaim,
+    Result,
     Results,
     Returns,
     Shed,
@@ -517,6 +518,24 @@ class _Levelling(ExecutorCore):
         return super().handle(event, now)
 
 
+class _Equating(ExecutorCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is Calls:
+            event.message.plans = []
+        return super().handle(event, now)
+
+
+class _Misgiving(ClientCore):
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        take_all = self._dependencies.take_all
+
+        def misgive(ended: list[OwnedCall], results: list[Result]) -> list[OwnedCall]:
+            return take_all(ended, [replace(each, value=results[0].value) for each in results])
+
+        self._dependencies.take_all = misgive  # type: ignore[method-assign]
+
+
 class _Muddling(ExecutorCore):
     def _on_ran(self, event: Ran, now: Millis) -> Any:
         effects = super()._on_ran(event, now)
@@ -578,6 +597,12 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "executor-levels": Mutant(
         "calls that came together run without their session", executor=_Levelling, scenario="sk/volleys"
+    ),
+    "executor-equates": Mutant(
+        "calls that came together all run the first one's function", executor=_Equating, scenario="webs"
+    ),
+    "client-misgives": Mutant(
+        "all that wait for calls of a row get the first one's value", client=_Misgiving, scenario="webs"
     ),
     "executor-crosses": Mutant(
         "inputs that go together are taken for each other", executor=_Crossing, scenario="many"

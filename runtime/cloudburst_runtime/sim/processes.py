@@ -209,7 +209,7 @@ class ClientProcess(Process):
         self.take(Submit(call))
 
     def submit_all(self, calls: list[OwnedCall], thens: list[Callable[[Result], None]]) -> None:
-        """Start calls that differ in their arguments alone."""
+        """Start calls that may go together."""
         self._results.update(zip((call.number for call in calls), thens, strict=True))
         self.take(SubmitAll(calls))
 

@@ -76,6 +76,9 @@ VERSIONS = "versions"
 MANY = "many"
 """The scenario of many calls, which travel together."""
 
+WEBS = "webs"
+"""The same of several functions, whose results many other calls wait for."""
+
 BACKLOGS = "backlogs"
 """The scenario of many calls of one DAG, whose steps go along with their sources."""
 
@@ -96,6 +99,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + STORES: calls.drive_several,
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
+    WEBS: calls.drive_webs,
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
@@ -177,7 +181,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, SILENT, RELIEF) or scenario.endswith(VOLLEYS):
+    if scenario in (MANY, WEBS, SILENT, RELIEF) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)

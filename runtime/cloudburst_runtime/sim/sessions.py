@@ -22,6 +22,7 @@ from cloudburst_runtime.sim.workload import (
 
 LATE_TIMEOUT_S = 6.0
 VOLLEYS = 12
+WEBS = 6
 
 
 def fill(session: Session) -> None:
@@ -71,6 +72,28 @@ def fill_volleys(session: Session) -> None:
         session.call_all("plain", [[session.unique()] for _ in range(session.random.randint(4, 24))])
 
     session.to_do += [volley, session.wait] * (VOLLEYS // 2)
+
+
+def fill_webs(session: Session) -> None:
+    """Give a session volleys of several functions, and calls that wait for these and for each other."""
+    _fill_around(session, [_web] * WEBS)
+
+
+def _web(session: Session) -> None:
+    """Some are cancelled, some fail, and a function may be replaced between two of its calls that wait."""
+    random = session.random
+    names = random.choices(
+        ("plain", "left", "right", "raises", "slow"), (9, 9, 9, 1, 1), k=random.randint(2, 3)
+    )
+    ops = session.call_all(names, [[session.unique()] for _ in range(random.randint(4, 16))])
+    for _ in range(random.randint(4, 16)):
+        given = [Given("future", op) for op in random.sample(ops, random.randint(1, 2))]
+        timeout = LATE_TIMEOUT_S if random.random() < 0.05 else None
+        ops.append(session.call(random.choice(("left", "join")), {None: given}, timeout=timeout))
+        if random.random() < 0.02:
+            session.register("left")
+    if random.random() < 0.3:
+        session.cancel_after(random.uniform(0.0, 10.0), random.choice(ops))
 
 
 def fill_backlogs(session: Session) -> None:

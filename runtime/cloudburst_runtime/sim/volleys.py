@@ -22,7 +22,7 @@ def at(level: str) -> Callable[[World], list[str]]:
 
 
 def _round(visitor: Visitor) -> None:
-    """Now and then many calls of one function, in one piece or one after the other; perhaps all wait for a
+    """Now and then many calls, in one piece or one after the other; perhaps all wait for a
     key that is put next."""
     random = visitor.random
     if random.random() < 0.6:
@@ -36,7 +36,7 @@ def _round(visitor: Visitor) -> None:
     if late:
         rows = [[*row, Given("ref", late)] for row in rows]
     if random.random() < 0.5 and visitor.level != "atomic":
-        visitor.call_all(FUNCTIONS[0], rows)
+        visitor.call_all(FUNCTIONS[: random.randint(1, 2)], rows)
     else:
         for row in rows:
             visitor.call(FUNCTIONS[0], {None: row}, outside=not row[0] and random.random() < 0.5)

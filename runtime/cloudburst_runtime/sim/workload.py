@@ -8,8 +8,9 @@ Keys: ``own/c1`` is written by one session only and may be deleted; ``k0…`` ar
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import cycle
 from random import Random
 from typing import Any, NamedTuple
 
@@ -311,11 +312,12 @@ class Session:
             self.world.after(cancel_after, self._cancel, op, number)
         return op
 
-    def call_all(self, name: str, rows: list[list[Any]], dag: bool = False) -> list[int]:
-        """Call a function or DAG once per row of arguments, all at once; return the operations' numbers."""
+    def call_all(self, names: str | Sequence[str], rows: list[list[Any]], dag: bool = False) -> list[int]:
+        """Call a function or DAG, or these in turn, once per row of arguments, all at once; return the
+        operations' numbers."""
         calls: list[OwnedCall] = []
         ops: list[int] = []
-        for row in rows:
+        for row, name in zip(rows, cycle([names] if isinstance(names, str) else names), strict=False):
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
             op = self._invoke(Act("call", name, {None: row}, dag, call=known_as, level=self.level), number)
