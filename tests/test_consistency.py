@@ -385,6 +385,14 @@ def test_an_executions_writes_are_read_in_part(tale):
     only(tale.found(atomic.fractured), "read x → x0 and misses x1", "of whose execution")
 
 
+@pytest.mark.parametrize("key", ["x", "z"])
+def test_an_outrun_step_that_reads_a_later_call_fractures_all_but_what_its_own_has_written(tale, key):
+    race = tale.call("c1").put(0, "x", "x1").get(2, key, "x1" if key == "x" else None, after=(0,))
+    tale.call("c2").get(0, "x", "x1").put(0, key, "later").put(0, "y", "y2").done()
+    race.get(1, "y", "y2").done()
+    assert len(tale.found(atomic.fractured)) == (key == "z")
+
+
 def test_the_reads_of_a_block_go_together(tale):
     tale.get("c2", "x", None)
     tale.get("c2", "x", None, block="c2#1")
