@@ -112,6 +112,10 @@ class Contender:
         """So many no-op calls at once, until all results are there; the time of one."""
         return None
 
+    def web(self, count: int) -> Probe | None:
+        """So many times ``add(increment(x), square(x))`` at once, by futures; the time of one call."""
+        return None
+
     def uneven(self, *seconds: float) -> Probe | None:
         """Calls at once that compute for so long each, by what the system has to balance its load."""
         return None

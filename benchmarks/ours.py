@@ -299,6 +299,16 @@ cb.down()
 
         return timed(once, expect=count, each=count)
 
+    def web(self, count: int) -> Probe:
+        add, increment, square = (
+            self._function(raw.__name__, raw) for raw in (work.add, work.increment, work.square)
+        )
+        return timed(
+            lambda: self.cb.gather([add(increment(x), square(x)) for x in range(count)]),
+            expect=work.web_of(count),
+            each=3 * count,
+        )
+
     def uneven(self, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)
         return timed(lambda: self.cb.gather(compute.map(seconds)), expect=list(seconds))

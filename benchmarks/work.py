@@ -40,6 +40,11 @@ def add(*numbers: int) -> int:
     return sum(numbers)
 
 
+def web_of(count: int) -> list[int]:
+    """What a contender's ``web`` gives."""
+    return [add(increment(x), square(x)) for x in range(count)]
+
+
 def compute(seconds: float) -> float:
     """Keep a processor busy in Python for so long."""
     end = time.thread_time() + seconds

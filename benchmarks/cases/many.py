@@ -7,6 +7,7 @@ from benchmarks.case import Case, Effort, cases_of, messages_limit
 GROUP = "Throughput"
 COUNT, COUNT_QUICK = 2_000, 500
 CLIENTS = 4
+WEB = 500
 OURS_ALONE = (
     ("map over {:,} references", "mapped_keys", "element"),
     ("{:,} calls of a chain of two", "chains", "call"),
@@ -43,6 +44,14 @@ def many(effort: Effort) -> list[Case]:
             for name, probe, each in OURS_ALONE[: 1 if effort.quick else None]
         ),
     ]
+
+
+@cases_of
+def web(effort: Effort) -> list[Case]:
+    """Calls of several functions, of which some wait for the futures of others."""
+    name = f"{WEB} times add(increment(x), square(x)) by futures"
+    limit = messages_limit("flood", 3 * WEB)
+    return [] if effort.quick else [Case(GROUP, name, "web", (WEB,), each="call", **limit)]
 
 
 @cases_of

@@ -117,6 +117,13 @@ cluster.close()
 
         return timed(once, expect=list(range(count)), each=count)
 
+    def web(self, count: int) -> Probe:
+        def once() -> Any:
+            parts = [self.client.map(raw, range(count), pure=False) for raw in (work.increment, work.square)]
+            return self.client.gather(self.client.map(work.add, *parts, pure=False))
+
+        return timed(once, expect=work.web_of(count), each=3 * count)
+
     def uneven(self, *seconds: float) -> Probe:
         client = self.client
         return timed(

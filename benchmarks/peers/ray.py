@@ -210,6 +210,16 @@ ray.shutdown()
 
         return timed(once, expect=list(range(count)), each=count)
 
+    def web(self, count: int) -> Probe:
+        def one(actor: Any, x: int) -> Any:
+            return actor.add.remote(actor.increment.remote(x), actor.square.remote(x))
+
+        return timed(
+            lambda: self.ray.get([one(self.actors[x % 2], x) for x in range(count)]),
+            expect=work.web_of(count),
+            each=3 * count,
+        )
+
     def from_clients(self, clients: int, count: int) -> Probe | None:
         """Calls from several client processes."""
         return shared(self, "ray", self._stations, clients, count)
