@@ -63,6 +63,13 @@ class Queues(RuleBasedStateMachine):
         assert task is self.expected[0]
         self.remove(task)
 
+    @rule(most=st.integers(0, 4))
+    def drop(self, most: int) -> None:
+        tasks = self.expected[:most]
+        self.queue.drop(len(tasks))
+        for task in tasks:
+            self.remove(task)
+
     @precondition(lambda self: self.expected)
     @rule(data=st.data())
     def leave(self, data: st.DataObject) -> None:
@@ -88,8 +95,6 @@ class Queues(RuleBasedStateMachine):
         assert list(self.queue) == self.expected
         assert len(self.queue) == len(self.expected)
         assert bool(self.queue) == bool(self.expected)
-        if self.expected:
-            assert self.queue.first is self.expected[0]
 
 
 TestQueues: Any = Queues.TestCase

@@ -137,7 +137,7 @@ def test_a_sequel_is_known_among_calls_that_come_together_unless_it_batches(plan
     bench.call(1)
     args = [Args(value), Args(value, [], [Inline(0, value, sequel=True)])]
     bench.tell("c1", Calls(Header("c1", 2, 0, plan, ["e1"]), [2, 3], [0, 0], args))
-    assert bench.core.runner.queue.first.id.number == first
+    assert next(iter(bench.core.runner.queue)).id.number == first
 
 
 def test_sequels_do_not_hide_for_how_long_others_wait(pair):

@@ -126,10 +126,10 @@ class Client:
 
 
 class Executor:
-    """An executor ``e1`` that knows all plans."""
+    """An executor ``e1`` that knows all plans, and makes a row of as few as two calls."""
 
-    def __init__(self, name="e1", **config):
-        self.core = ExecutorCore(Config(**config), name, HybridClock(0))
+    def __init__(self, name="e1", row_min=2, **config):
+        self.core = ExecutorCore(Config(row_min=row_min, **config), name, HybridClock(0))
         self.now = 0.0
         self.core.start(0.0)
         self.tell(Pin(FUNCTIONS, list(PLANS.values())), "node")
@@ -304,6 +304,11 @@ def test_calls_run_in_rows_once_several_short_runs_make_it_likely_that_the_next_
     assert at_once == [[("c1", "Result", [number])] for number in range(1, 9)]
     assert executor.row() == [9, 10, 11]
     assert shapes(executor.ran()) == [("c1", "Returns", [9, 10, 11])]
+
+
+@pytest.mark.parametrize(("count", "length"), [(3, 1), (4, 4)])
+def test_a_few_calls_are_no_row(count, length):
+    assert len(Executor(row_min=4).settled(count).row()) == length
 
 
 def test_a_row_is_as_long_as_its_results_may_wait():

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import CancelCall, Held, OwnedCall, SendNow, Submit, SubmitAll, plan_key
-from cloudburst_runtime.client.dispatch import BRIEF_MIN, TOGETHER_MAX
+from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.warmth import Warmth
 from cloudburst_runtime.columns import results_of
@@ -126,7 +126,7 @@ def test_the_end_of_a_row_tells_of_each_function_in_it():
 
 
 @pytest.mark.parametrize(
-    ("count", "brief", "messages"), [(8, True, 1), (8, False, 2), (TOGETHER_MAX + 1, True, 2)]
+    ("count", "brief", "messages"), [(8, True, 1), (8, False, 2), (BEHIND_MAX + 1, True, 2)]
 )
 def test_a_few_brief_calls_are_not_split_up(count, brief, messages):
     client = client_at("e1", "e2")

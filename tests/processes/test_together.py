@@ -417,6 +417,15 @@ def test_one_executor_runs_calls_of_several_functions_in_the_order_in_which_they
     assert started == sorted(started)
 
 
+def test_calls_of_a_short_dag_and_of_a_function_go_in_turn_and_into_each_other():
+    assert invert(increment(0)).get(LIMIT) == 1
+    twice = cb.dag("twice", increment >> invert)
+    for _ in range(2):
+        futures = [each for x in range(300) for each in (twice(x), increment(x), add(twice(x), 1))]
+        expected = [each for x in range(300) for each in (1 / (x + 1), x + 1, 1 / (x + 1) + 1)]
+        assert cb.gather(futures, timeout=LIMIT) == expected
+
+
 def test_a_web_of_calls_goes_on_while_nobody_waits():
     futures = [increment(increment(increment(x))) for x in range(300)]
     eventually(lambda: all(future._result is not None for future in futures))

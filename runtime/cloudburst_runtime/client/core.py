@@ -291,6 +291,8 @@ class ClientCore:
 
     def _place_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """Calls have their last argument."""
+        if len(calls) == 1:
+            return self._place(calls[0], now)
         effects: Effects = []
         for some, leases in volleys.of_unblocked(calls, self.leases, self.load):
             if leases:

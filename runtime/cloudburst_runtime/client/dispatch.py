@@ -249,7 +249,7 @@ class Dispatcher:
     ) -> Iterable[tuple[PeerName, list[OwnedCall]]]:
         """Who gets which. A few brief ones are not worth two messages, nor is what waits for them."""
         one = self._one_for(held, len(calls))
-        if one is None and held.brief >= BRIEF_MIN and len(calls) <= TOGETHER_MAX:
+        if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:
             one = least(near, self.load)
         if one is not None:
             return [(one, calls)]

@@ -6,7 +6,6 @@ goes out with an outcome is what its step has seen of the store, so that whoever
 
 from __future__ import annotations
 
-from operator import attrgetter
 from typing import TypeAlias
 
 from cloudburst_runtime.anna import sessions
@@ -40,8 +39,6 @@ from cloudburst_runtime.vectors import Vector, joined
 
 Outputs: TypeAlias = list[tuple[PeerName, Message]]
 """Messages, and whom each is for; that may be this very executor."""
-
-_version = attrgetter("function.version")
 
 
 # ---------------------------------------------------------------- outcomes
@@ -135,7 +132,7 @@ def returns(
     """What comes of a row of `Task.plain` tasks, if that is the same for all but for times, and for values
     of up to so many bytes. Of a session they tell nothing but the floor."""
     client, known = tasks[0].id.client, None
-    row = Returns(executor, list(map(_version, tasks)), clock, floor, [], [], [], [], [], [])
+    row = Returns(executor, [], clock, floor, [], [], [], [], [], [])
     for task, outcome in zip(tasks, outcomes, strict=True):
         value = outcome.value
         if value is None or value.buffers or value.shared is not None or len(value.data) > bytes_max:
@@ -149,6 +146,8 @@ def returns(
         if task.floor is not known:
             known = task.floor
             row.floor = joined(known, row.floor)
+        assert task.function is not None
+        row.versions.append(task.function.version)
         row.numbers.append(task.id.number)
         row.pickles.append(value.data)
         row.ready.append(task.ready_at)

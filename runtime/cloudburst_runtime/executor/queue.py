@@ -44,11 +44,6 @@ class Queue:
         return filterfalse(_is_cancelled, chain(self._begun, self._preferred, self._fresh))
 
     @property
-    def first(self) -> Task:
-        """The one that is next."""
-        return (self._begun or self._preferred or self._fresh)[0]
-
-    @property
     def has_preferred(self) -> bool:
         return bool(self._preferred)
 
@@ -85,6 +80,16 @@ class Queue:
         if self._cancelled:
             self._pass_cancelled()
         return task
+
+    def drop(self, count: int) -> None:
+        """Take out so many that are next."""
+        if self._cancelled or self._begun or self._preferred:
+            for _ in range(count):
+                self.popleft()
+            return
+        for _ in range(count):
+            self._fresh.popleft()
+        self.count -= count
 
     def take(self, most: int, fits: Callable[[Task], bool], among: int | None = None) -> list[Task]:
         """Take the first of those that fit, up to so many; it looks at the first ``among`` alone."""

@@ -107,13 +107,13 @@ class Reception:
 
     def on_calls(self, message: Calls, now: Millis) -> Effects:
         """Calls whose headers differ in the number alone, and perhaps in the plan."""
-        first, numbers, begun = message.header, message.numbers, []
-        plans = message.plans or [first.plan] * len(numbers)
-        headers = {plan: replace(first, plan=plan) for plan in dict.fromkeys(plans)}
-        at_hand = {plan: self._catalog.ready(plan) if is_prompt(first) else None for plan in headers}
+        header, numbers, begun = message.header, message.numbers, []
+        plans, are_prompt = message.plans or [header.plan] * len(numbers), is_prompt(header)
+        ready = self._catalog.ready(header.plan) if are_prompt else None
         effects: Effects = []
         for number, plan, node, args in zip(numbers, plans, message.nodes, message.args, strict=True):
-            header, ready = headers[plan], at_hand[plan]
+            if plan != header.plan:
+                header, ready = replace(header, plan=plan), self._catalog.ready(plan) if are_prompt else None
             task = None if ready is None else self._begin_plain(header, number, args, ready, now)
             if task is not None and not (args.inline and task.is_sequel):
                 begun.append(task)

@@ -48,8 +48,8 @@ class Runner:
     name
         The executor's name.
     config
-        For ``batch_max``, the number of executors, ``row_max``, ``short_run_ms``, ``row_ms`` and
-        ``together_after``.
+        For ``batch_max``, the number of executors, ``row_min``, ``row_max``, ``short_run_ms``, ``row_ms``
+        and ``together_after``.
     load, stealing
         Are told when a task has to wait, and when there is nothing to do.
 
@@ -76,6 +76,7 @@ class Runner:
         self._batch_max = config.batch_max
         self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
+        self._row_min = config.row_min
         self._row_ms = config.row_ms
         self._short = ShortRuns(config.short_run_ms, config.together_after)
         self._load = load
@@ -90,6 +91,8 @@ class Runner:
         self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
         self._rows_told = 0
         self._gathers = False
+        self._is_mixed = False
+        """Whether the latest row may have calls of several plans."""
 
     def add(self, task: Task, now: Millis) -> Effects:
         """A task is ready: run it, or let it wait for its turn."""
@@ -141,7 +144,7 @@ class Runner:
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.popleft()
         self.since = now
-        if self.queue.count and task.header.plan in self._short.each_ms:
+        if self.queue.count + 1 >= self._row_min and task.header.plan in self._short.each_ms:
             row = self._row(task)
             if len(row) > 1:
                 self.running = row
@@ -164,14 +167,18 @@ class Runner:
         row = [first]
         if first.batching or not first.plain or first.is_sequel or self.queue.has_preferred:
             return row
-        queue, each_ms = self.queue, self._short.each_ms
-        left_ms = self._row_ms - each_ms[first.header.plan]
-        for _ in range(min(queue.count, self._row_max - 1)):
-            task = queue.first
-            left_ms -= each_ms.get(task.header.plan, inf)
+        plan, self._is_mixed = first.header.plan, False
+        each_ms = self._short.each_ms[plan]
+        left_ms = self._row_ms - each_ms
+        for task in islice(self.queue, self._row_max - 1):
+            if task.header.plan != plan:
+                plan, self._is_mixed = task.header.plan, True
+                each_ms = self._short.each_ms.get(plan, inf)
+            left_ms -= each_ms
             if left_ms < 0 or not task.plain or task.batching:
                 break
-            row.append(queue.popleft())
+            row.append(task)
+        self.queue.drop(len(row) - 1)
         for task in row:
             task.state = "running"
         return row
@@ -198,7 +205,7 @@ class Runner:
         self.since = now
         self.ran_count += count
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
-        if count > 1 and not task.batching and len(set(map(_plan, tasks))) > 1:
+        if count > 1 and not task.batching and self._is_mixed:
             for one, runs, busy_ms in _by_plan(tasks, outcomes):
                 self._note(one, runs, busy_ms, busy_ms)
             return
