@@ -110,11 +110,11 @@ class Caller(Connection):
         check_name(name, "DAG" if kind == "dag" else kind)
         check_arguments(args, kwargs, node_args)
         runtimes.settle(self)
-        plain = consistency is None and output_key is None and timeout is None and continuation is None
-        if plain and retries is None and not node_args:
+        options = (consistency, output_key, timeout, continuation, retries)
+        if not node_args and all(option is None for option in options):
             return self._call_plain(kind, name, tuple(args), kwargs or {}, self._nodes.get(name, _NO_NODES))
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
-        return self._submit(kind, name, by_node, consistency, output_key, timeout, continuation, retries)
+        return self._submit(kind, name, by_node, *options)
 
     def _call_plain(
         self, kind: str, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], nodes: list[str]
@@ -187,12 +187,12 @@ class Caller(Connection):
                 self._make_in(session, call)
             if packed.refs:
                 call.refs = future._refs = keys_of(packed.refs)
+            if calls and not (call.common and session is calls[0].session and call.past is calls[0].past):
+                self._shell.submit_all(calls, plain)
+                calls, plain = [], []
             if not call.common:
                 self._shell.submit(call, future)
                 continue
-            if calls and (session is not calls[0].session or call.past is not calls[0].past):
-                self._shell.submit_all(calls, plain)
-                calls, plain = [], []
             calls.append(call)
             plain.append(future)
             if packed.value.shared is not None:

@@ -128,8 +128,8 @@ class Client:
 class Executor:
     """An executor ``e1`` that knows all plans, and makes a row of as few as two calls."""
 
-    def __init__(self, name="e1", row_min=2, **config):
-        self.core = ExecutorCore(Config(row_min=row_min, **config), name, HybridClock(0))
+    def __init__(self, name="e1", row_queued_min=2, **config):
+        self.core = ExecutorCore(Config(row_queued_min=row_queued_min, **config), name, HybridClock(0))
         self.now = 0.0
         self.core.start(0.0)
         self.tell(Pin(FUNCTIONS, list(PLANS.values())), "node")
@@ -308,7 +308,7 @@ def test_calls_run_in_rows_once_several_short_runs_make_it_likely_that_the_next_
 
 @pytest.mark.parametrize(("count", "length"), [(3, 1), (4, 4)])
 def test_a_few_calls_are_no_row(count, length):
-    assert len(Executor(row_min=4).settled(count).row()) == length
+    assert len(Executor(row_queued_min=4).settled(count).row()) == length
 
 
 def test_a_row_is_as_long_as_its_results_may_wait():

@@ -241,10 +241,10 @@ def bring(executor, first, plans):
     return executor.tell(Calls(header, numbers, [0] * len(plans), args, plans))
 
 
-def settled(took_ms):
+def settled(took_ms, new_g=NEW_G):
     """An executor with nothing to do, that has run each of these plans often enough, for so long."""
     executor = Executor()
-    executor.tell(Pin([FunctionSpec("g", 2, b"")], [NEW_G]), "node")
+    executor.tell(Pin([FunctionSpec("g", 2, b"")], [new_g]), "node")
     for number, plan in enumerate([*took_ms] * executor.core.config.together_after, 1_000):
         executor.calls(number, plan=plan)
         executor.ran(took_ms[plan])
@@ -276,6 +276,13 @@ def test_a_row_ends_before_a_function_that_is_not_known_to_be_short():
         rows.append(executor.row())
         executor.ran()
     assert rows == [[1, 2], [3], [4, 5]]
+
+
+@pytest.mark.parametrize("option", [{"retries": 0}, {"timeout": 1.0}])
+def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance(option):
+    executor = settled({F: 0.01, NEW_G.number: 0.01}, replace(NEW_G, **option))
+    bring(executor, 1, [F, NEW_G.number, NEW_G.number, F])
+    assert executor.row() == [1, 2, 3]
 
 
 def test_each_call_counts_in_a_row_for_as_long_as_its_function_takes():

@@ -126,7 +126,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """More may as long as their steps hand each other no more than this together."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
-    row_min: int = 4
+    row_queued_min: int = 4
     """With fewer calls at hand, to tell of a row and to watch it takes longer than it saves."""
     row_max: int = 64
     """The most calls in a row; 1: none are run so."""

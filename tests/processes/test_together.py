@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import ctypes
 import itertools
 import math
@@ -371,62 +370,3 @@ def test_and_in_the_session_that_is_in_force_then():
 
     level(0).get(timeout=LIMIT)
     assert cb.gather(level.map(rows()), timeout=LIMIT) == ["lww", "sk", "lww"]
-
-
-# ---------------------------------------------------------------- several functions, and futures as arguments
-
-
-@cb.function
-def increment(x):
-    return x + 1
-
-
-@cb.function
-def invert(x):
-    return 1 / x
-
-
-@cb.function
-def add(a, b):
-    return a + b
-
-
-@pytest.mark.parametrize("level", [None, "dsc"])
-def test_a_web_of_calls_gives_what_it_gives_here_and_a_failure_only_to_what_follows_it(level):
-    numbers = range(-300, 300)
-    with cb.session(level) if level else contextlib.nullcontext():
-        futures = [add(increment(x), b=invert(increment(x))) for x in numbers]
-        again = add.map(futures, futures)
-    cb.wait(again, timeout=LIMIT)
-    for x, future, twice in zip(numbers, futures, again, strict=True):
-        if x == -1:
-            assert type(future.exception()) is type(twice.exception()) is ZeroDivisionError
-        else:
-            assert 2 * future.get() == twice.get() == 2 * (x + 1 + 1 / (x + 1))
-
-
-def test_one_executor_runs_calls_of_several_functions_in_the_order_in_which_they_were_made():
-    client = runtimes.ensure()
-    assert invert(1).get(LIMIT) == 1
-    for _ in range(2):
-        futures = [
-            each for x in range(1, 300) for each in (increment(x), client.call("invert", (x,)), add(x, x))
-        ]
-        cb.gather(futures, timeout=LIMIT)
-        started = [future._result.steps[0].started for future in futures]
-    assert started == sorted(started)
-
-
-def test_calls_of_a_short_dag_and_of_a_function_go_in_turn_and_into_each_other():
-    assert invert(increment(0)).get(LIMIT) == 1
-    twice = cb.dag("twice", increment >> invert)
-    for _ in range(2):
-        futures = [each for x in range(300) for each in (twice(x), increment(x), add(twice(x), 1))]
-        expected = [each for x in range(300) for each in (1 / (x + 1), x + 1, 1 / (x + 1) + 1)]
-        assert cb.gather(futures, timeout=LIMIT) == expected
-
-
-def test_a_web_of_calls_goes_on_while_nobody_waits():
-    futures = [increment(increment(increment(x))) for x in range(300)]
-    eventually(lambda: all(future._result is not None for future in futures))
-    assert cb.gather(futures) == list(range(3, 303))

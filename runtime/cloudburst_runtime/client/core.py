@@ -274,7 +274,7 @@ class ClientCore:
         return effects + self._dependencies.add(call, now) if call.depends else effects
 
     def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
-        """Calls that have so much in common are sent together, once there are leases."""
+        """Common calls are sent together, as far as there are leases that let them."""
         if self.unavailable is not None:
             return [effect for call in calls for effect in self._on_submit(call, now)]
         effects: Effects = []
@@ -457,13 +457,13 @@ class ClientCore:
         return [effect for result in results for effect in self._on_result(result, now)]
 
     def _on_returns(self, message: Returns, now: Millis) -> Effects:
-        """What there is to learn from calls that are all alike, the last one on each lease tells."""
+        """What there is to learn from plain calls of a row, the last one on each lease tells."""
         results = results_of(message)
         calls: list[Any] = list(map(self.calls.get, message.numbers))
         lasts = volleys.lasts_of(calls, message.executor)
         if not lasts:
             return self._on_results(results, now)
-        unblocked = self._dependencies.take_all(calls, results) if self.blocked else []
+        unblocked = self._dependencies.give_all(calls, results) if self.blocked else []
         effects: Effects = []
         begin = 0
         for last in lasts:

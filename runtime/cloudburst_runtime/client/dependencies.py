@@ -57,11 +57,10 @@ class Dependencies:
         """A call was placed that waits for others, of which some may have ended while it was made."""
         for number in call.depends:
             self.blocked.setdefault(number, []).append(call)
-        return (
-            [effect for result in call.arrived for effect in self.unblock(result, now)]
-            if call.arrived
-            else []
-        )
+        effects: Effects = []
+        for result in call.arrived:
+            effects += self.unblock(result, now)
+        return effects
 
     def note(self, ended: OwnedCall, result: Result) -> None:
         """A call has come back: what follows from that for those that wait for it, besides its value."""
@@ -76,7 +75,7 @@ class Dependencies:
         unblocked = self._give(result)
         return self._place_all(unblocked, now) if unblocked else []
 
-    def take_all(self, ended: list[OwnedCall], results: list[Result]) -> list[OwnedCall]:
+    def give_all(self, ended: list[OwnedCall], results: list[Result]) -> list[OwnedCall]:
         """Note and give the values of several calls; returns those that are to be placed now."""
         unblocked: list[OwnedCall] = []
         for call, result in zip(ended, results, strict=True):

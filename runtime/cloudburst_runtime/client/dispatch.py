@@ -231,7 +231,7 @@ class Dispatcher:
         if self.silence.doubted:
             self.silence.look()
         gathered, probe_at = Gathered(), now + self._resend_ms
-        held = min(leases, key=_brief)  # it stands for all: they are as brief, and on the same executors
+        held = min(leases, key=_brief)  # it stands for all: several are loaded on the same executors
         near, warmth = held.nearest, held.warmth
         if near is None or (warmth is not None and not warmth.is_everywhere(near)):
             for call in calls:  # one of them may be to have another executor load the function
@@ -247,7 +247,8 @@ class Dispatcher:
     def _dealt(
         self, calls: list[OwnedCall], held: Held, near: list[PeerName]
     ) -> Iterable[tuple[PeerName, list[OwnedCall]]]:
-        """Who gets which. A few brief ones are not worth two messages, nor is what waits for them."""
+        """Who gets which. A few brief ones go to one: split up, the calls that wait for them would be split
+        again, and so on."""
         one = self._one_for(held, len(calls))
         if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:
             one = least(near, self.load)

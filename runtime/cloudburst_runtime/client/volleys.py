@@ -1,7 +1,7 @@
 """Calls that begin together, as they are submitted or get their last argument at once; and that end so.
 
-Law: pure but for the leases that are looked up. The calls keep their order, and each goes by a lease that it
-could have gone by alone.
+Law: the calls keep their order, and each goes by a lease that it could have gone by alone. Nothing is sent
+here, but a volley has to be: its calls are given their leases and retries, and a DAG is made one task.
 
 To find a lease and an executor for each call, and to send it, takes longer than to run a short one.
 """
@@ -21,11 +21,12 @@ from cloudburst_runtime.ids import PeerName
 Volley: TypeAlias = tuple[list[OwnedCall], list[Held]]
 """Calls that are ready for `Dispatcher.send_all`, and their leases; without any, each goes by itself."""
 Load: TypeAlias = Mapping[PeerName, int]
-Called: TypeAlias = Callable[[OwnedCall], Hashable]
+LeasedAs: TypeAlias = Callable[[OwnedCall], Hashable]
 """What is the same for the calls that go by one lease."""
 
 _target, _plan = attrgetter("kind", "target"), attrgetter("plan.number")
 _shape = attrgetter("plain", "timeout", "retries", "refs", "level", "session", "past", "record")
+"""Calls that have these in common may share a header and a lease."""
 
 
 def of_submitted(calls: list[OwnedCall], leases: Leases, load: Load) -> list[Volley]:
@@ -43,9 +44,9 @@ def of_unblocked(calls: list[OwnedCall], leases: Leases, load: Load) -> Iterator
             yield alike, []
 
 
-def _volleys(calls: list[OwnedCall], called: Called, leases: Leases, load: Load) -> list[Volley]:
+def _volleys(calls: list[OwnedCall], leased_as: LeasedAs, leases: Leases, load: Load) -> list[Volley]:
     """One of all the calls if their functions mix, else one of each stretch that goes by one lease."""
-    keys = list(map(called, calls))
+    keys = list(map(leased_as, calls))
     if keys.count(keys[0]) == len(keys):
         held = _lease(calls, leases, load)
         return [(calls, [] if held is None else [_prepare(calls, held)])]
@@ -53,9 +54,13 @@ def _volleys(calls: list[OwnedCall], called: Called, leases: Leases, load: Load)
     for key, call in zip(keys, calls, strict=True):
         groups[key].append(call)
     found = [held for group in groups.values() if (held := _lease(group, leases, load)) is not None]
-    if len(found) == len(groups) and _mix(found):
+    if len(found) == len(groups) and _may_mix(found):
         return [(calls, list(map(_prepare, groups.values(), found)))]
-    return [each for _, some in groupby(calls, called) for each in _volleys(list(some), called, leases, load)]
+    return [
+        each
+        for _, some in groupby(calls, leased_as)
+        for each in _volleys(list(some), leased_as, leases, load)
+    ]
 
 
 def _lease(calls: list[OwnedCall], leases: Leases, load: Load) -> Held | None:
@@ -64,7 +69,7 @@ def _lease(calls: list[OwnedCall], leases: Leases, load: Load) -> Held | None:
     return held if held is not None and may_go_together(calls, held) else None
 
 
-def _mix(leases: list[Held]) -> bool:
+def _may_mix(leases: list[Held]) -> bool:
     """Whether calls on these may be dealt out like those of one function: short, on the same executors."""
     leases = [held if held.fusing is None else held.fusing.fused for held in leases]
     places = sorted(leases[0].nearest or ())

@@ -84,7 +84,7 @@ class ShortRuns:
         self._short_ms = short_ms
         self._runs_min = runs_min
         self._sums: dict[int, list[float]] = BoundedDict(PLANS_MAX, self._forget)
-        """By plan: how many runs, and how long they took together."""
+        """By plan: how many runs, and how long they took together. Changed in place: that takes no call."""
 
     def note(self, plan: int, busy_ms: Millis, runs: int) -> None:
         """Calls of a plan have run, for so long together."""

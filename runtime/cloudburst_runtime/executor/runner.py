@@ -48,8 +48,8 @@ class Runner:
     name
         The executor's name.
     config
-        For ``batch_max``, the number of executors, ``row_min``, ``row_max``, ``short_run_ms``, ``row_ms``
-        and ``together_after``.
+        For ``batch_max``, the number of executors, ``row_queued_min``, ``row_max``, ``short_run_ms``,
+        ``row_ms`` and ``together_after``.
     load, stealing
         Are told when a task has to wait, and when there is nothing to do.
 
@@ -76,7 +76,7 @@ class Runner:
         self._batch_max = config.batch_max
         self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
-        self._row_min = config.row_min
+        self._row_queued_min = config.row_queued_min
         self._row_ms = config.row_ms
         self._short = ShortRuns(config.short_run_ms, config.together_after)
         self._load = load
@@ -144,7 +144,7 @@ class Runner:
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.popleft()
         self.since = now
-        if self.queue.count + 1 >= self._row_min and task.header.plan in self._short.each_ms:
+        if self.queue.count + 1 >= self._row_queued_min and task.header.plan in self._short.each_ms:
             row = self._row(task)
             if len(row) > 1:
                 self.running = row
@@ -172,6 +172,8 @@ class Runner:
         left_ms = self._row_ms - each_ms
         for task in islice(self.queue, self._row_max - 1):
             if task.header.plan != plan:
+                if _has_one_chance(row[-1]):
+                    break
                 plan, self._is_mixed = task.header.plan, True
                 each_ms = self._short.each_ms.get(plan, inf)
             left_ms -= each_ms
@@ -284,6 +286,12 @@ class Runner:
             assert task.state == "running", task
         if self.queue:
             assert self.running, "tasks wait, and nothing runs"
+
+
+def _has_one_chance(task: Task) -> bool:
+    """Whether its call would fail, though it has run, should the next one in its row crash or stay in C."""
+    assert task.known is not None
+    return not task.known.plan.retries or task.known.plan.timeout is not None
 
 
 def _by_plan(tasks: list[Task], outcomes: list[Outcome]) -> list[tuple[Task, int, Millis]]:

@@ -3,7 +3,7 @@
 Law: a call waits here only if the core lets such calls wait for company (`client.gathering`), or if it goes
 on with a *stream* that began so. It waits until there are enough, somebody waits or looks for results, or an
 alarm goes off. Calls reach the core in the order in which each thread submits them, but for those that wait
-for others' results: these pass, and are sent later all the same.
+for others' results: the core hears of these at once, and sends them when those results are there.
 
 To tell the core of a call, and to carry out what it says, takes longer than the call's own share of both. And
 executors that keep up with a stream have nothing to do each time that the client looks: calls that went

@@ -425,7 +425,7 @@ class Loop:
             self._refuse()
 
     def pass_by(self) -> None:
-        """This thread is busy with what it will glance for in a moment: the background thread need not."""
+        """Count as a visit of one who will glance in a moment: the background thread is to stay away."""
         self._background.visits += 1
         if self._reads:
             self._refuse()

@@ -304,7 +304,7 @@ def with_company(seed: int, config: Config) -> Config:
         together_ms=random.choice((0.3, 5.0)),
         short_run_ms=random.choice((0.1, 1.0, 100.0)),
         row_ms=random.choice((1.0, 100.0)),  # of the longer rows some are slow, and taken back
-        row_min=2,
+        row_queued_min=2,
     )
 
 

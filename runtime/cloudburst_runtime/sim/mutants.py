@@ -528,12 +528,12 @@ class _Equating(ExecutorCore):
 class _Misgiving(ClientCore):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
-        take_all = self._dependencies.take_all
+        give_all = self._dependencies.give_all
 
         def misgive(ended: list[OwnedCall], results: list[Result]) -> list[OwnedCall]:
-            return take_all(ended, [replace(each, value=results[0].value) for each in results])
+            return give_all(ended, [replace(each, value=results[0].value) for each in results])
 
-        self._dependencies.take_all = misgive  # type: ignore[method-assign]
+        self._dependencies.give_all = misgive  # type: ignore[method-assign]
 
 
 class _Muddling(ExecutorCore):
