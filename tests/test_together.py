@@ -315,8 +315,8 @@ def test_a_row_is_as_long_as_its_results_may_wait():
     executor = Executor()
     executor.calls(*range(1, 60))
     for _ in range(8):
-        executor.ran(1 / 16)
-    assert len(executor.row()) == 16  # of the 1 ms that they may wait
+        executor.ran(0.05)
+    assert len(executor.row()) == 20  # of the 1 ms that they may wait
     executor = Executor(row_max=4).settled()
     assert len(executor.row()) == 4
     assert len(Executor(row_max=1).settled().row()) == 1

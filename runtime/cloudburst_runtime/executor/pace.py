@@ -96,9 +96,9 @@ class ShortRuns:
         count, spent_ms = sums[0] + runs, sums[1] + busy_ms
         if count >= self._runs_min:
             self.each_ms[plan] = spent_ms / count
-        sums[:] = (
-            (count / 2, spent_ms / 2) if count > RECENT_MAX else (count, spent_ms)
-        )  # the last count most
+        if count > RECENT_MAX:  # what the last ones took counts most
+            count, spent_ms = count / 2, spent_ms / 2
+        sums[:] = count, spent_ms
 
     def _forget(self, plans: list[int]) -> None:
         for plan in plans:

@@ -37,6 +37,9 @@ TIMER = "row"
 REMINDER_MS = 3.0
 """When a row has taken longer than was to be expected."""
 
+ROUNDING_MS = 1e-6
+"""Times that fill a row exactly may add up to a little more."""
+
 _plan = attrgetter("header.plan")
 
 
@@ -169,7 +172,7 @@ class Runner:
             return row
         plan, self._is_mixed = first.header.plan, False
         each_ms = self._short.each_ms[plan]
-        left_ms = self._row_ms - each_ms
+        left_ms = self._row_ms + ROUNDING_MS - each_ms
         for task in islice(self.queue, self._row_max - 1):
             if task.header.plan != plan:
                 if _has_one_chance(row[-1]):
