@@ -285,6 +285,27 @@ def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance(
     assert executor.row() == [1, 2, 3]
 
 
+@pytest.mark.parametrize(
+    ("option", "row"),
+    [({"retries": 0}, [1, 2, 3, 4]), ({"timeout": 1.0}, [1, 2, 3, 4]), ({"retries": 2}, None)],
+)
+@pytest.mark.parametrize("by_name", [False, True])
+@pytest.mark.parametrize("together_after", [0, 8])
+def test_nor_one_that_says_so_itself(option, row, by_name, together_after):
+    client, executor = Client(together_after=together_after), settled({F: 0.01, G: 0.01})
+    calls = [own(number, target=target) for number, target in enumerate("fgggff", 1)]
+    calls[2] = replace(calls[2], **option)
+    if by_name:
+        calls[2] = replace(calls[2], plain=False, args={"g": calls[2].args[None]})
+    executor.calls(999)
+    for _, message in sent(
+        [effect for event in (*map(Submit, calls), SendNow()) for effect in client.take(event)]
+    ):
+        executor.tell(unpack(pack(message)))
+    executor.ran(0.01)
+    assert executor.row() == (row or [1, 2, 3, 4, 5, 6])
+
+
 def test_each_call_counts_in_a_row_for_as_long_as_its_function_takes():
     executor = settled({F: 1 / 128, G: 1 / 4})
     bring(executor, 1, [F, G] * 10)

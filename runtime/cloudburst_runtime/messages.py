@@ -349,6 +349,9 @@ class Header(Wire):
     riding
         Fixed arguments of later nodes that are so few and small that they travel here: these nodes are not
         among the ``fixed`` ones.
+    one_chance
+        The call has a time-out or no retries, though its plan may not say so: no other function is to cost it
+        its result.
     """
 
     client: PeerName
@@ -366,6 +369,7 @@ class Header(Wire):
     places: bytes | None = None
     along: Along | None = None
     riding: dict[int, Args] | None = None
+    one_chance: bool = False
 
     @property
     def call(self) -> CallId:
@@ -416,6 +420,7 @@ class Header(Wire):
             self.places,
             self.along,
             self.riding,
+            self.one_chance,
         )
 
 

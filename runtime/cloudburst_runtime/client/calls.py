@@ -240,6 +240,11 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         return (self.kind, self.target, self.continuation, self.refs)
 
     @property
+    def has_one_chance(self) -> bool:
+        """Whether it fails if its result is lost or held up; of one that has its ``retries``."""
+        return not self.retries or self.timeout is not None
+
+    @property
     def awaits_legs(self) -> bool:
         """Whether its result has come, and waits for legs."""
         return self.legs is not None and self.legs.result is not None

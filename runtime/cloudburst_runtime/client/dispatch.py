@@ -123,6 +123,7 @@ class Dispatcher:
             call.record,
             call.watched,
             _session_of(call, held, schedule, floor),
+            one_chance=call.has_one_chance,
         )
         sends = starts(call, header, held, self._riding_bytes_max)
         call.held = held
@@ -182,6 +183,8 @@ class Dispatcher:
         if call.session is not None or call.level != "lww":
             header.floor = _floor_of(call, floor)
             header.session = _session_of(call, held, header.schedule, floor)
+        if not call.common:
+            header.one_chance = call.has_one_chance
         return header
 
     def _one_for(self, held: Held, count: int) -> PeerName | None:

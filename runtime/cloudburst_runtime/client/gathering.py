@@ -102,7 +102,7 @@ class _Open:
 
 
 _number, _plan = attrgetter("number"), attrgetter("header.plan")
-_shape = attrgetter("plan", "clock", "floor", "record", "schedule", "session")
+_shape = attrgetter("plan", "clock", "floor", "record", "schedule", "session", "one_chance")
 """Headers that have these in common differ in the number at most."""
 
 

@@ -227,6 +227,7 @@ def _onward(header: Header, clock: Micros, floor: Vector, session: Session | Non
         header.places,
         header.along,
         header.riding,
+        header.one_chance,
     )
 
 
