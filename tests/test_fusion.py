@@ -9,32 +9,45 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.client.calls import OwnedCall, SubmitAll
-from cloudburst_runtime.client.fusing import in_one, numbers_in_one
+from cloudburst_runtime.anna.sessions import packed_seen
+from cloudburst_runtime.client import volleys
+from cloudburst_runtime.client.calls import Held, OwnedCall, SubmitAll
+from cloudburst_runtime.client.fusing import Fusing, in_one, numbers_in_one
+from cloudburst_runtime.client.pasts import NO_PAST
+from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.tasks import Execute, Known, Outcome, Ran, Task
 from cloudburst_runtime.laps import times_of, unfolded
+from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.messages import (
     Args,
     Arrival,
     Call,
     Calls,
     DagNode,
+    Entry,
     Failure,
     Fetch,
     FunctionSpec,
+    Get,
+    GetReply,
     Handover,
     Header,
+    Inline,
     Intake,
+    Lease,
     Moved,
     Pin,
     Place,
     Plan,
     Probe,
+    Ref,
     Result,
     Revoke,
+    Session,
     Step,
     Trigger,
     Unknown,
@@ -262,11 +275,12 @@ def test_only_then_is_it_worth_waiting_for_company(client: clients.Bench) -> Non
     assert not client.core.is_one_task(call)
 
 
-def test_one_with_a_reference_among_them_is_not_one_task(client: clients.Bench) -> None:
+def test_one_that_was_about_to_leave_before_is_made_one_task_once(client: clients.Bench) -> None:
     settle(client)
-    effects = submit_all(client, 10, 11, refs=("k",))
-    assert plans_called(effects) == [-5]
-    assert clients.one(effects, Place)[1].refs == ["k"]
+    call = OwnedCall(10, "dag", "wide", {None: Args(encode(((10,), {})))}, True, True)
+    volleys.of_submitted([call], client.core.leases, {})  # then a signal's handler raises
+    _, sent = clients.one(client.take(SubmitAll([call])), Call)
+    assert [decode(each.value) for each in sent.args.inline] == [((10,), {})]
 
 
 def test_many_calls_of_a_dag_that_takes_long_are_sent_in_parts(client: clients.Bench) -> None:
@@ -425,6 +439,106 @@ def test_numbers_that_no_function_takes_are_refused(client: clients.Bench) -> No
     assert clients.outcomes(submit_numbers(client, a=(1,), nobody=(2,))) == [(10, "InvalidDag")]
 
 
+def holed(*refs: str) -> Args:
+    return Args(encode(((None,), {})), [Ref(0, key) for key in refs], [])
+
+
+def submit_referring(
+    client: clients.Bench, number: int, key: str, name: str | None = None, **options: Any
+) -> list[Any]:
+    """A call with a reference to a key that ``e2`` holds."""
+    effects = client.submit(number, "wide", {name: holed(key)}, refs=(key,), **options)
+    placed: list[Any] = client.place(effects, ("e2", "e1")) if clients.messages(effects, Place) else effects
+    return placed
+
+
+@pytest.mark.parametrize("name", [None, "a"])
+def test_references_of_the_only_source_go_with_the_whole_to_who_holds_them(
+    client: clients.Bench, name: str | None
+) -> None:
+    settle(client)
+    peer, call = clients.one(submit_referring(client, 10, "k", name), Call)
+    assert (peer, call.header.plan, call.args.refs) == ("e2", -5, [Ref(0, "k")])
+
+
+def test_so_they_do_if_that_is_not_the_first_node() -> None:
+    plan = plan_of(2, [(1, 0)])
+    fusing = Fusing.of(Held.of(Lease(plan, [["e1", "e2"], ["e2", "e1"]], "locality", 1)), Config())
+    assert fusing.fused.nearest == ["e2", "e1"]
+
+
+def test_no_function_waits_for_a_key_that_a_later_one_refers_to(client: clients.Bench) -> None:
+    settle(client)
+    assert plans_called(submit_referring(client, 10, "k", "e")) == [5]
+
+
+def test_nor_for_one_of_another_source(client: clients.Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    two = msgspec.structs.replace(clients.PLANS["two"], number=5, target="wide", fusible=True)
+    monkeypatch.setitem(clients.PLANS, "wide", two)
+    for number in range(1, 5):
+        effects = client.submit(number, "wide", {"a": holed()})
+        effects = client.place(effects) if number == 1 else effects
+        answer(client, number, QUICK[:3])
+    assert plans_called(effects) == [-5]
+    assert plans_called(submit_referring(client, 10, "k", "a")) == [5, 5]
+
+
+def test_calls_that_have_other_references_each_count_together(client: clients.Bench) -> None:
+    called = []
+    for number in range(1, Config().fuse_after + 2):
+        called += plans_called(submit_referring(client, number, f"key{number}"))
+        answer(client, number)
+    assert called == [*[5] * Config().fuse_after, -5]
+
+
+def test_so_do_their_mistakes(client: clients.Bench) -> None:
+    settle(client)
+    submit_referring(client, 10, "k")
+    answer(client, 10, SLOW[:1], given={0: encode("a's")})
+    for number in range(11, 11 + Config().fuse_after + 1):
+        assert plans_called(submit_referring(client, number, f"key{number}")) == [5]
+        answer(client, number)
+
+
+@pytest.mark.parametrize("is_within", [False, True])
+def test_the_rest_reads_nothing_again_and_goes_on_from_what_was_seen(
+    client: clients.Bench, is_within: bool
+) -> None:
+    session, seen = ClientSession("dsc"), {"k": packed_seen(0, Context({"e1": 1}))}
+    settle(client)
+    submit_referring(
+        client, 10, "k", level="dsc", session=session.within(ClientSession("sk")) if is_within else session
+    )
+    told = {"session": Session("dsc", seen=seen), "floor": {"node": 7}}
+    effects = answer(client, 10, SLOW[:1], given={0: encode("a's")}, **told)
+    assert plans_called(effects) == []
+    headers = [trigger.header for _, trigger in clients.messages(effects, Trigger)]
+    assert [(each.session.seen, each.floor) for each in headers] == [(seen, {"node": 7})] * 3
+    assert session.past().seen() == NO_PAST.seen() == {}, "as long as the call may still be cancelled"
+
+
+def test_calls_that_have_waited_for_a_future_are_one_task_each_and_go_together(client: clients.Bench) -> None:
+    settle(client)
+    client.running(9)
+    for number in (10, 11):
+        args = holed()
+        client.submit(number, "wide", {None: args}, plain=True, depends={9: [(args, 0)]})
+    client.core.leases.usual("dag", "wide").nearest[:] = ["e1"]
+    _, calls = clients.messages(effects := client.result(9), Call)[0]
+    assert [type(each.message) for each in effects if type(each) is Send] == [Calls]
+    assert (calls.header.plan, calls.args.inline[1:]) == (-5, [Inline(0, encode("v"), node=0)])
+
+
+def test_what_is_left_of_one_still_has_what_its_future_gave(client: clients.Bench) -> None:
+    settle(client)
+    client.running(9)
+    args = holed()
+    client.submit(10, "wide", {"e": args}, depends={9: [(args, 0)]})
+    assert plans_called(client.result(9)) == [-5]
+    _, call = clients.one(answer(client, 10, SLOW[:1], given={0: encode("a's")}), Call)
+    assert (call.node, call.args.inline) == (4, [Inline(0, encode("v"))])
+
+
 def test_another_attempt_is_sent_in_parts(client: clients.Bench) -> None:
     settle(client)
     client.submit(10, "wide")
@@ -472,6 +586,33 @@ def test_a_whole_dag_is_one_task_with_a_step_for_each_function(executor: executo
     ]
     assert [arrival.source for arrival in steps[2].intake.arrivals] == [0, 1]
     assert executors.one(call_whole(executor, 1), Result)[1] == result, "a repetition has it sent again"
+
+
+def test_a_whole_dag_waits_for_the_key_that_its_source_refers_to(executor: executors.Bench) -> None:
+    executor.tell("node", Pin([], [executors.plan(9, ["f", "g"], [(1, 0)])]))
+    effects = executor.tell("c1", Call(Header("c1", 1, 0, -9, ["e1"]), 0, in_one({1: holed("k")})))
+    assert executors.executed(effects) == []
+    get = executors.one(effects, Get)[1]
+    assert (get.keys, get.wait) == (["k"], True)
+    lattice = LWW(1, "c1", encode(7))
+    executor.tell("node", GetReply(get.req, [Entry(0, lattice)], 1))
+    walked = Walk(executor.core.running[0])
+    resolved = []
+    for _ in walked:
+        resolved.append(walked.member().resolved)
+        walked.take(Outcome(encode(1), None, 0.0, 0.1, decode_ms=0.5))
+    assert resolved == [{0: lattice}, None]
+    source, sink = unfolded(walked.outcome().steps)
+    assert (source.intake, sink.intake.misses) == (Intake(0.5, misses=1), 0)
+
+
+def test_it_runs_as_it_was_if_a_function_is_replaced_meanwhile(executor: executors.Bench) -> None:
+    executor.tell("node", Pin([], [executors.plan(9, ["f", "g"], [(0, 1)])]))
+    effects = executor.tell("c1", Call(Header("c1", 1, 0, -9, ["e1"]), 0, in_one({0: holed("k")})))
+    executor.tell("node", Unpin([("g", 1)]))
+    reply = GetReply(executors.one(effects, Get)[1].req, [Entry(0, LWW(1, "c1", encode(7)))], 1)
+    assert executors.executed(executor.tell("node", reply)) == [["c1.1.0.0"]]
+    assert [member.version for member in executor.core.running[0].function.members] == [1, 1]
 
 
 @pytest.mark.parametrize(("each_ms", "is_whole"), [(0.019, True), (0.021, False)])

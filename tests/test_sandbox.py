@@ -23,7 +23,8 @@ from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.sandbox import LONG_MS, Sandbox
 from cloudburst_runtime.executor.tasks import Known, Task
 from cloudburst_runtime.laps import unfolded
-from cloudburst_runtime.messages import Args, Context, DagNode, FunctionSpec, Header, Plan
+from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.messages import Args, Context, DagNode, FunctionSpec, Header, Inline, Plan, Ref
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.values import Value, decode, encode
 
@@ -201,6 +202,25 @@ def test_functions_do_in_one_task_what_they_do_one_by_one(begins, middle, monkey
     monkeypatch.chdir(tmp_path)
     together, apart = whole(middle, begins), whole(middle, begins)
     assert all_but_times(Sandbox.run_one, together) == all_but_times(one_by_one, apart)
+
+
+@pytest.mark.parametrize("copy", [True, False])
+@pytest.mark.parametrize("middle", [gives_a_tuple, changes_its_input, fails])
+def test_so_they_do_with_references_and_what_other_calls_gave(middle, copy):
+    def holed():
+        task, hole = whole(middle, gives_what_it_gets), encode(((None, 5), {"two": None}))
+        source = Args(hole, [Ref(0, "k", copy)], [Inline("two", encode("awaited"))])
+        task.args = in_one({2: Args(encode(((None,), {})), [], [Inline(0, encode((8, 9)))]), 0: source})
+        task.resolved = {0: LWW(1, "c1", encode("stored"))}
+        return task
+
+    value, failure, _ = told = all_but_times(Sandbox.run_one, holed())
+    assert told == all_but_times(one_by_one, holed())
+    assert failure is not None or all(part in repr(value) for part in ("stored", "awaited", "(8, 9)"))
+
+
+def gives_what_it_gets(*given, **named):
+    return [given, named]
 
 
 @pytest.mark.parametrize(

@@ -59,6 +59,8 @@ def _steps_of(whole: Step, laps: Laps) -> list[Step]:
         arrivals = [given[source] for source in sources]
         ready = max([whole.ready, *(arrival.at for arrival in arrivals)])
         intake = Intake(decode_ms, arrivals) if sources else None
+        if whole.intake is not None and not steps:  # it was given references
+            intake = msgspec.structs.replace(whole.intake, decode_ms=decode_ms)
         steps.append(Step(node, whole.executor, ready, started, ended, intake=intake, version=version))
         given[node] = Arrival(node, int(nbytes), ended)
     return steps

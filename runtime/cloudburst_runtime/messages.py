@@ -79,11 +79,13 @@ class Inline(Wire):
     """An argument that was encoded elsewhere, such as another call's result: a slot and its value.
 
     ``sequel``: the call has waited for this one last, and goes before others (`client.sequels`).
+    ``node``: in a DAG that is one task, whose argument it is (`client.fusing.in_one`).
     """
 
     slot: int | str
     value: Value
     sequel: bool = False
+    node: int | None = None
 
 
 class Args(Wire):

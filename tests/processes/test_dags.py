@@ -10,6 +10,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import (
+    CallTimeout,
     CloudburstError,
     ConsistencyError,
     DagExists,
@@ -609,14 +610,65 @@ def test_arguments_by_name_arrive_as_they_were_when_the_call_was_made(given):
     first, second, third = (cb.function(lambda *args: [*args], name=name) for name in names)
     dag, row = cb.dag("named", [[first, second] >> third]), given if isinstance(given, list) else [given]
 
-    def ran_as_one():
+    def call():
         changed = [7]
         future = dag(named1=given, named3=changed)
         changed.clear()
         assert repr(future.get(LIMIT)) == repr([7, row, []])
-        return future._result.steps[0].laps is not None
+        return future
 
-    eventually(ran_as_one)
+    as_one_task(call)
+
+
+def as_one_task(call):
+    """The future of a call that was, once calls like it are."""
+    futures = []
+
+    def was_one():
+        futures[:] = [call()]
+        futures[0].exception(LIMIT)
+        return futures[0]._result.steps[0].laps is not None
+
+    eventually(was_one)
+    return futures[0]
+
+
+@pytest.mark.parametrize("level", [None, "dsrr", "dsc"])
+def test_a_short_dag_is_one_task_with_references_and_futures_too(level):
+    first, second = (cb.function(lambda *args: [*args], name=name) for name in ("holed1", "holed2"))
+    dag = cb.dag("holed", first >> second)
+    cb.put("dags/held", "held")
+    future = as_one_task(lambda: dag(cb.ref("dags/held"), right(1), holed2=[right(2), 7], consistency=level))
+    assert future.get() == [6, 7, ["held", 3]]
+    late = dag(cb.ref(key := f"dags/late/{level}"), consistency=level)
+    with pytest.raises(CallTimeout, match=f"it begins once '{key}' is in the store"):
+        late.get(0.05)
+    cb.put(key, "late")
+    assert late.get(LIMIT) == [["late"]]
+    with pytest.raises(ArithmeticError, match="no good: 7"):
+        dag(fail(7)).get(LIMIT)
+
+
+def test_each_of_many_calls_of_a_short_dag_has_its_own_reference_and_future():
+    dag, numbers = cb.dag("short-fed", left >> doubled), range(300)
+    for number in numbers:
+        cb.put(f"dags/fed/{number}", number)
+    as_one_task(lambda: dag(1))
+    futures = [dag(cb.ref(f"dags/fed/{number}"), right(number)) for number in numbers]
+    assert cb.gather(futures, timeout=LIMIT) == [10 * number for number in numbers]
+
+
+def test_a_session_has_seen_what_a_short_dag_was_referred_to_that_turns_out_to_take_long():
+    rest = cb.function(lambda seconds, _: time.sleep(seconds), name="rest")
+    dag = cb.dag("resting", rest >> load)
+    for key in ("dags/other", "dags/seen"):
+        with cb.session("sk"):
+            cb.put(key, "old")
+    as_one_task(lambda: dag(0, cb.ref("dags/other"), consistency="sk"))
+    with cb.session("sk"):
+        dag(0.05, cb.ref("dags/seen")).get(LIMIT)
+        cb.put("dags/seen", "new")
+    assert cb.get("dags/seen", siblings=True) == ["new"]
 
 
 def test_an_error_in_a_short_dag_names_the_function():

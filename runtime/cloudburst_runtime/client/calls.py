@@ -148,8 +148,9 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         The number of the latest question after it (`Probe`); 1 if there was none.
     args_by_node
         Its arguments as they were, while it is sent as one task (`fusing`).
-    behind
-        The steps that led to the pinned results, if these are what an earlier attempt gave.
+    behind, seen
+        The steps that led to the pinned results, if these are what an earlier attempt gave; and what that has
+        seen of keys with siblings.
     legs
         What has come of the present attempt's trail ahead of the result, if anything.
     plan
@@ -221,6 +222,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     senders: Mapping[int, PeerName] = _NOTHING
     windowed: bool = False
     past: Past = NO_PAST
+    seen: SeenByKey = _NOTHING
 
     def take_past(self) -> None:
         """It is made now: note what a causal session has seen."""

@@ -43,6 +43,7 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
     failed,
+    plan_key,
 )
 from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
@@ -348,10 +349,11 @@ class ClientCore:
         key = self.leases.place_reqs.pop(message.req, None)
         if key is None:
             return []
+        other = self.leases.held.get(plan_key(message.lease.plan))
         held = self.leases.accept(key, message.lease)
         if held is None:
             return self._ask_placement(key, now)
-        held.fusing = Fusing.of(held, self.config)
+        held.fusing = Fusing.of(held, self.config, other)
         effects: Effects = []
         for call in self.leases.placing.pop(key, {}).values():
             if call.number in self.calls:
@@ -451,6 +453,8 @@ class ClientCore:
         call.plain = False
         call.pinned = {fusing.names[node]: value for node, value in message.given.items()}
         call.behind = trail_of(message.steps)
+        if message.session is not None:
+            call.seen = message.session.seen
         return self.recovery.begin_again(call, now)
 
     def _on_results(self, results: list[Result], now: Millis) -> Effects:

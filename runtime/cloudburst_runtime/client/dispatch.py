@@ -331,6 +331,8 @@ def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Ve
     begun = Session(call.level, home) if session is None else session.onward(call.level, home, call.past)
     if call.level == "dsrr" and floor and len(beside) > 1:
         begun.start, begun.beside = floor, beside
+    if call.seen:
+        begun.seen = sessions.seen_by_both(begun.seen, call.seen)
     if call.due:
         begun.due = sessions.latest(begun.due, call.due)
     return begun

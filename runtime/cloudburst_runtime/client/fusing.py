@@ -3,12 +3,14 @@
 Law: decided from what earlier calls took, and only where that changes nothing but the time: for calls
 without options, below ``atomic``, of functions that ask nobody for anything. An executor that finds one of
 them to take long gives back what there is, and the rest of that call runs apart (`executor.fusion`).
+
+A task waits until all keys exist that it refers to. So only the function that all others wait for anyway may
+be given references: then, too, nothing is read again once the rest runs apart.
 """
 
 from __future__ import annotations
 
 import pickle
-from operator import attrgetter
 
 from cloudburst_runtime.client.calls import Held, OwnedCall
 from cloudburst_runtime.config import Config
@@ -21,7 +23,14 @@ CALLS_MAX = 64
 """After how many short calls in a row a DAG is fused at the latest, however often that was a mistake."""
 NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
 
-_inline = attrgetter("inline")
+
+class _Streak:
+    """How many calls of a plan in a row were short, and after how many it is fused."""
+
+    __slots__ = ("needed", "short")
+
+    def __init__(self, needed: int) -> None:
+        self.short, self.needed = 0, needed
 
 
 class Fusing:
@@ -35,6 +44,9 @@ class Fusing:
         The executors that may run all of its functions.
     config
         For ``fuse_ms`` and ``fuse_after``.
+    other
+        That of another lease on the plan, with which it learns together: calls with other references each
+        may have a lease each.
 
     Attributes
     ----------
@@ -44,32 +56,36 @@ class Fusing:
         The functions of the plan that this stands for, by node.
     """
 
-    def __init__(self, whole: Held, places: list[str], config: Config) -> None:
+    def __init__(self, whole: Held, places: list[str], config: Config, other: Fusing | None) -> None:
         lease = whole.lease
         self.fused = Held.of(Lease(fused(lease.plan), [places], lease.policy, lease.serial))
         self.fused.fusing = self
         self.names = [node.function for node in lease.plan.nodes]
+        sources = whole.topology.sources
+        self._first = (None, self.names[sources[0]]) if len(sources) == 1 else ()
+        """What the arguments of the only source go by in a call."""
         self._short_ms = config.fuse_ms_of(len(self.names))
-        self._after = config.fuse_after
-        self._short = 0
+        self._streak: _Streak = _Streak(config.fuse_after) if other is None else other._streak
 
     @classmethod
-    def of(cls, held: Held, config: Config) -> Fusing | None:
-        """For a lease, if its plan and its placement allow it."""
+    def of(cls, held: Held, config: Config, other: Held | None = None) -> Fusing | None:
+        """For a lease, if its plan and its placement allow it. ``other``: one that was held on that plan."""
         lease = held.lease
         if not lease.plan.fusible or lease.policy != "locality" or not config.fuse_ms:
             return None
-        places = [name for name in held.executors if all(name in some for some in lease.placement)]
-        return cls(held, places, config) if places else None
+        ranked = lease.placement[held.topology.sources[0]]  # by the references that they hold
+        places = [name for name in ranked if all(name in some for some in lease.placement)]
+        return cls(held, places, config, None if other is None else other.fusing) if places else None
 
     def note(self, result: Result) -> None:
         """A call has ended. One that was a mistake to fuse makes that less likely from now on."""
+        streak = self._streak
         if result.given is not None:
-            self._short, self._after = 0, min(2 * max(1, self._after), CALLS_MAX)
+            streak.short, streak.needed = 0, min(2 * max(1, streak.needed), CALLS_MAX)
         elif result.failure is None and self._was_short_whole(result.steps):
-            self._short += 1
+            streak.short += 1
         elif result.failure is None and len(times := times_of(result.steps)) == len(self.names):
-            self._short = self._short + 1 if sum(times) <= self._short_ms else 0
+            streak.short = streak.short + 1 if sum(times) <= self._short_ms else 0
 
     def _was_short_whole(self, steps: list[Step]) -> bool:
         """Whether there is no need to add up its functions."""
@@ -80,7 +96,7 @@ class Fusing:
     @property
     def is_on(self) -> bool:
         """Whether calls without options are sent as one task now."""
-        return self._short >= self._after
+        return self._streak.short >= self._streak.needed
 
     def takes(self, call: OwnedCall) -> bool:
         """Whether to send this call as one task."""
@@ -91,19 +107,31 @@ class Fusing:
             and call.output_key is None
             and call.continuation is None
             and not (call.record or call.watched or call.pinned)
-            and not (call.refs or any(map(_inline, call.args.values())))
+            and not (call.refs and self._refers_later(call))
         )
+
+    def _refers_later(self, call: OwnedCall) -> bool:
+        """Whether a function is given a reference that is not the only source."""
+        return any(args.refs and name not in self._first for name, args in call.args.items())
 
 
 def in_one(by_node: dict[int, Args]) -> Args:
-    """The arguments of several nodes, as those of one task: each in the slot of its node.
+    """The arguments of several nodes, as those of one task: each in the slot of its node. What fills their
+    holes names its node, but for references, which are those of the first.
 
     Examples
     --------
-    >>> [inline.slot for inline in in_one({0: Args(NO_ARGS), 3: Args(NO_ARGS)}).inline]
-    [0, 3]
+    >>> whole = in_one({0: Args(NO_ARGS), 3: Args(encode(((), {"x": None})), [], [Inline("x", encode(1))])})
+    >>> [(inline.slot, inline.node) for inline in whole.inline]
+    [(0, None), (3, None), ('x', 3)]
     """
-    return Args(NO_NUMBERS, [], [Inline(node, args.value) for node, args in by_node.items()])
+    whole = Args(NO_NUMBERS, [], [])
+    for node, args in by_node.items():
+        whole.inline.append(Inline(node, args.value))
+        if args.refs or args.inline:
+            whole.refs += args.refs
+            whole.inline.extend(Inline(each.slot, each.value, False, node) for each in args.inline)
+    return whole
 
 
 def numbers_in_one(by_node: dict[int, Numbers]) -> Args:

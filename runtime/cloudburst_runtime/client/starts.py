@@ -130,6 +130,8 @@ def make_one_task(call: OwnedCall, held: Held) -> None:
     LookupError
         If the arguments do not fit the nodes of the plan.
     """
+    if call.args_by_node is not None:  # it was about to leave when a signal's handler raised
+        return
     numbers, names = call.numbers, held.names
     if numbers and numbers.keys() <= names.keys():
         args = numbers_in_one({names[name]: row for name, row in numbers.items()})

@@ -13,7 +13,7 @@ from typing import Any
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import FunctionSpec
+from cloudburst_runtime.messages import Args, FunctionSpec
 from cloudburst_runtime.values import Value, decode_own
 
 Derived = Callable[[str, AnyLattice, Callable[[AnyLattice], Any]], Any]
@@ -34,14 +34,25 @@ class Arguments:
         else:
             given, kwargs = decode_own(task.args.value)
             args = [*given]
-            if task.resolved:
-                for ref in task.args.refs:
-                    if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
-                        value = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
-                        _fill(args, kwargs, ref.slot, value)
-            for inline in task.args.inline:
-                _fill(args, kwargs, inline.slot, decode_own(inline.value))
+            if task.resolved or task.args.inline:
+                self._fill_in(args, kwargs, task.args, task)
         return followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
+
+    def of_member(self, holed: Args, whole: Task) -> tuple[list[Any], dict[str, Any]]:
+        """The fixed arguments of one function of a DAG that is one task, with their holes filled in."""
+        given, kwargs = decode_own(holed.value)
+        args = [*given]
+        self._fill_in(args, kwargs, holed, whole)
+        return args, kwargs
+
+    def _fill_in(self, args: list[Any], kwargs: dict[str, Any], holed: Args, task: Task) -> None:
+        if task.resolved:
+            for ref in holed.refs:
+                if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
+                    value = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
+                    _fill(args, kwargs, ref.slot, value)
+        for inline in holed.inline:
+            _fill(args, kwargs, inline.slot, decode_own(inline.value))
 
     def columns(self, tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
         """Those of a batch: a list for each argument."""

@@ -9,18 +9,16 @@ the client, which has the others run apart: side by side, and where there is roo
 from __future__ import annotations
 
 from collections.abc import Iterator
-from operator import attrgetter
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.laps import NUMBERS, course_of, times_of, unfolded
-from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Laps, Step, Trail, Trigger
+from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Intake, Laps, Step, Trail, Trigger
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.values import Numbers, Value, decode, encode, encode_numbers
 
 _NO_TRAIL: Trail = {}
 """Of the many that have none: one, which nobody changes."""
-_slot_and_value = attrgetter("slot", "value")
 
 Turn = tuple[int, tuple[str, int], tuple[int, ...]]
 """A node, the name and version of its function, and the nodes that feed it."""
@@ -92,6 +90,8 @@ class Walk:
         That task.
     fixed, numbers
         By node, the arguments that it is given: encoded, or as they are.
+    holed
+        Those of the former in which something is to be filled in.
     values, bare
         What each has given: encoded, or as it is if that is a number, which nobody can change.
     laps
@@ -114,13 +114,24 @@ class Walk:
         self.whole = task
         self._known = task.function.whole
         self._fused = task.function
-        self.fixed: dict[int | str, Value] = dict(map(_slot_and_value, task.args.inline))
+        self.fixed: dict[int | str, Value] = {}
+        self.holed: dict[int, Args] = {}
+        for inline in task.args.inline:
+            if inline.node is None:
+                self.fixed[inline.slot] = inline.value
+            else:
+                self._holed(inline.node).inline.append(inline)
+        if task.args.refs:
+            self._holed(self._fused.turns[0][0]).refs = task.args.refs
         self.numbers: dict[int, Numbers] = decode(task.args.value)
         self.values: dict[int, Value] = {}
         self.bare: dict[int, float | None] = {}
         self.laps: list[float] = []
         self.failure: Failure | None = None
         self._shown: dict[int, Outcome] = {}
+
+    def _holed(self, node: int) -> Args:
+        return self.holed.setdefault(node, Args(self.fixed[node]))
 
     def __iter__(self) -> Iterator[Turn]:
         """Each function after those that feed it."""
@@ -155,15 +166,19 @@ class Walk:
     def member(self) -> Task:
         """The function whose turn it is, as a task of its own."""
         header, node, known = self.whole.header, self.whole.doing, self._known
+        args = self.holed.get(node) or Args(
+            self.fixed.get(node) or encode_numbers(self.numbers.get(node, ()))
+        )
         return Task(
             self.whole.id._replace(node=node),
             header,
             "running",
-            Args(self.fixed.get(node) or encode_numbers(self.numbers.get(node, ()))),
+            args,
             True,
             known,
             known.plan.nodes[node],
             function=self._fused.members[node],
+            resolved=self.whole.resolved if args.refs else None,
             inputs=[
                 Trigger(header, source, node, self.value_of(source), _NO_TRAIL)
                 for source in known.topology.preds[node]
@@ -175,6 +190,8 @@ class Walk:
         fused, started, ended = self._fused, self.laps[0], self.laps[1 - NUMBERS]
         laps = Laps(fused.course, self.laps)
         steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]
+        if self.whole.resolved:
+            steps[0].intake = Intake(hits=self.whole.hits, misses=self.whole.misses)
         sink = self._known.topology.sink
         value = self.value_of(sink) if self.whole.doing == sink and self.failure is None else None
         if value is None or stdout or stderr or self._shown:

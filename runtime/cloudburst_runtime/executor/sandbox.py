@@ -14,7 +14,7 @@ import contextlib
 import os
 import pickle
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from time import monotonic
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -212,6 +212,7 @@ class Sandbox:
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
         failure, ended = None, monotonic() * 1000.0
+        args: Sequence[Any]
         for node, key, sources in walk:
             began = started = monotonic() * 1000.0 if sources else ended  # only of inputs is it told
             try:
@@ -219,10 +220,12 @@ class Sandbox:
                 if loaded is None or where.strayed or loaded.context is not where.context:
                     loaded = self._make_ready(fused.members[node])
                     began = started = monotonic() * 1000.0
-                if node in fixed:
-                    args, kwargs = decode_own(fixed[node])
-                else:
+                if node not in fixed:
                     args, kwargs = numbers.get(node, ()), None
+                elif node in walk.holed:
+                    args, kwargs = self._arguments.of_member(walk.holed[node], task)
+                else:
+                    args, kwargs = decode_own(fixed[node])
                 if sources:
                     args = (
                         arguments.followed_by(args, map(walk.value_of, sources))

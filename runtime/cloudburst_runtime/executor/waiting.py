@@ -106,6 +106,10 @@ class Waiting:
             task.known = known
             task.node = known.plan.nodes[task.id.node]
             task.batching = task.node.batching
+            if (
+                task.header.plan < 0
+            ):  # a whole DAG is here only with its plan, and cannot be asked for by itself
+                task.function = self._catalog.use((known.plan.target, task.header.plan))
             if is_prompt(task.header):
                 task.plain = known.single
                 task.prompt_for = sole_recipient(known, task.header, task.id.node, self._name)

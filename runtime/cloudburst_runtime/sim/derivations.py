@@ -116,7 +116,7 @@ def accesses(value: Any, act: Act) -> list[Access]:
         return found
     for arg in value[4]:
         found += accesses(arg, act)
-    if value[1] == act.name:
+    if not any(map(is_term, value[4])) if act.dag else value[1] == act.name:  # of a DAG, its source
         found += _references(value, act)
     return [*found, *(Access(*access) for access in value[3])]
 

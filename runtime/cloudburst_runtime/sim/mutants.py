@@ -525,6 +525,16 @@ class _Equating(ExecutorCore):
         return super().handle(event, now)
 
 
+class _Misfilling(ExecutorCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is Calls and event.message.header.plan < 0:
+            first, *others = event.message.args
+            event.message.args[1:] = [
+                replace(each, inline=each.inline[:1] + first.inline[1:]) for each in others
+            ]
+        return super().handle(event, now)
+
+
 class _Misgiving(ClientCore):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -600,6 +610,11 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "executor-equates": Mutant(
         "calls that came together all run the first one's function", executor=_Equating, scenario="webs"
+    ),
+    "executor-misfills": Mutant(
+        "whole DAGs that came together get what the first one's future gave",
+        executor=_Misfilling,
+        scenario="webs",
     ),
     "client-misgives": Mutant(
         "all that wait for calls of a row get the first one's value", client=_Misgiving, scenario="webs"

@@ -76,7 +76,7 @@ def fill_volleys(session: Session) -> None:
 
 def fill_webs(session: Session) -> None:
     """Give a session volleys of several functions, and calls that wait for these and for each other."""
-    _fill_around(session, [_web] * WEBS)
+    _fill_around(session, [*[_web] * WEBS, _fed, _fed])
 
 
 def _web(session: Session) -> None:
@@ -94,6 +94,30 @@ def _web(session: Session) -> None:
             session.register("left")
     if random.random() < 0.3:
         session.cancel_after(random.uniform(0.0, 10.0), random.choice(ops))
+
+
+def _fed(session: Session) -> None:
+    """Calls of a DAG that may be one task by then: with futures, and with a key that comes late."""
+    random, key = session.random, f"late/{session.unique()}"
+    name = random.choice(("chain", "diamond"))
+
+    def volley() -> None:
+        rows = [[Given("ref", key), session.unique()] for _ in range(random.randint(2, 6))]
+        session.call_all(name, rows, dag=True)
+        for op in session.call_all("plain", [[session.unique()] for _ in range(random.randint(2, 6))]):
+            node = random.choice((None, None, "left"))
+            session.call(
+                name, {None: [session.unique()], node: [session.unique(), Given("future", op)]}, dag=True
+            )
+
+    def first_volley() -> None:
+        volley()
+        session.put(key)
+
+    def one() -> None:
+        session.call(name, {None: [session.unique()]}, dag=True)
+
+    session.to_do[:0] = [one, session.wait, one, session.wait, first_volley, session.wait, volley]
 
 
 def fill_backlogs(session: Session) -> None:
