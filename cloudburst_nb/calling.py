@@ -1,7 +1,7 @@
 """Calls of functions and DAGs by name, and the sessions in which they are made.
 
 Law: a call is checked and encoded here, and leaves together with its future; where it runs, and what becomes
-of it, is the client core's business. The common call, which has plain arguments and no options, takes the
+of it, is the client core's business. The common call, which has no option but perhaps its level, takes the
 shortest way.
 """
 
@@ -110,21 +110,29 @@ class Caller(Connection):
         check_name(name, "DAG" if kind == "dag" else kind)
         check_arguments(args, kwargs, node_args)
         runtimes.settle(self)
-        options = (consistency, output_key, timeout, continuation, retries)
-        if not node_args and all(option is None for option in options):
-            return self._call_plain(kind, name, tuple(args), kwargs or {}, self._nodes.get(name, _NO_NODES))
+        level = None if consistency is None else Consistency.parse(consistency).value
+        options = (output_key, timeout, continuation, retries)
+        if not node_args and level != "atomic" and all(option is None for option in options):
+            nodes = self._nodes.get(name, _NO_NODES)
+            return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level)
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
-        return self._submit(kind, name, by_node, *options)
+        return self._submit(kind, name, by_node, level, *options)
 
     def _call_plain(
-        self, kind: str, name: str, args: tuple[Any, ...], kwargs: dict[str, Any], nodes: list[str]
+        self,
+        kind: str,
+        name: str,
+        args: tuple[Any, ...],
+        kwargs: dict[str, Any],
+        nodes: list[str],
+        level: str | None = None,
     ) -> CloudburstFuture:
-        """The common call: arguments for the only source, and no options; without detours."""
+        """The common call: arguments for the only source, and no option but a level below ``atomic``."""
         shell = self._shell
         number = shell.begin(kind, name)
         session = ENTERED.get() and current(self)  # mostly there is none, and no function is called
         if session and session.level == "atomic":
-            return self._submit(kind, name, {None: (args, kwargs)}, number=number)
+            return self._submit(kind, name, {None: (args, kwargs)}, level, number=number)
         packed, now = plain_arguments(name, args, kwargs, shell.settled), now_ms()
         if packed is None:
             call = OwnedCall(number, kind, name, {}, True, True, submitted=now)
@@ -133,15 +141,17 @@ class Caller(Connection):
             call = OwnedCall(number, kind, name, {None: packed}, True, True, submitted=now)
         future = CloudburstFuture(self, number, name, nodes, now)
         if session is not None:
-            self._make_in(session, call)
+            self._make_in(session, call, level)
+        elif level:
+            call.level = level
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
         return future
 
-    def _make_in(self, session: ClientSession, call: OwnedCall) -> None:
-        """A plain call is made in this session, now."""
-        call.level, call.session = session.level, session
+    def _make_in(self, session: ClientSession, call: OwnedCall, level: str | None = None) -> None:
+        """A plain call is made in this session, now; perhaps at a level of its own."""
+        call.level, call.session = level or session.level, session
         if call.common:
             with self._shell.loop.lock:
                 call.take_past()

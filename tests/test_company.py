@@ -52,13 +52,14 @@ def test_a_call_that_is_not_like_the_others_does_not_wait(own: OwnedCall) -> Non
     assert not Bench().company.takes(own)
 
 
-def test_the_core_hears_together_only_of_those_with_one_session_and_one_past() -> None:
+def test_the_core_hears_together_only_of_those_with_one_level_session_and_past() -> None:
     bench, one, other, later = Bench(), ClientSession("sk"), ClientSession("sk"), Past({}, {})
     made: list[dict[str, Any]] = [{}, {"session": one}, {"session": one}, {"session": other}]
-    for number, options in enumerate([*made, {"session": other, "past": later}]):
+    made += [{"session": other, "past": later}, {}, {"level": "sk"}, {"level": "sk"}, {"level": "dsc"}]
+    for number, options in enumerate(made):
         assert bench.company.takes(call(number, **options))
     bench.leave()
-    assert bench.heard == [[0], [1, 2], [3], [4]]
+    assert bench.heard == [[0], [1, 2], [3], [4], [5], [6, 7], [8]]
 
 
 def test_the_core_hears_of_them_at_once_and_in_their_order() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import itertools
 import math
@@ -370,3 +371,17 @@ def test_and_in_the_session_that_is_in_force_then():
 
     level(0).get(timeout=LIMIT)
     assert cb.gather(level.map(rows()), timeout=LIMIT) == ["lww", "sk", "lww"]
+
+
+@pytest.mark.parametrize("around", [None, "sk", "atomic"])
+def test_each_call_of_a_stream_has_the_level_that_it_says(around):
+    @cb.function
+    def level(cloudburst):
+        return Levels.level(cloudburst._current)
+
+    client = runtimes.ensure()
+    level().get(timeout=LIMIT)
+    said = [each for each in ("dsc", None, "dsrr", "lww", "atomic", "mk") for _ in range(7)] * 10
+    with cb.session(around) if around else contextlib.nullcontext():
+        futures = [client.call("level", consistency=each) for each in said]
+    assert cb.gather(futures, timeout=LIMIT) == [each or around or "lww" for each in said]

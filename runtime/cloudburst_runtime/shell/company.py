@@ -104,4 +104,4 @@ class Company:
             yield SubmitAll(list(alike))
 
 
-_session = attrgetter("session", "past")
+_session = attrgetter("level", "session", "past")
