@@ -248,10 +248,13 @@ cb.down()
         return timed(lambda: call().get(), expect=1 + length)
 
     def chaining(self, length: int) -> Call:
+        dag = self._chain(length)
+        return lambda: dag(1)
+
+    def _chain(self, length: int) -> Any:
         names = [self._function(f"link{index}", work.increment).name for index in range(length)]
         edges = list(itertools.pairwise(names))
-        dag = self.cb.dag(f"chain{length}", functions=names, edges=edges)
-        return lambda: dag(1)
+        return self.cb.dag(f"chain{length}", functions=names, edges=edges)
 
     def ladder(self, nodes: int) -> Probe:
         """Forks and joins in turn, each function with an argument of its own; the time for one of them.
@@ -285,6 +288,20 @@ cb.down()
         """So many calls of a chain of two at once."""
         call = self.chaining(2)
         return timed(lambda: self.cb.gather([call() for _ in range(count)]), expect=[3] * count, each=count)
+
+    def chains_on_keys(self, count: int) -> Probe:
+        """The same with references to so many keys."""
+        dag, refs = self._chain(2), self._elements(count)
+        return timed(lambda: self.cb.gather(map(dag, refs)), expect=list(range(2, count + 2)), each=count)
+
+    def chains_on_futures(self, count: int) -> Probe:
+        """The same with the future of a no-op call, which is made just before."""
+        dag, same = self._chain(2), self.same
+        return timed(
+            lambda: self.cb.gather([dag(same(x)) for x in range(count)]),
+            expect=list(range(2, count + 2)),
+            each=count,
+        )
 
     def words(self, count: int) -> Probe:
         """Both executors add to one map of counters, which is read when all is done."""
@@ -339,10 +356,15 @@ cb.down()
 
     def mapped_keys(self, count: int) -> Probe:
         """The same over references to so many keys."""
+        refs = self._elements(count)
+        return timed(lambda: self.cb.gather(self.same.map(refs)), expect=list(range(count)), each=count)
+
+    def _elements(self, count: int) -> list[Any]:
+        """References to keys that have the numbers up to this one."""
         refs = [self.cb.ref(f"element{index}") for index in range(count)]
         for index, ref in enumerate(refs):
             self.cb.put(ref.key, index)
-        return timed(lambda: self.cb.gather(self.same.map(refs)), expect=list(range(count)), each=count)
+        return refs
 
     def from_clients(self, clients: int, count: int) -> Probe | None:
         """So many calls from several client processes at once; the time of one."""

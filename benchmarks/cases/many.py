@@ -11,6 +11,8 @@ WEB = 500
 OURS_ALONE = (
     ("map over {:,} references", "mapped_keys", "element"),
     ("{:,} calls of a chain of two", "chains", "call"),
+    ("{:,} calls of a chain of two, with a reference each", "chains_on_keys", "call"),
+    ("{:,} calls of a chain of two, each given a future", "chains_on_futures", "pair"),
     ("{:,} calls that count a word each", "words", "call"),
     ("map over {:,} elements in a session at dsc", "mapped_in_session", "element"),
     ("{:,} calls of a session that refer to one new set", "sharing_in_session", "call"),
