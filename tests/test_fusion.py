@@ -275,6 +275,13 @@ def test_only_then_is_it_worth_waiting_for_company(client: clients.Bench) -> Non
     assert not client.core.is_one_task(call)
 
 
+def test_one_with_a_reference_among_them_goes_with_them(client: clients.Bench) -> None:
+    settle(client)
+    effects = submit_all(client, 10, 11, refs=("k",), args={None: holed("k")})
+    sent = [(call.header.plan, call.args.refs) for _, call in clients.messages(effects, Call)]
+    assert (sent, clients.messages(effects, Place)) == ([(-5, []), (-5, [Ref(0, "k")])], [])
+
+
 def test_one_that_was_about_to_leave_before_is_made_one_task_once(client: clients.Bench) -> None:
     settle(client)
     call = OwnedCall(10, "dag", "wide", {None: Args(encode(((10,), {})))}, True, True)
@@ -463,7 +470,7 @@ def test_references_of_the_only_source_go_with_the_whole_to_who_holds_them(
 
 def test_so_they_do_if_that_is_not_the_first_node() -> None:
     plan = plan_of(2, [(1, 0)])
-    fusing = Fusing.of(Held.of(Lease(plan, [["e1", "e2"], ["e2", "e1"]], "locality", 1)), Config())
+    fusing = Fusing.of(Held.of(Lease(plan, [["e1", "e2"], ["e2", "e1"]], "locality", 1)), Config(), {})
     assert fusing.fused.nearest == ["e2", "e1"]
 
 
@@ -524,9 +531,10 @@ def test_calls_that_have_waited_for_a_future_are_one_task_each_and_go_together(c
         args = holed()
         client.submit(number, "wide", {None: args}, plain=True, depends={9: [(args, 0)]})
     client.core.leases.usual("dag", "wide").nearest[:] = ["e1"]
-    _, calls = clients.messages(effects := client.result(9), Call)[0]
+    effects = client.result(9)
     assert [type(each.message) for each in effects if type(each) is Send] == [Calls]
-    assert (calls.header.plan, calls.args.inline[1:]) == (-5, [Inline(0, encode("v"), node=0)])
+    sent = [(call.header.plan, call.args.inline[1:]) for _, call in clients.messages(effects, Call)]
+    assert sent == [(-5, [Inline(0, encode("v"), node=0)])] * 2
 
 
 def test_what_is_left_of_one_still_has_what_its_future_gave(client: clients.Bench) -> None:

@@ -243,7 +243,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
 
     @property
     def has_one_chance(self) -> bool:
-        """Whether it fails if its result is lost or held up; of one that has its ``retries``."""
+        """Whether it fails if its result is lost or held up; ``retries`` must have been filled in."""
         return not self.retries or self.timeout is not None
 
     @property

@@ -43,7 +43,6 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
     failed,
-    plan_key,
 )
 from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
@@ -349,11 +348,10 @@ class ClientCore:
         key = self.leases.place_reqs.pop(message.req, None)
         if key is None:
             return []
-        other = self.leases.held.get(plan_key(message.lease.plan))
         held = self.leases.accept(key, message.lease)
         if held is None:
             return self._ask_placement(key, now)
-        held.fusing = Fusing.of(held, self.config, other)
+        held.fusing = Fusing.of(held, self.config, self.leases.streaks)
         effects: Effects = []
         for call in self.leases.placing.pop(key, {}).values():
             if call.number in self.calls:

@@ -1,8 +1,9 @@
 """Which DAGs are sent to one executor as a single task: those whose functions are over in a moment.
 
 Law: decided from what earlier calls took, and only where that changes nothing but the time: for calls
-without options, below ``atomic``, of functions that ask nobody for anything. An executor that finds one of
-them to take long gives back what there is, and the rest of that call runs apart (`executor.fusion`).
+without an output key or a continuation, below ``atomic``, of functions that ask nobody for anything. An
+executor that finds one of them to take long gives back what there is, and the rest of that call runs apart
+(`executor.fusion`).
 
 A task waits until all keys exist that it refers to. So only the function that all others wait for anyway may
 be given references: then, too, nothing is read again once the rest runs apart.
@@ -24,7 +25,7 @@ CALLS_MAX = 64
 NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
 
 
-class _Streak:
+class Streak:
     """How many calls of a plan in a row were short, and after how many it is fused."""
 
     __slots__ = ("needed", "short")
@@ -43,10 +44,9 @@ class Fusing:
     places
         The executors that may run all of its functions.
     config
-        For ``fuse_ms`` and ``fuse_after``.
-    other
-        That of another lease on the plan, with which it learns together: calls with other references each
-        may have a lease each.
+        For ``fuse_ms``.
+    streak
+        That of its plan.
 
     Attributes
     ----------
@@ -56,26 +56,27 @@ class Fusing:
         The functions of the plan that this stands for, by node.
     """
 
-    def __init__(self, whole: Held, places: list[str], config: Config, other: Fusing | None) -> None:
+    def __init__(self, whole: Held, places: list[str], config: Config, streak: Streak) -> None:
         lease = whole.lease
         self.fused = Held.of(Lease(fused(lease.plan), [places], lease.policy, lease.serial))
         self.fused.fusing = self
         self.names = [node.function for node in lease.plan.nodes]
         sources = whole.topology.sources
-        self._first = (None, self.names[sources[0]]) if len(sources) == 1 else ()
+        self._source = (None, self.names[sources[0]]) if len(sources) == 1 else ()
         """What the arguments of the only source go by in a call."""
         self._short_ms = config.fuse_ms_of(len(self.names))
-        self._streak: _Streak = _Streak(config.fuse_after) if other is None else other._streak
+        self._streak = streak
 
     @classmethod
-    def of(cls, held: Held, config: Config, other: Held | None = None) -> Fusing | None:
-        """For a lease, if its plan and its placement allow it. ``other``: one that was held on that plan."""
+    def of(cls, held: Held, config: Config, streaks: dict[int, Streak]) -> Fusing | None:
+        """For a lease, if its plan and its placement allow it. ``streaks``: by plan; one may be added."""
         lease = held.lease
         if not lease.plan.fusible or lease.policy != "locality" or not config.fuse_ms:
             return None
         ranked = lease.placement[held.topology.sources[0]]  # by the references that they hold
         places = [name for name in ranked if all(name in some for some in lease.placement)]
-        return cls(held, places, config, None if other is None else other.fusing) if places else None
+        streak = streaks.setdefault(lease.plan.number, Streak(config.fuse_after))
+        return cls(held, places, config, streak) if places else None
 
     def note(self, result: Result) -> None:
         """A call has ended. One that was a mistake to fuse makes that less likely from now on."""
@@ -95,7 +96,7 @@ class Fusing:
 
     @property
     def is_on(self) -> bool:
-        """Whether calls without options are sent as one task now."""
+        """Whether the calls that may be are sent as one task now."""
         return self._streak.short >= self._streak.needed
 
     def takes(self, call: OwnedCall) -> bool:
@@ -107,12 +108,12 @@ class Fusing:
             and call.output_key is None
             and call.continuation is None
             and not (call.record or call.watched or call.pinned)
-            and not (call.refs and self._refers_later(call))
+            and not (call.refs and self._refers_elsewhere(call))
         )
 
-    def _refers_later(self, call: OwnedCall) -> bool:
-        """Whether a function is given a reference that is not the only source."""
-        return any(args.refs and name not in self._first for name, args in call.args.items())
+    def _refers_elsewhere(self, call: OwnedCall) -> bool:
+        """Whether any function but the only source is given a reference."""
+        return any(args.refs and name not in self._source for name, args in call.args.items())
 
 
 def in_one(by_node: dict[int, Args]) -> Args:

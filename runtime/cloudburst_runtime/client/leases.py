@@ -17,6 +17,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import Held, LeaseKey, OwnedCall, plan_key
+from cloudburst_runtime.client.fusing import Streak
 from cloudburst_runtime.client.warmth import Warmth, is_slow_to_load
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -79,6 +80,8 @@ class Leases:
         The requests under way, and what each is for.
     drains
         Revocations to acknowledge once no unfinished call needs the executors that are leaving.
+    streaks
+        By plan, of those that may be fused: calls with other references each may have a lease each.
     within
         The executor whose functions make this client's calls, if they do: see `apart_from`.
 
@@ -97,6 +100,7 @@ class Leases:
         self.placing: dict[LeaseKey, dict[int, OwnedCall]] = {}
         self.place_reqs: dict[int, LeaseKey] = {}
         self.drains: dict[int, _Drain] = {}
+        self.streaks: dict[int, Streak] = {}
         self.within: PeerName = ""
         self.revoked_until: dict[int, int] = {}
         self._warmth: dict[int, Warmth] = {}
@@ -232,6 +236,7 @@ class Leases:
         self._give_back(done, message.through)
         for number in done:
             self._warmth.pop(number, None)
+            self.streaks.pop(number, None)
         return [Send(NODE, PlansDone(done))] if done else []
 
     # ------------------------------------------------------------ losses

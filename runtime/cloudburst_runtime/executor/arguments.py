@@ -27,32 +27,24 @@ class Arguments:
     def __init__(self, derived: Derived) -> None:
         self._derived = derived
 
-    def of_task(self, task: Task) -> tuple[list[Any], dict[str, Any]]:
-        """Fixed arguments with references filled in, then the predecessors' results in order."""
-        if task.args is None:
+    def of_task(self, task: Task, fixed: Args | None = None) -> tuple[list[Any], dict[str, Any]]:
+        """Fixed arguments with references filled in, then the predecessors' results in order.
+
+        ``fixed``: of a DAG that is one task, those of the function whose turn it is.
+        """
+        if (fixed := fixed or task.args) is None:
             args, kwargs = [], {}
         else:
-            given, kwargs = decode_own(task.args.value)
+            given, kwargs = decode_own(fixed.value)
             args = [*given]
-            if task.resolved or task.args.inline:
-                self._fill_in(args, kwargs, task.args, task)
+            if task.resolved:
+                for ref in fixed.refs:
+                    if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
+                        value = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
+                        _fill(args, kwargs, ref.slot, value)
+            for inline in fixed.inline:
+                _fill(args, kwargs, inline.slot, decode_own(inline.value))
         return followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
-
-    def of_member(self, holed: Args, whole: Task) -> tuple[list[Any], dict[str, Any]]:
-        """The fixed arguments of one function of a DAG that is one task, with their holes filled in."""
-        given, kwargs = decode_own(holed.value)
-        args = [*given]
-        self._fill_in(args, kwargs, holed, whole)
-        return args, kwargs
-
-    def _fill_in(self, args: list[Any], kwargs: dict[str, Any], holed: Args, task: Task) -> None:
-        if task.resolved:
-            for ref in holed.refs:
-                if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
-                    value = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
-                    _fill(args, kwargs, ref.slot, value)
-        for inline in holed.inline:
-            _fill(args, kwargs, inline.slot, decode_own(inline.value))
 
     def columns(self, tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
         """Those of a batch: a list for each argument."""

@@ -170,21 +170,20 @@ class Runner:
         row = [first]
         if first.batching or not first.plain or first.is_sequel or self.queue.has_preferred:
             return row
-        header, is_guarded, self._is_mixed = first.header, False, False
-        each_ms = self._short.each_ms[header.plan]
+        plan, self._is_mixed = first.header.plan, False
+        each_ms, is_guarded = self._short.each_ms[plan], first.header.one_chance
         left_ms = self._row_ms + ROUNDING_MS - each_ms
         for task in islice(self.queue, self._row_max - 1):
-            if task.header is not header:  # those that came together have one
-                is_guarded = is_guarded or _has_one_chance(row[-1])
-                if task.header.plan != header.plan:
-                    if is_guarded:
-                        break
-                    each_ms, self._is_mixed = self._short.each_ms.get(task.header.plan, inf), True
-                header = task.header
+            if task.header.plan != plan:
+                if is_guarded or _has_one_chance(row[-1]):
+                    break
+                plan, self._is_mixed = task.header.plan, True
+                each_ms = self._short.each_ms.get(plan, inf)
             left_ms -= each_ms
             if left_ms < 0 or not task.plain or task.batching:
                 break
             row.append(task)
+            is_guarded = is_guarded or task.header.one_chance
         self.queue.drop(len(row) - 1)
         for task in row:
             task.state = "running"
@@ -296,7 +295,7 @@ class Runner:
 def _has_one_chance(task: Task) -> bool:
     """Whether its call would fail, though it has run, should the next one in its row crash or stay in C."""
     assert task.known is not None
-    return task.header.one_chance or not task.known.plan.retries or task.known.plan.timeout is not None
+    return not task.known.plan.retries or task.known.plan.timeout is not None
 
 
 def _by_plan(tasks: list[Task], outcomes: list[Outcome]) -> list[tuple[Task, int, Millis]]:

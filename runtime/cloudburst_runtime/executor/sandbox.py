@@ -214,7 +214,7 @@ class Sandbox:
         failure, ended = None, monotonic() * 1000.0
         args: Sequence[Any]
         for node, key, sources in walk:
-            began = started = monotonic() * 1000.0 if sources else ended  # only of inputs is it told
+            began = started = monotonic() * 1000.0 if sources else ended  # saves a look at the clock
             try:
                 loaded = self._loaded.get(key)
                 if loaded is None or where.strayed or loaded.context is not where.context:
@@ -223,7 +223,7 @@ class Sandbox:
                 if node not in fixed:
                     args, kwargs = numbers.get(node, ()), None
                 elif node in walk.holed:
-                    args, kwargs = self._arguments.of_member(walk.holed[node], task)
+                    args, kwargs = self._arguments.of_task(task, walk.holed[node])
                 else:
                     args, kwargs = decode_own(fixed[node])
                 if sources:

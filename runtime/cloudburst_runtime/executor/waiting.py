@@ -106,9 +106,8 @@ class Waiting:
             task.known = known
             task.node = known.plan.nodes[task.id.node]
             task.batching = task.node.batching
-            if (
-                task.header.plan < 0
-            ):  # a whole DAG is here only with its plan, and cannot be asked for by itself
+            # A whole DAG may be dropped while it waits for keys, and cannot be fetched as a function is.
+            if task.header.plan < 0:
                 task.function = self._catalog.use((known.plan.target, task.header.plan))
             if is_prompt(task.header):
                 task.plain = known.single

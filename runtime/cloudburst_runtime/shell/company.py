@@ -100,8 +100,8 @@ class Company:
         """What the core is to hear, of all that wait; ``leaving`` gets them, and no signal comes between."""
         with suppress(IndexError):  # there are no more
             leaving.extend(iter(self.calls.popleft, None))
-        for _, alike in groupby(leaving, _session):
+        for _, alike in groupby(leaving, _shape):
             yield SubmitAll(list(alike))
 
 
-_session = attrgetter("level", "session", "past")
+_shape = attrgetter("level", "session", "past")

@@ -116,7 +116,8 @@ def accesses(value: Any, act: Act) -> list[Access]:
         return found
     for arg in value[4]:
         found += accesses(arg, act)
-    if not any(map(is_term, value[4])) if act.dag else value[1] == act.name:  # of a DAG, its source
+    is_source = not any(map(is_term, value[4])) if act.dag else value[1] == act.name
+    if is_source:
         found += _references(value, act)
     return [*found, *(Access(*access) for access in value[3])]
 

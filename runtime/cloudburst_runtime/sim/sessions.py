@@ -105,10 +105,9 @@ def _fed(session: Session) -> None:
         rows = [[Given("ref", key), session.unique()] for _ in range(random.randint(2, 6))]
         session.call_all(name, rows, dag=True)
         for op in session.call_all("plain", [[session.unique()] for _ in range(random.randint(2, 6))]):
-            node = random.choice((None, None, "left"))
-            session.call(
-                name, {None: [session.unique()], node: [session.unique(), Given("future", op)]}, dag=True
-            )
+            given: dict[str | None, list[Any]] = {None: [session.unique()]}
+            given[random.choice((None, None, "left"))] = [session.unique(), Given("future", op)]
+            session.call(name, given, dag=True)
 
     def first_volley() -> None:
         volley()
