@@ -135,6 +135,26 @@ def test_what_is_given_back_is_all_that_the_rest_needs(plan: Plan, took_ms: floa
     assert outcome.given.keys() == {source for node in left for source in topology.preds[node]} - left
 
 
+@given(graphs())
+def test_what_a_function_gave_is_kept_only_until_all_that_it_feeds_have_run(plan: Plan) -> None:
+    succs, walked, ran = Topology.of(plan).succs, Walk(task_of(plan, {})), set()
+    for node, _, _ in walked:
+        assert walked.values.keys() == {each for each in ran if not ran.issuperset(succs[each])}
+        walked.take(Outcome(encode("large"), None, 0.0, 0.0))
+        ran.add(node)
+
+
+@pytest.mark.parametrize(
+    ("level", "met", "goes_apart"), [("dsrr", {"k": {}}, False), ("dsrr", {}, True), ("dsc", {"k": {}}, True)]
+)
+def test_one_that_is_to_read_a_key_again_as_it_was_stays_one_task(
+    level: str, met: dict[str, Any], goes_apart: bool
+) -> None:
+    task = task_of(plan_of(2, [(0, 1)]), {})
+    task.session, task.met = Session(level), met
+    assert walk(task, took_ms=50.0)[1] == ([0] if goes_apart else [0, 1])
+
+
 def test_a_function_that_is_given_numbers_has_them_as_a_task_of_its_own() -> None:
     task = task_of(plan_of(3, [(0, 2), (1, 2)]), {})
     task.args = numbers_in_one({0: (1, None), 2: (2.5,)})

@@ -658,17 +658,18 @@ def test_each_of_many_calls_of_a_short_dag_has_its_own_reference_and_future():
     assert cb.gather(futures, timeout=LIMIT) == [10 * number for number in numbers]
 
 
-def test_a_session_has_seen_what_a_short_dag_was_referred_to_that_turns_out_to_take_long():
-    rest = cb.function(lambda seconds, _: time.sleep(seconds), name="rest")
-    dag = cb.dag("resting", rest >> load)
-    for key in ("dags/other", "dags/seen"):
-        with cb.session("sk"):
-            cb.put(key, "old")
-    as_one_task(lambda: dag(0, cb.ref("dags/other"), consistency="sk"))
+@pytest.mark.parametrize("level", ["sk", "lww"])
+@pytest.mark.parametrize("seconds", [0, 0.05])
+def test_a_session_has_seen_what_a_short_dag_was_referred_to_though_that_takes_long(level, seconds):
+    rest = cb.function(lambda seconds, _: seconds and time.sleep(seconds), name="rest")
+    dag, key = cb.dag("resting", rest >> load), f"dags/seen/{level}/{seconds}"
     with cb.session("sk"):
-        dag(0.05, cb.ref("dags/seen")).get(LIMIT)
-        cb.put("dags/seen", "new")
-    assert cb.get("dags/seen", siblings=True) == ["new"]
+        cb.gather(cb.function(lambda cloudburst: cloudburst.put(key, "old"), name="write_old")())
+    as_one_task(lambda: dag(0, None))
+    with cb.session(level):
+        dag(seconds, cb.ref(key)).get(LIMIT)
+        cb.put(key, "new", lattice="causal")
+    assert cb.get(key, siblings=True) == ["new"]
 
 
 def test_an_error_in_a_short_dag_names_the_function():

@@ -322,8 +322,8 @@ def _floor_of(call: OwnedCall, floor: Vector) -> Vector:
 
 
 def _session_of(call: OwnedCall, held: Held, schedule: list[PeerName], floor: Vector) -> Session | None:
-    """What the call begins with at another level than ``lww``."""
-    if call.level == "lww":
+    """What the call begins with at another level than ``lww``, or if it goes on from what it has seen."""
+    if call.level == "lww" and not call.seen:
         return None
     beside = [] if held.simple or call.level not in REPEATABLE else _beside(held, schedule)
     home = beside[0] if beside else ""

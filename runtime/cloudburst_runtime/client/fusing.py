@@ -6,7 +6,7 @@ executor that finds one of them to take long gives back what there is, and the r
 (`executor.fusion`).
 
 A task waits until all keys exist that it refers to. So only the function that all others wait for anyway may
-be given references: then, too, nothing is read again once the rest runs apart.
+be given references.
 """
 
 from __future__ import annotations

@@ -3,12 +3,15 @@
 Law: each function runs as it would as a task of its own, with the same arguments, random numbers and steps;
 only the messages between them are spared. Whether that is worth it the client decides, from what earlier
 calls took. It may be wrong about this one: so once the functions have taken long, what there is goes back to
-the client, which has the others run apart: side by side, and where there is room.
+the client, which has the others run apart: side by side, and where there is room. But not if it has read at
+``dsrr``: only this task has those versions.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+
+from msgspec import field
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import PeerName
@@ -35,6 +38,8 @@ class Fused(FunctionSpec):
         The functions of that plan's nodes.
     turns, names
         The nodes in the order in which they run, and what their functions are called.
+    spent
+        By node, those whose results nobody needs after it.
     executor
         Where this is.
     apart_ms
@@ -49,6 +54,7 @@ class Fused(FunctionSpec):
     members: tuple[FunctionSpec, ...] = ()
     turns: tuple[Turn, ...] = ()
     names: tuple[str, ...] = ()
+    spent: dict[int, list[int]] = field(default_factory=dict)
     executor: PeerName = ""
     apart_ms: float = 0.0
     course: bytes = b""
@@ -62,6 +68,9 @@ class Fused(FunctionSpec):
             (node, (members[node].name, members[node].version), topology.preds[node])
             for node in topology.order
         )
+        spent: dict[int, list[int]] = {}
+        for source, last in {source: node for node, _, sources in turns for source in sources}.items():
+            spent.setdefault(last, []).append(source)
         return cls(
             plan.target,
             -plan.number,
@@ -70,6 +79,7 @@ class Fused(FunctionSpec):
             members=tuple(members),
             turns=turns,
             names=tuple(name for _, (name, _), _ in turns),
+            spent=spent,
             executor=executor,
             apart_ms=apart_ms,
             course=course_of((node, version, sources) for node, (_, version), sources in turns),
@@ -93,7 +103,8 @@ class Walk:
     holed
         Those of the former in which something is to be filled in.
     values, bare
-        What each has given: encoded, or as it is if that is a number, which nobody can change.
+        What each has given: encoded, or as it is if that is a number, which nobody can change. The
+        former may be large, and go once they are spent.
     laps
         As `Laps.numbers`. Each turn is to add to them and to one of the above, directly or by `take`.
     failure
@@ -135,14 +146,17 @@ class Walk:
 
     def __iter__(self) -> Iterator[Turn]:
         """Each function after those that feed it."""
-        task, laps, left_ms = self.whole, self.laps, self._fused.apart_ms
+        task, laps, values, left_ms = self.whole, self.laps, self.values, self._fused.apart_ms
         lap = 0
         for turn in self._fused.turns:
             task.doing = turn[0]
             yield turn
             left_ms -= laps[lap + 1] - laps[lap]
-            if left_ms < 0.0 or self.failure is not None:
+            if self.failure is not None or (left_ms < 0.0 and not _reads_repeatedly(task)):
                 return
+            if values:
+                for source in self._fused.spent.get(task.doing, ()):
+                    values.pop(source, None)
             lap += NUMBERS
 
     def value_of(self, node: int) -> Value:
@@ -206,8 +220,13 @@ class Walk:
 
     def _needed(self) -> dict[int, Value]:
         """What the nodes that are left need of those that have run."""
-        succs, ran = self._known.topology.succs, self.values | self.bare
-        return {node: self.value_of(node) for node in ran if not ran.keys() >= set(succs[node])}
+        succs = self._known.topology.succs
+        ran = {node for node, _, _ in self._fused.turns[: len(self.laps) // NUMBERS]}
+        return {node: self.value_of(node) for node in sorted(ran) if not ran.issuperset(succs[node])}
+
+
+def _reads_repeatedly(task: Task) -> bool:
+    return task.session is not None and task.session.level == "dsrr" and bool(task.met)
 
 
 def count(fused: Fused, outcome: Outcome, counter: Counter) -> None:

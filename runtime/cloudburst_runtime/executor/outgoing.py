@@ -107,10 +107,11 @@ def carried(message: Trigger | Handover | Handovers) -> list[Value]:
 def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Result:
     """What comes of a `Task.plain` task, the only node of a first attempt: as of others, without detours."""
     assert task.function is not None
-    number, session = task.id.number, None if task.header.session is None else _told(task.session)
+    number = task.id.number
     if outcome.steps is not None:
         value, steps, failure, given = outcome.value, outcome.steps, outcome.failure, outcome.given
-        return Result(number, 0, value, steps, failure, clock, floor, session, given=given)
+        return Result(number, 0, value, steps, failure, clock, floor, _told(task.session), given=given)
+    session = None if task.header.session is None else _told(task.session)
     told = task.hits or task.misses or outcome.load_ms  # as in `step_of`
     intake = _intake(task, outcome) if told else None
     version, printed, errors = task.function.version, outcome.stdout, outcome.stderr
