@@ -19,7 +19,7 @@ from cloudburst_runtime.lattices.wrap import delta, is_lost, reveal
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed
 from cloudburst_runtime.shell import arena_file
-from cloudburst_runtime.shell.arena import Arena
+from cloudburst_runtime.shell.arena import Arena, Heir
 from cloudburst_runtime.shell.copying import HELPED_BYTES_MIN
 from cloudburst_runtime.shell.holding import Holding
 from cloudburst_runtime.shell.returning import Returning
@@ -134,6 +134,35 @@ def test_the_last_to_let_go_gives_it_back(arena: Arena, runtime: str, processes:
     reader.arrays.clear()
     reader.rest()
     assert used(runtime) <= TABLE
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_what_one_holds_of_the_dead_can_be_passed_on_and_the_last_removes_the_file(
+    arena: Arena, runtime: str, processes: list[Process], is_killed: bool
+) -> None:
+    node, client, executor = processes
+    message, directory = client.put(arena, 7), arena_file.directory_name(runtime)
+    arena.close()
+    Heir(runtime, node.holding.segments).inherit("c1")
+    assert executor.read(message, 7)
+    client.arrays.clear()
+    client.rest()
+    assert executor.unchanged()
+    assert arena_file.others(f"{directory}/") == [f"{directory}/c1"]
+    executor.arrays.clear()
+    if is_killed:
+        executor.holding.settle()
+        node.holding.bell.put(directory)
+    (node if is_killed else executor).rest()
+    assert arena_file.others(f"{directory}/") == []
+
+
+def test_the_file_of_a_writer_that_lives_stays(arena: Arena, runtime: str, processes: list[Process]) -> None:
+    writer, reader, _ = processes
+    writer.put(arena, 1)
+    writer.arrays.clear()
+    writer.rest()
+    assert reader.read(writer.put(arena, 2), 2)
 
 
 def test_memory_that_is_used_again_and_again_stays(

@@ -340,14 +340,9 @@ def reclaim(arena: str, segments: list[int] | None = None) -> list[int]:
     list[int]
         Those that somebody holds.
     """
-    with contextlib.suppress(OSError):
-        fd = arena_file.open_arena(arena, os.O_RDWR)
-        try:
-            with mmap.mmap(fd, 0) as memory:
-                numbers = [number for number, _ in arena_file.lines(fd)] if segments is None else segments
-                return [number for number in numbers if not _reclaim_segment(fd, memory, number)]
-        finally:
-            os.close(fd)
+    with contextlib.suppress(OSError), arena_file.opened(arena) as fd, mmap.mmap(fd, 0) as memory:
+        numbers = [number for number, _ in arena_file.lines(fd)] if segments is None else segments
+        return [number for number in numbers if not _reclaim_segment(fd, memory, number)]
     return []
 
 
@@ -383,6 +378,7 @@ class Heir:
     def inherit(self, name: str) -> None:
         """The process ``name`` is gone: what it has written is now ours to free."""
         for arena in arena_file.with_further(f"{self._directory}/{name}"):
+            arena_file.orphan(arena)
             held = self._segments(arena)
             self._orphans[arena] = [number for number in reclaim(arena) if number not in held]
             self._bury(arena)
@@ -395,6 +391,6 @@ class Heir:
             self._bury(arena)
 
     def _bury(self, arena: str) -> None:
-        if not self._segments(arena):  # whoever still reads there has it mapped
-            arena_file.unlink(arena)
+        if not self._segments(arena):  # if others hold something there, it is for the last one (`returning`)
+            arena_file.bury(arena)
             del self._orphans[arena]

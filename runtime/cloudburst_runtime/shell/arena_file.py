@@ -55,6 +55,12 @@ class Line(NamedTuple):
     size: int
 
 
+ORPHANED = Line(MAGIC, 1, 0)
+"""Line 0 of a file whose writer is gone."""
+ALL = 0
+"""As the number of segments to lock."""
+
+
 # ---------------------------------------------------------------- directories
 
 
@@ -164,10 +170,27 @@ def _path(arena: str) -> str:
     return os.path.join(ROOT, directory, name)
 
 
-def unlink(arena: str) -> None:
-    """Remove an arena's file; who has it open keeps it."""
-    with contextlib.suppress(OSError):
-        os.unlink(_path(arena))
+@contextlib.contextmanager
+def opened(arena: str) -> Iterator[int]:
+    """A descriptor of somebody's arena, for writing too, with locks of its own."""
+    fd = open_arena(arena, os.O_RDWR)
+    try:
+        yield fd
+    finally:
+        os.close(fd)
+
+
+def orphan(arena: str) -> None:
+    """Note in a file that its writer is gone."""
+    with contextlib.suppress(OSError), opened(arena) as fd:
+        write_line(fd, 0, ORPHANED)
+
+
+def bury(arena: str) -> None:
+    """Remove a file whose writer is gone, unless somebody holds a segment: he may yet name that to others."""
+    with contextlib.suppress(OSError), opened(arena) as fd:
+        if read_line(fd, 0) == ORPHANED and lock(fd, 0, fcntl.F_WRLCK, ALL):
+            os.unlink(_path(arena))
 
 
 def others(arena: str) -> list[str]:
@@ -228,7 +251,7 @@ def write_line(fd: int, segment: int, line: Line) -> None:
     os.pwrite(fd, _line.pack(*line, 0), segment * _line.size)
 
 
-def lock(fd: int, segment: int, kind: int) -> bool:
+def lock(fd: int, segment: int, kind: int, count: int = 1) -> bool:
     """Take (``F_RDLCK``, ``F_WRLCK``) or give up (``F_UNLCK``) a lock; False if another is in the way.
 
     Raises
@@ -238,7 +261,7 @@ def lock(fd: int, segment: int, kind: int) -> bool:
     """
     assert _SETLK is not None
     try:
-        fcntl.fcntl(fd, _SETLK, _lock.pack(kind, os.SEEK_SET, segment, 1, 0))
+        fcntl.fcntl(fd, _SETLK, _lock.pack(kind, os.SEEK_SET, segment, count, 0))
     except (BlockingIOError, PermissionError):  # both mean this
         return False
     return True

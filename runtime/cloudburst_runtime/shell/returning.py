@@ -7,7 +7,7 @@ Segments are recycled, which is why one that is free keeps its memory at first. 
 to hold one; but each process knows what it has let go of itself, and looks at it again a pause or two
 later. If others still hold it, they will look after it; if it was used again meanwhile, it is looked at
 once more. So that ends when the segment is held or has no memory left, and the thread that looks sleeps for
-good while nothing is let go of.
+good while nothing is let go of. The last to hold anything of a writer that is gone removes its file.
 
 The thread takes no lock of this process: Python may run anybody's finalizer in it, who waits for the runtime.
 
@@ -24,7 +24,6 @@ import os
 import time
 import weakref
 from collections import deque
-from collections.abc import Iterator
 from typing import Any, Protocol
 
 from cloudburst_runtime.shell import arena_file, backing, threads
@@ -117,7 +116,7 @@ class Returning:
 def _all_segments(directory: str) -> Free:
     found: Free = {}
     for arena in arena_file.others(f"{directory}/"):
-        with contextlib.suppress(OSError), _opened(arena) as fd:
+        with contextlib.suppress(OSError), arena_file.opened(arena) as fd:
             found |= {(arena, number): line.generation for number, line in arena_file.lines(fd)}
     return found
 
@@ -128,23 +127,15 @@ def _give_back(free: Free) -> Free:
     for arena in dict.fromkeys(arena for arena, _ in free):
         here = {segment: generation for segment, generation in free.items() if segment[0] == arena}
         try:
-            with _opened(arena) as fd:
+            with arena_file.opened(arena) as fd:
                 for (_, number), generation in here.items():
                     if (now := _return_segment(fd, number, generation)) is not None:
                         again[arena, number] = now
+            arena_file.bury(arena)
         except (OSError, ImportError) as error:
             if is_shortage(error):  # else the arena is gone
                 again |= here
     return again
-
-
-@contextlib.contextmanager
-def _opened(arena: str) -> Iterator[int]:
-    fd = arena_file.open_arena(arena, os.O_RDWR)
-    try:
-        yield fd
-    finally:
-        os.close(fd)
 
 
 def _return_segment(fd: int, number: int, generation: int) -> int | None:
