@@ -157,6 +157,36 @@ def test_what_one_holds_of_the_dead_can_be_passed_on_and_the_last_removes_the_fi
     assert arena_file.others(f"{directory}/") == []
 
 
+def test_of_the_dead_nobody_keeps_a_file_open_that_he_holds_nothing_in(
+    arena: Arena, runtime: str, processes: list[Process]
+) -> None:
+    node, client, executor = processes
+    message = client.put(arena, 7)
+    Heir(runtime, node.holding.segments).inherit("c1")
+    assert executor.read(message, 7)
+    executor.arrays.clear()
+    executor.look()
+    assert (len(client.holding._arenas), len(executor.holding._arenas)) == (1, 0)
+
+
+def test_who_has_a_file_open_that_is_removed_keeps_no_memory_by_that(
+    arena: Arena, runtime: str, processes: list[Process]
+) -> None:
+    node, client, executor = processes
+    late = [client.put(arena, number) for number in range(2)][1]
+    assert executor.read(late, 1)
+    executor.arrays.clear()
+    executor.holding.settle()
+    [mapped] = executor.holding._arenas.values()
+    Heir(runtime, node.holding.segments).inherit("c1")
+    while client.arrays:  # the second one has yet to wait for its turn when the file goes
+        del client.arrays[0]
+        client.look()
+    assert os.fstat(mapped.fd).st_nlink == 0
+    assert os.fstat(mapped.fd).st_blocks * 512 <= TABLE
+    assert not executor.read(late, 1)
+
+
 def test_the_file_of_a_writer_that_lives_stays(arena: Arena, runtime: str, processes: list[Process]) -> None:
     writer, reader, _ = processes
     writer.put(arena, 1)

@@ -120,7 +120,8 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         if views is None:
             if self.held is None:
                 raise RuntimeUnavailable(
-                    f"the shared memory {self.arena!r} no longer has this value: read its key again"
+                    f"the shared memory {self.arena!r} no longer has this value: read its key again "
+                    "(or this process has too many files open to look there)"
                 )
             keeps = not self.held.copies(self.nbytes)
             views = self.held.views(self.offset, self.lengths)

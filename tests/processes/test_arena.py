@@ -183,20 +183,6 @@ def test_a_result_outlives_the_executor_that_gave_it(client):
         assert future.get(LIMIT)[1].sum() == MILLION * (MILLION - 1) // 2
 
 
-def test_and_can_still_be_given_to_other_calls(client):
-    @cb.function
-    def total(result):
-        return int(result[1].sum())
-
-    future = cb.function(lambda: (os.getpid(), np.ones(MILLION)), name="ones")()
-    pid, executor = future.get(LIMIT)[0], future._result.steps[0].executor
-    os.kill(pid, signal.SIGKILL)
-    eventually(lambda: executor not in [each.name for each in client.status().executors])
-    assert cb.gather([total(future) for _ in range(4)], timeout=LIMIT) == [MILLION] * 4
-    del future
-    eventually(lambda: executor not in files(client))
-
-
 def test_a_function_that_reads_an_array_for_long_sees_it_as_it_was(client):
     @cb.function
     class Keeper:
@@ -530,6 +516,22 @@ def test_the_pickle_of_a_large_object_of_the_notebook_s_is_had_as_it_is(client):
 
 
 # ---------------------------------------------------------------- nothing is left
+
+
+@pytest.mark.usefixtures("alone")
+def test_a_result_can_be_given_to_other_calls_when_its_executor_is_gone():
+    @cb.function
+    def total(result):
+        return int(result[1].sum())
+
+    client = cb.up(executors=2)
+    future = cb.function(lambda: (os.getpid(), np.ones(MILLION)), name="ones")()
+    pid, executor = future.get(LIMIT)[0], future._result.steps[0].executor
+    os.kill(pid, signal.SIGKILL)
+    eventually(lambda: executor not in [each.name for each in client.status().executors])
+    assert cb.gather([total(future) for _ in range(4)], timeout=LIMIT) == [MILLION] * 4
+    del future
+    eventually(lambda: executor not in files(client))
 
 
 @pytest.mark.usefixtures("alone")

@@ -32,6 +32,7 @@ from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, Seen, runs_of
+from cloudburst_runtime.shell.returning import bury
 from cloudburst_runtime.values import Value, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
@@ -392,5 +393,5 @@ class Heir:
 
     def _bury(self, arena: str) -> None:
         if not self._segments(arena):  # if others hold something there, it is for the last one (`returning`)
-            arena_file.bury(arena)
+            bury(arena)
             del self._orphans[arena]

@@ -186,11 +186,15 @@ def orphan(arena: str) -> None:
         write_line(fd, 0, ORPHANED)
 
 
-def bury(arena: str) -> None:
-    """Remove a file whose writer is gone, unless somebody holds a segment: he may yet name that to others."""
-    with contextlib.suppress(OSError), opened(arena) as fd:
-        if read_line(fd, 0) == ORPHANED and lock(fd, 0, fcntl.F_WRLCK, ALL):
-            os.unlink(_path(arena))
+def is_orphaned(fd: int) -> bool:
+    """Whether that was noted."""
+    return read_line(fd, 0) == ORPHANED
+
+
+def unlink(arena: str) -> None:
+    """Remove an arena's file; who has it open keeps it."""
+    with contextlib.suppress(OSError):
+        os.unlink(_path(arena))
 
 
 def others(arena: str) -> list[str]:

@@ -98,9 +98,9 @@ class Mapped:
             os.preadv(self.fd, [copy[at : at + READ_BYTES_MAX]], offset + at)
         return copy.toreadonly()
 
-    def is_removed(self) -> bool:
-        """Whether the file is gone from its directory."""
-        return os.fstat(self.fd).st_nlink == 0
+    def is_over(self) -> bool:
+        """Whether nothing new will lie there: its writer is gone, or the file is from its directory."""
+        return arena_file.is_orphaned(self.fd) or os.fstat(self.fd).st_nlink == 0
 
     def close(self) -> None:
         """Close the descriptor; views keep the mapping."""
@@ -212,7 +212,7 @@ class Holding:
 
     def _open(self, arena: str) -> Mapped:
         for name in [name for name, mapped in self._arenas.items() if not mapped.counts]:
-            self._close_if_removed(name)
+            self._close_if_over(name)
         if len(self._arenas) >= self.arenas_max:
             raise OSError(errno.EMFILE, "too many arenas are open")
         mapped = self._arenas[arena] = Mapped(arena)
@@ -230,11 +230,11 @@ class Holding:
             self.released.append((end.mapped.arena, end.segment, end.generation))
             self.bell.put(None)
             if not end.mapped.counts:
-                self._close_if_removed(end.mapped.arena)
+                self._close_if_over(end.mapped.arena)
         return released
 
-    def _close_if_removed(self, arena: str) -> None:
-        if self._arenas[arena].is_removed():
+    def _close_if_over(self, arena: str) -> None:
+        if self._arenas[arena].is_over():
             self._arenas.pop(arena).close()
 
     # ------------------------------------------------------------ forks

@@ -12,7 +12,8 @@ good while nothing is let go of. The last to hold anything of a writer that is g
 The thread takes no lock of this process: Python may run anybody's finalizer in it, who waits for the runtime.
 
 What a process held that was killed nobody has let go of: the node looks through all arenas then (`search`).
-What a forked process has inherited keeps its memory after that, until it is used again or such a search.
+What a forked process has inherited keeps its memory after that, until it is used again or such a search;
+so does what a client still held when it had disconnected.
 """
 
 from __future__ import annotations
@@ -131,11 +132,26 @@ def _give_back(free: Free) -> Free:
                 for (_, number), generation in here.items():
                     if (now := _return_segment(fd, number, generation)) is not None:
                         again[arena, number] = now
-            arena_file.bury(arena)
+            bury(arena)
         except (OSError, ImportError) as error:
             if is_shortage(error):  # else the arena is gone
                 again |= here
     return again
+
+
+def bury(arena: str) -> None:
+    """Remove a file whose writer is gone, unless somebody holds a segment: he may yet name that to others."""
+    with contextlib.suppress(OSError), arena_file.opened(arena) as fd:
+        if arena_file.is_orphaned(fd) and arena_file.lock(fd, 0, fcntl.F_WRLCK, arena_file.ALL):
+            for number, line in arena_file.lines(fd):
+                if _has_memory(fd, line):  # which would stay as long as anybody has the file open
+                    _discard(fd, number, line)
+            arena_file.unlink(arena)
+
+
+def _discard(fd: int, number: int, line: Line) -> None:
+    arena_file.write_line(fd, number, line._replace(generation=line.generation + 1))
+    backing.punch(fd, line.offset, line.size)
 
 
 def _return_segment(fd: int, number: int, generation: int) -> int | None:
@@ -157,8 +173,7 @@ def _return_segment(fd: int, number: int, generation: int) -> int | None:
     try:
         if arena_file.read_line(fd, number).generation != generation:
             return generation
-        arena_file.write_line(fd, number, line._replace(generation=generation + 1))
-        backing.punch(fd, line.offset, line.size)
+        _discard(fd, number, line)
         return None
     finally:
         arena_file.lock(fd, number, fcntl.F_UNLCK)
