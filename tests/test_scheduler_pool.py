@@ -376,6 +376,17 @@ class TestLoad:
             world.wait(100)
         assert len(spawned(world.effects)) == executors
 
+    @pytest.mark.parametrize("most", [1, 3, 8, 12])
+    def test_up_to_the_cores_they_are_joined_only_as_far_as_the_maximum_allows(self, most: int) -> None:
+        world = World(executors_min=1, executors_max=most, cores=8)
+        world.hello("e1")
+        world.join("c1")
+        world.register("c1", fn("f"))
+        for _ in range(5):
+            world.say("e1", Load(50, "f", ["f"], 50, computing=True))
+            world.wait(100)
+        assert len(spawned(world.effects)) == min(most, 8)
+
     def test_what_takes_long_to_load_is_loaded_by_as_many_at_a_time_as_there_are_cores(
         self, world: World
     ) -> None:

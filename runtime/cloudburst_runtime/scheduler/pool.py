@@ -389,7 +389,7 @@ class Pool:
     def _grow_for_computing(self, worth: int, total: int, useful: int, now: Millis) -> int:
         """How many executors to add to ``total`` for calls that compute: up to the cores at once, beyond them
         one now and then."""
-        count = max(0, min(worth, self.config.cores - total))
+        count = max(0, min(worth, self.config.cores - total, self.maximum - total))
         if not count and worth > 0 and total < useful and now >= self._compute_grown_at:
             count = 1
         if count:
