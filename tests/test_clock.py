@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import time
+
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.shell.clock import READINGS_MAX, wall_offset_us
+from cloudburst_runtime.shell.clock import HostClock
 
 OFFSETS = st.integers(-(10**15), 10**15)
 EVENTS = st.lists(
@@ -51,32 +54,28 @@ def test_who_has_run_ahead_waits_for_the_time(offset: int, ahead: int, ticks: in
     assert clock.tick(later + 1) == offset + int((later + 1) * 1000)
 
 
-class Host:
-    """Two clocks, and pauses before each look at one of them."""
-
-    def __init__(self, offset: float, pauses: list[float]) -> None:
-        self.offset, self.pauses, self.now, self.looks = offset, iter(pauses), 0.0, 0
-
-    def monotonic(self) -> float:
-        self.now += next(self.pauses, 0.0)
-        self.looks += 1
-        return self.now
-
-    def wall(self) -> float:
-        return self.monotonic() + self.offset
+def test_of_two_processes_the_later_write_has_the_later_stamp_after_the_machine_has_slept(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Meanwhile the wall clock goes on, and the monotonic one does not."""
+    walls = iter([10**9, 3_600 * 10**9, 3_601 * 10**9])
+    monkeypatch.setattr(time, "clock_gettime_ns", lambda which: next(walls))
+    old = HostClock()
+    assert old.tick(1.0) < HostClock().tick(2.0) < old.tick(3.0)
 
 
-@given(st.integers(0, 10**10), st.lists(st.floats(0.0, 10.0), max_size=3 * READINGS_MAX))
-def test_whoever_is_held_up_between_two_clocks_reads_them_again(offset: int, pauses: list[float]) -> None:
-    host = Host(offset, pauses)
-    read = wall_offset_us(host.wall, host.monotonic)
-    rounds = [pauses[at + 1 : at + 3] for at in range(0, 3 * READINGS_MAX, 3)]
-    closest = min(sum(pair) for pair in rounds)
-    assert abs(read - offset * 1_000_000) <= closest * 500_000 + 20
-    assert host.looks <= 3 * READINGS_MAX
+@given(st.lists(st.tuples(st.integers(0, 10**18), OFFSETS), max_size=20))
+def test_however_the_wall_clock_is_set_a_host_s_stamps_are_those_of_any_hybrid_clock(
+    events: list[tuple[int, int]],
+) -> None:
+    host, last = HostClock(), 0
+    with pytest.MonkeyPatch.context() as patch:
+        for wall_ns, observed in events:
+            patch.setattr(time, "clock_gettime_ns", lambda which, wall_ns=wall_ns: wall_ns)
+            host.observe(observed)
+            last = max(last + 1, observed + 1, wall_ns // 1000)
+            assert host.tick(0.0) == last
 
 
-def test_who_is_not_held_up_reads_them_once() -> None:
-    host = Host(5.0, [])
-    assert wall_offset_us(host.wall, host.monotonic) == 5_000_000
-    assert host.looks == 3
+def test_a_stamp_is_the_time_of_day_in_microseconds() -> None:
+    assert time.time_ns() // 1000 <= HostClock().tick(0.0) <= time.time_ns() // 1000

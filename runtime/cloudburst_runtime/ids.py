@@ -89,7 +89,8 @@ class HybridClock:
     Parameters
     ----------
     wall_offset_us
-        Wall-clock microseconds since the epoch minus monotonic microseconds, measured once by the shell.
+        Wall-clock microseconds since the epoch minus monotonic microseconds, in the simulator and in
+        tests; processes read the wall clock itself (`shell.clock`).
 
     Examples
     --------

@@ -3,13 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 
-from cloudburst_runtime.ids import HybridClock, Millis
-
-CLOSE_US = 20.0
-"""A wall clock that was read within so many microseconds is read well enough."""
-READINGS_MAX = 20
+from cloudburst_runtime.ids import HybridClock, Micros, Millis
 
 
 def now_ms() -> Millis:
@@ -17,30 +12,22 @@ def now_ms() -> Millis:
     return time.monotonic() * 1000.0
 
 
-def hybrid_clock() -> HybridClock:
-    """A hybrid logical clock on this host's wall clock."""
-    return HybridClock(wall_offset_us())
+class HostClock(HybridClock):
+    """A hybrid logical clock that reads this host's wall clock for each stamp.
 
-
-def wall_offset_us(
-    wall: Callable[[], float] = time.time, monotonic: Callable[[], float] = time.monotonic
-) -> int:
-    """Wall-clock microseconds since the epoch minus monotonic ones, as closely as they could be read.
-
-    Whoever is held up between the two would be behind all others by as much for good, and of two writes the
-    earlier one would stay. So the wall clock is read between two looks at the other, again while they are far
-    apart; of all readings the closest counts, and is wrong by no more than half the time between its looks.
-
-    Examples
-    --------
-    >>> wall_offset_us(wall=lambda: 1_000.5, monotonic=lambda: 0.25)
-    1000250000
+    The monotonic one stands still while a laptop sleeps. Who went by that would be behind all processes that
+    are started afterwards, for good, and of two writes the earlier one would stay.
     """
-    closest, offset = float("inf"), 0.0
-    for _ in range(READINGS_MAX):
-        before, there, after = monotonic(), wall(), monotonic()
-        if after - before < closest:
-            closest, offset = after - before, there - (before + after) / 2
-        if closest * 1_000_000 <= CLOSE_US:
-            break
-    return round(offset * 1_000_000)
+
+    __slots__ = ()
+
+    def __init__(self) -> None:
+        super().__init__(0)
+
+    def tick(self, now: Millis) -> Micros:
+        """A stamp later than every stamp given out or observed before."""
+        wall = (
+            time.clock_gettime_ns(time.CLOCK_REALTIME) // 1000
+        )  # not `time.time`, which users' tests freeze
+        self.last = wall if wall > self.last else self.last + 1
+        return self.last
