@@ -102,6 +102,7 @@ def up(
         GPUs of this machine; found out if not given.
     memory_limit
         Bytes of private memory per executor, 128 MiB or more; beyond it, user code gets a ``MemoryError``.
+        For each of the ``threads`` after the first, the 40 MiB that NumPy reserves come on top.
     seed
         Give each call its own random numbers, for ``random`` and ``numpy.random``, that follow from this
         whole number and from which call it is: the same in each run, with however many executors.

@@ -121,6 +121,19 @@ def test_a_memory_limit_that_leaves_no_room_is_told(alone):
         assert cb.function(lambda: 1, name="one")().get(LIMIT) == 1
 
 
+def test_what_further_threads_reserve_does_not_count_towards_the_memory_limit(alone):
+    @cb.function(retries=0)
+    def product(size):
+        import numpy as np
+
+        return float((np.ones((size, size)) @ np.ones((size, size)))[0, 0])
+
+    with cb.up(executors=1, memory_limit=128 * 1024 * 1024, threads=2):
+        assert product(500).get(LIMIT) == 500
+        with pytest.raises(MemoryError):
+            product(5_000).get(LIMIT)
+
+
 def test_executors_that_cannot_start_are_told_with_their_reason(alone):
     with runtime(executors_min=1, executor_memory_bytes=2_000_000):
         one = cb.function(lambda: 1, name="one")

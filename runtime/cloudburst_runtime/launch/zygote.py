@@ -63,6 +63,8 @@ FOR_STATE = (
     "cloudburst_runtime.anna.recovery",
 )
 """… and to begin with what is in a ``state_dir``."""
+THREAD_BYTES = 40 << 20
+"""What OpenBLAS reserves for a thread, mostly in vain. Where it cannot, it hangs or ends the process."""
 EXIT_MILLISECONDS_MAX = 20
 """How long a process that closed its sockets takes to be gone."""
 SEE_OUT_MILLISECONDS_MAX = 1_000
@@ -273,7 +275,8 @@ class Supervisor:
     def _run_executor(self, name: str) -> NoReturn:
         be_expendable()
         if self.config.executor_memory_bytes:
-            limit = self.config.executor_memory_bytes
+            further = min(self.config.threads, os.cpu_count() or 1) - 1
+            limit = self.config.executor_memory_bytes + further * THREAD_BYTES
             resource.setrlimit(getattr(resource, "RLIMIT_DATA", resource.RLIMIT_AS), (limit, limit))
         ExecutorProcess(self.directory, name, self.config, self.slates[name]).run()
 
