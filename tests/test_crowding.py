@@ -57,7 +57,7 @@ def test_nobody_is_told_who_would_gain_nothing():
 def test_a_client_goes_on_to_the_next_executor_once_and_for_that_plan_alone(number, order):
     leases, plan = Leases(), Plan(7, "p", [DagNode("f"), DagNode("g")], [1, 1], [(0, 1)], fusible=True)
     held = leases.accept(("dag", "p", None, ()), Lease(plan, [["e1", "e2", "e3"], ["e1", "e2", "e3"]]))
-    held.fusing = Fusing.of(held, Config())
+    held.fusing = Fusing.of(held, Config(), {})
     for _ in range(2):
         leases.on_crowded(Crowded("e1", number), 0.0)
     assert [*held.lease.placement, held.fusing.fused.nearest] == [order] * 3
