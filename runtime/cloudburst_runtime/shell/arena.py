@@ -32,7 +32,7 @@ from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, Seen, runs_of
-from cloudburst_runtime.shell.returning import bury
+from cloudburst_runtime.shell.returning import bury, discard
 from cloudburst_runtime.values import Value, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
@@ -341,20 +341,17 @@ def reclaim(arena: str, segments: list[int] | None = None) -> list[int]:
     list[int]
         Those that somebody holds.
     """
-    with contextlib.suppress(OSError), arena_file.opened(arena) as fd, mmap.mmap(fd, 0) as memory:
+    with contextlib.suppress(OSError), arena_file.opened(arena) as fd:
         numbers = [number for number, _ in arena_file.lines(fd)] if segments is None else segments
-        return [number for number in numbers if not _reclaim_segment(fd, memory, number)]
+        return [number for number in numbers if not _reclaim_segment(fd, number)]
     return []
 
 
-def _reclaim_segment(fd: int, memory: mmap.mmap, number: int) -> bool:
+def _reclaim_segment(fd: int, number: int) -> bool:
     if not arena_file.lock(fd, number, fcntl.F_WRLCK):
         return False
     try:
-        generation, offset, size = arena_file.read_line(fd, number)
-        if offset + size <= len(memory):  # else it was made just now, and the file has grown
-            arena_file.write_line(fd, number, Line(generation + 1, offset, size))
-            memory.madvise(mmap.MADV_REMOVE, offset, size)
+        discard(fd, number, arena_file.read_line(fd, number))
     finally:
         arena_file.lock(fd, number, fcntl.F_UNLCK)
     return True

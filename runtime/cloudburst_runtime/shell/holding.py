@@ -99,7 +99,7 @@ class Mapped:
         return copy.toreadonly()
 
     def is_over(self) -> bool:
-        """Whether nothing new will lie there: its writer is gone, or the file is from its directory."""
+        """Whether nothing new will lie there: its writer is gone, or the file was removed."""
         return arena_file.is_orphaned(self.fd) or os.fstat(self.fd).st_nlink == 0
 
     def close(self) -> None:

@@ -132,7 +132,7 @@ def _give_back(free: Free) -> Free:
                 for (_, number), generation in here.items():
                     if (now := _return_segment(fd, number, generation)) is not None:
                         again[arena, number] = now
-            bury(arena)
+                _bury(fd, arena)
         except (OSError, ImportError) as error:
             if is_shortage(error):  # else the arena is gone
                 again |= here
@@ -142,14 +142,19 @@ def _give_back(free: Free) -> Free:
 def bury(arena: str) -> None:
     """Remove a file whose writer is gone, unless somebody holds a segment: he may yet name that to others."""
     with contextlib.suppress(OSError), arena_file.opened(arena) as fd:
-        if arena_file.is_orphaned(fd) and arena_file.lock(fd, 0, fcntl.F_WRLCK, arena_file.ALL):
-            for number, line in arena_file.lines(fd):
-                if _has_memory(fd, line):  # which would stay as long as anybody has the file open
-                    _discard(fd, number, line)
-            arena_file.unlink(arena)
+        _bury(fd, arena)
 
 
-def _discard(fd: int, number: int, line: Line) -> None:
+def _bury(fd: int, arena: str) -> None:
+    if arena_file.is_orphaned(fd) and arena_file.lock(fd, 0, fcntl.F_WRLCK, arena_file.ALL):
+        for number, line in arena_file.lines(fd):
+            if _has_memory(fd, line):  # which would stay as long as anybody has the file open
+                discard(fd, number, line)
+        arena_file.unlink(arena)
+
+
+def discard(fd: int, number: int, line: Line) -> None:
+    """Begin a segment's next generation, and give its memory back; the caller has its exclusive lock."""
     arena_file.write_line(fd, number, line._replace(generation=line.generation + 1))
     backing.punch(fd, line.offset, line.size)
 
@@ -173,7 +178,7 @@ def _return_segment(fd: int, number: int, generation: int) -> int | None:
     try:
         if arena_file.read_line(fd, number).generation != generation:
             return generation
-        _discard(fd, number, line)
+        discard(fd, number, line)
         return None
     finally:
         arena_file.lock(fd, number, fcntl.F_UNLCK)
