@@ -122,8 +122,10 @@ def function(
         may run, whatever the others have; if all have one, the whole may take what they add up to along its
         longest way, or what the call says, ``dag(x, timeout=5)``.
     batching
-        Up to 20 waiting requests become one call, with a list per argument; it returns a list. A
-        request at another level than ``"lww"`` is a batch by itself: what it sees of the store is its own.
+        Up to 20 waiting requests become one call, with a list per argument; it returns a list, or
+        what has as many items by position: an array, a series, the rows of a data frame. Requests that
+        differ in which arguments they give are served by one call for each kind. A request at another
+        level than ``"lww"`` is a batch by itself: what it sees of the store is its own.
     gpu
         Only run on an executor that has a GPU.
 

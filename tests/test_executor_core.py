@@ -356,6 +356,17 @@ def test_waiting_requests_of_a_batching_function_run_together():
     assert executed(effects) == [["c1.5.0.0"]]
 
 
+def test_a_batch_reads_what_each_of_its_callers_had_written():
+    bench = Bench()
+    for number, written in enumerate((1, 1, 5, 3), 1):
+        bench.call(number, BATCH, floor={"node": written})
+    _, get = one(bench.take(Op(bench.core.running[0], 1, "read", (["k"],))), Get)
+    bench.tell("node", GetReply(get.req, [Entry(0, Max(1))], 4, epoch=1))
+    assert bench.core.operations.held(bench.core.running[0], ["k"]) == [Max(1)]
+    bench.ran()
+    assert bench.core.operations.held(bench.core.running[0], ["k"]) is None
+
+
 def test_a_caller_is_woken_early_only_if_no_other_task_waits(bench):
     bench.call(1)
     [task] = bench.core.running

@@ -64,6 +64,78 @@ def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
     assert expected == HAPPENED
 
 
+# ---------------------------------------------------------------- batches
+
+
+def run_batch(batching, *requests):
+    """The outcomes of requests, as (args, kwargs), that have waited together."""
+    function = FunctionSpec("f", 1, pickle.dumps(batching))
+    headers = [Header("c1", number, 0, 1, ["e1"]) for number in range(len(requests))]
+    tasks = [
+        Task(header.task(0), header, args=Args(encode(request)), node=DagNode("f"), function=function)
+        for header, request in zip(headers, requests, strict=True)
+    ]
+    for task in tasks:
+        task.batching = True
+    return Sandbox(SimpleNamespace(), Streams(100)).run(tasks)
+
+
+class Series:
+    """As that of pandas: ``[]`` looks for a label, and ``iloc`` for a position."""
+
+    def __init__(self, labels):
+        self.by_label = {label: 10 * label for label in labels}
+        self.iloc = list(self.by_label.values())
+
+    def __len__(self):
+        return len(self.iloc)
+
+    def __getitem__(self, label):
+        return self.by_label[label]
+
+
+@pytest.mark.parametrize("labels", [[3, 2, 1, 0], [7, 8, 9]])
+def test_results_with_labels_are_dealt_out_by_position(labels):
+    outcomes = run_batch(Series, *(((label,), {}) for label in labels))
+    assert [decode(outcome.value) for outcome in outcomes] == [10 * label for label in labels]
+
+
+class Immeasurable(Series):
+    def __len__(self):
+        raise ArithmeticError("no length")
+
+
+def test_results_that_cannot_be_taken_apart_fail_their_batch():
+    outcomes = run_batch(Immeasurable, ((1,), {}), ((2,), {}))
+    assert [outcome.failure.message for outcome in outcomes] == ["no length"] * 2
+
+
+class Spoiled:
+    def __reduce__(self):
+        return int, ("no number",)
+
+
+ROWS = np.zeros((4, 20_000))
+
+
+def scaled(xs, by=None):
+    HAPPENED.append(f"{len(xs)} at once")
+    ROWS[: len(xs)] = np.multiply(xs, by or 1)[:, None]
+    return ROWS[: len(xs)]
+
+
+@pytest.mark.parametrize("spoiled_at", [0, 2])
+def test_a_request_does_not_fail_by_the_arguments_of_those_that_wait_with_it(spoiled_at):
+    HAPPENED.clear()
+    requests = [((1,), {}), ((2,), {"by": 10}), ((3, 100), {}), ((4,), {}), ((5,), {"by": 10})]
+    requests.insert(spoiled_at, ((Spoiled(),), {}))
+    outcomes = run_batch(scaled, *requests)
+    assert len({(outcome.started, outcome.ended) for outcome in outcomes}) == 1, "a replay knows it by that"
+    assert "no number" in outcomes.pop(spoiled_at).failure.message
+    assert [decode(outcome.value)[-1] for outcome in outcomes] == [1, 20, 300, 4, 50]
+    assert HAPPENED == ["2 at once", "2 at once", "1 at once"]
+
+
 # ---------------------------------------------------------------- a DAG as one task
 
 KEPT = np.zeros(1000)

@@ -166,9 +166,36 @@ def alone(function: Callable[..., Any], leading: int, /, *args: Any, **kwargs: A
     """
     columns = {name: [value] for name, value in kwargs.items()}
     results = function(*args[:leading], *([value] for value in args[leading:]), **columns)
-    if len(results) != 1:
-        raise ValueError(f"a batching function got lists of 1 and returned {len(results)} results")
-    return results[0]
+    return dealt(results, 1, "a batching function")[0]
+
+
+def dealt(results: Any, count: int, by: str) -> list[Any]:
+    """What a function that takes batches has returned for so many requests, one by one.
+
+    They go by position, also where ``[]`` looks for labels, as in pandas; those of a data frame are its rows.
+
+    Raises
+    ------
+    ValueError
+        If there is not one for each request; ``by`` says who has returned them.
+
+    Examples
+    --------
+    >>> dealt(range(2), 2, "f")
+    [0, 1]
+    """
+    try:
+        length = len(results)
+    except TypeError:
+        length = -1
+    if length != count or isinstance(results, str | Mapping) or not hasattr(results, "__getitem__"):
+        said = f"a {type(results).__name__}" + (f" of {length}" if length >= 0 else "")
+        raise ValueError(
+            f"{by} got lists of {count} and returned {said}: "
+            "it must return a list with one result per request"
+        )
+    by_position = getattr(results, "iloc", results)
+    return [by_position[index] for index in range(count)]
 
 
 class InPlace:

@@ -6,6 +6,7 @@ references that say that they need no copy.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Any
@@ -13,7 +14,7 @@ from typing import Any
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import Args, FunctionSpec
+from cloudburst_runtime.messages import Args
 from cloudburst_runtime.values import Value, decode_own
 
 Derived = Callable[[str, AnyLattice, Callable[[AnyLattice], Any]], Any]
@@ -46,15 +47,44 @@ class Arguments:
                 _fill(args, kwargs, inline.slot, decode_own(inline.value))
         return followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
 
-    def columns(self, tasks: list[Task], function: FunctionSpec) -> tuple[list[Any], dict[str, Any]]:
-        """Those of a batch: a list for each argument."""
-        rows = [self.of_task(task) for task in tasks]
-        counts = {(len(args), tuple(sorted(kwargs))) for args, kwargs in rows}
-        if len(counts) > 1:
-            raise TypeError(f"requests of the batching function {function.name!r} differ in their arguments")
-        args = [list(column) for column in zip(*(args for args, _ in rows), strict=True)]
-        kwargs = {name: [row[1][name] for row in rows] for name in rows[0][1]}
-        return args, kwargs
+
+class Batch:
+    """The requests of a batch, of which those with the same parameters are served by one call.
+
+    Attributes
+    ----------
+    left
+        Those that have not been served.
+    """
+
+    def __init__(self, tasks: list[Task], arguments: Arguments) -> None:
+        self.left = tasks
+        self._arguments = arguments
+        self._served = tasks  # should the function not even load
+
+    def columns(self, first: Task) -> tuple[list[Any], dict[str, Any]]:
+        """A list for each argument, of the first that is left and of those like it.
+
+        One whose arguments cannot be decoded is left until it is the first, and then fails alone.
+        """
+        self._served = [first]
+        rows = [self._arguments.of_task(first)]
+        count, names = len(rows[0][0]), rows[0][1].keys()
+        for task in self.left[1:]:
+            with contextlib.suppress(BaseException):
+                args, kwargs = self._arguments.of_task(task)
+                if len(args) == count and kwargs.keys() == names:
+                    rows.append((args, kwargs))
+                    self._served.append(task)
+        by_position = [list(column) for column in zip(*(args for args, _ in rows), strict=True)]
+        return by_position, {name: [kwargs[name] for _, kwargs in rows] for name in names}
+
+    def take(self) -> list[Task]:
+        """Those that the function was last called for; they are not left any more."""
+        served = self._served
+        ids = {task.id for task in served}
+        self.left = self._served = [task for task in self.left if task.id not in ids]
+        return served
 
 
 def followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:

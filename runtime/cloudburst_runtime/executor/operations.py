@@ -174,8 +174,10 @@ class Operations:
         if kind == "send":
             return [*self._send_mail(task, arguments[0], arguments[1], now), Reply(number, None)]
         if kind == "progress":
-            task.progress = arguments
-            return [news(task, self._name), Reply(number, None)]
+            served = self._runner.running if task.batching else [task]
+            for each in served:
+                each.progress = arguments
+            return [*(news(each, self._name) for each in served), Reply(number, None)]
         if kind == "read":
             return self.read(task, arguments[0], lambda result, later: [Reply(number, result)], now)
         if kind in ("write", "delete"):

@@ -29,6 +29,7 @@ from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import InRow
+from cloudburst_runtime.vectors import joined
 
 Effects = list[Any]
 
@@ -155,6 +156,8 @@ class Runner:
         batch = [task]
         if task.batching:
             batch += self._companions(task)
+            for other in batch[1:]:  # the first one reads and writes for all
+                task.floor, task.told = joined(task.floor, other.floor), joined(task.told, other.told)
         for member in batch:
             member.state = "running"
             if member.unused and member.is_race:

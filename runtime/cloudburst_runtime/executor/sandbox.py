@@ -31,6 +31,7 @@ from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.executor.whereabouts import Whereabouts
+from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
@@ -51,6 +52,10 @@ LONG_MS = 0.5
 """Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
+
+
+Given = tuple[Value | None, Failure | None, bool]
+"""What a task gives, or why it gives nothing; and whether that is a value which a MULTIEXEC node drops."""
 
 
 class Interrupted(BaseException):
@@ -127,6 +132,12 @@ class Sandbox:
 
     # ------------------------------------------------------------ running
 
+    def is_unwanted(self, task: Task) -> bool:
+        """Whether user code that asks for this task may stop: of a batch, all have to be cancelled."""
+        if task.cancelled and task.batching and any(each is task for each in self.tasks):
+            return all(each.cancelled for each in self.tasks)
+        return task.cancelled
+
     def run(self, tasks: list[Task]) -> list[Outcome]:
         """Run one task, or a batch of one function's, and say what came of it."""
         return self._run_batch(tasks) if tasks[0].batching else [self.run_one(tasks[0])]
@@ -182,15 +193,15 @@ class Sandbox:
                 began = monotonic() * 1000.0
             args, kwargs = given(task)
             if loaded.keeps_library:
-                self.library._task = self.witnessing._task = task
+                self.library._task = self.witnessing._task = self.tasks[0]
             if loaded.library:
-                args.insert(0, self._library_for(task))
+                args.insert(0, self._library_for(self.tasks[0]))
             if self.seeds is not None:
                 self.seeds.for_task(task)
             started = monotonic() * 1000.0
             decode_ms = started - began
             self.in_user_code = True
-            if self.tasks[0].cancelled and all(each.cancelled for each in self.tasks):
+            if task.cancelled and self.is_unwanted(task):
                 raise Interrupted  # before there was anything to interrupt
             result = loaded.call(*args, **kwargs)
             if type(result) is CoroutineType:
@@ -357,47 +368,48 @@ class Sandbox:
     # ------------------------------------------------------------ batches
 
     def _run_batch(self, tasks: list[Task]) -> list[Outcome]:
-        """Call a batching function once, with a list per argument, and deal the results out."""
-        self.tasks = tasks
-        function = tasks[0].function
-        assert function is not None
-        failure, results, started, ended, decode_ms = self._attempt(
-            tasks[0], lambda _: self._arguments.columns(tasks, function)
-        )
-        stdout, stderr = self.streams.take()
-        shown = figures.take() if figures.shown else None
-        if failure is None:
-            failure = self._check_batch(results, tasks, function)
-        outcomes, load_ms = [], self._take_load()
-        for index, task in enumerate(tasks):
-            value, own = None, failure
-            if failure is None:
-                try:
-                    value = encode(results[index])
-                    if value.buffers:
-                        value = self._share(value, task) or _settled(value, task, False)
-                except BaseException as error:
-                    value, own = None, _unsendable(error, results[index], task)
-            assert task.node is not None
-            invalid = own is None and _is_invalid(results[index], task.node.invalid or [])
-            outcome = Outcome(value, own, started, ended, stdout, stderr, invalid, decode_ms, shown)
-            outcomes.append(replace(outcome, load_ms=load_ms) if load_ms else outcome)
-        return outcomes
+        """Call a batching function with a list per argument, and deal the results out.
 
-    @staticmethod
-    def _check_batch(results: Any, tasks: list[Task], function: FunctionSpec) -> Failure | None:
+        That is one call if the requests have the same parameters, else one for each kind; seen from outside
+        it is one run, for which the first task asks.
+        """
+        self.tasks = tasks
+        batch, runs = arguments.Batch(tasks, self._arguments), []
+        given: dict[TaskId, Given] = {}
+        while batch.left:
+            failure, results, *times = self._attempt(batch.left[0], batch.columns)
+            runs.append(times)
+            served = batch.take()
+            each = [(None, failure, False)] * len(served) if failure else self._deal(results, served, batch)
+            given.update(zip((task.id for task in served), each, strict=True))
+        (started, _, decode_ms), (_, ended, _) = runs[0], runs[-1]
+        printed, load_ms = self.streams.take(), self._take_load()
+        shown = figures.take() if figures.shown else None
+        return [
+            Outcome(value, failure, started, ended, *printed, invalid, decode_ms, shown, load_ms=load_ms)
+            for value, failure, invalid in (given[task.id] for task in tasks)
+        ]
+
+    def _deal(self, results: Any, tasks: list[Task], batch: arguments.Batch) -> list[Given]:
+        """What each of these tasks gives, for which a batching function has returned that."""
+        assert tasks[0].function is not None
+        name = tasks[0].function.name
         try:
-            count = len(results)
-        except TypeError:
-            count = -1
-        if count == len(tasks) and hasattr(results, "__getitem__") and not isinstance(results, str | dict):
-            return None
-        said = f"a {type(results).__name__}" + (f" of {count}" if count >= 0 else "")
-        message = (
-            f"the batching function {function.name!r} got lists of {len(tasks)} and returned {said}: "
-            f"it must return a list with one result per request"
-        )
-        return Failure("user", message, "", encode(ValueError(message)))
+            each = inplace.dealt(results, len(tasks), f"the batching function {name!r}")
+        except BaseException as error:
+            return [(None, failures.failure_of(error, name, OWN_FILES), False)] * len(tasks)
+        return [self._give(result, task, bool(batch.left)) for result, task in zip(each, tasks, strict=True)]
+
+    def _give(self, result: Any, task: Task, waits: bool) -> Given:
+        """As the end of `run_one`, where a call more would show."""
+        try:
+            value = encode(result)
+            if value.buffers:
+                value = self._share(value, task) or _settled(value, task, waits)
+        except BaseException as error:
+            return None, _unsendable(error, result, task), False
+        assert task.node is not None
+        return value, None, _is_invalid(result, task.node.invalid or [])
 
     # ------------------------------------------------------------ loading
 

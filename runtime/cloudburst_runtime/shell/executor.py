@@ -388,7 +388,7 @@ class ExecutorProcess:
         try:
             self._sentry.pause()
             self.loop.post(Op(task, number, kind, arguments))
-            self.loop.wait(lambda: number in self._replies or task.cancelled)
+            self.loop.wait(lambda: number in self._replies or self.sandbox.is_unwanted(task))
             self._sentry.resume()
         finally:
             self._usage.asked_store(began)
@@ -438,7 +438,7 @@ class ExecutorProcess:
             due = self._report_if_due()
             until = deadline if due is None or (deadline is not None and deadline < due) else due
             self._sentry.pause()
-            finished = self.loop.wait(lambda: done() or task.cancelled, until)
+            finished = self.loop.wait(lambda: done() or self.sandbox.is_unwanted(task), until)
             self._sentry.resume()
             if finished or (deadline is not None and now_ms() >= deadline):
                 return finished
