@@ -169,6 +169,16 @@ def test_functions_that_turn_out_to_take_long_run_side_by_side():
     assert first != second
 
 
+def test_what_has_run_of_a_short_dag_is_done_while_another_function_takes_long():
+    rest = cb.function(lambda seconds: seconds and time.sleep(seconds), name="rest_long")
+    dag = cb.dag("resting-long", load >> doubled >> rest >> merge)
+    as_one_task(lambda: dag(0))
+    future = dag(10 * LIMIT)
+    eventually(lambda: list(future.node_states.values()) == ["done", "done", "running", "waiting"])
+    future.cancel()
+    assert list(future.node_states.values()) == ["done", "done", "cancelled", "cancelled"]
+
+
 def test_many_calls_of_a_short_dag_at_once():
     dag = cb.dag("short-many", load >> tagged >> doubled)
     for _ in range(5):

@@ -85,6 +85,11 @@ class Fused(FunctionSpec):
             course=course_of((node, version, sources) for node, (_, version), sources in turns),
         )
 
+    def before(self, node: int) -> list[int]:
+        """The nodes that have run when it is the turn of this one."""
+        order = [each for each, _, _ in self.turns]
+        return order[: order.index(node)]
+
 
 class Walk:
     """Takes one task through its DAG, and keeps what its functions give.

@@ -10,6 +10,7 @@ from typing import TypeAlias
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.effects import Hand, Send
+from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.levels import REPEATABLE
@@ -308,6 +309,8 @@ def news(task: Task, executor: PeerName) -> Send:
     node = task.id.node if task.doing < 0 else task.doing
     waits = task.state == "waiting"
     done = sorted(nodes_of(merged(trigger.trail for trigger in task.triggers.values())))
+    if task.doing >= 0 and type(task.function) is Fused:
+        done = task.function.before(node)
     return Send(
         task.id.client, Running(number, attempt, node, executor, *task.progress, *task.printed, waits, done)
     )
