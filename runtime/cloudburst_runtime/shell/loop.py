@@ -479,11 +479,11 @@ class Loop:
             try:
                 if guard is not None:
                     guard.open()
-                in_time = waiter.bell.wait(timeout)
+                waiter.bell.wait(timeout)  # which may go by the wall clock, and end when that is set
             finally:
                 if guard is not None:
                     guard.opened = False
-            return done() or self.closed or not in_time
+            return done() or self.closed or (deadline is not None and now_ms() >= deadline)
         finally:
             self._waiters.remove(waiter)
             if self._waiters and not self._reader:
