@@ -262,6 +262,18 @@ def test_an_exception_keeps_its_message_whatever_its_init_makes_of_its_arguments
     assert frozen_too == Frozen(3)
 
 
+def test_an_exception_that_exits_when_it_is_asked_for_its_words_ends_no_executor():
+    class Shy(Exception):
+        def __str__(self):
+            raise SystemExit
+
+    @cb.function(retries=0)
+    def shy():
+        raise Shy
+
+    assert type(shy().exception(LIMIT)).__name__ == "Shy"
+
+
 def test_causes_and_groups_and_odd_exceptions_come_back():
     class Mute(Exception):
         def __str__(self):

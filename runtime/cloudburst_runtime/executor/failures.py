@@ -51,7 +51,7 @@ def failure_of(error: BaseException, function: str, own_files: tuple[str, ...]) 
 def _message(error: BaseException) -> str:
     try:
         return sendable(str(error)[:2000])
-    except Exception as second:  # an exception's own __str__ may fail
+    except BaseException as second:  # an exception's own __str__ may fail
         return f"<no message: {type(second).__name__} in __str__>"
 
 
@@ -59,7 +59,7 @@ def _format(error: BaseException, own_files: tuple[str, ...]) -> str:
     frames = _user_frames(error.__traceback__, own_files)
     try:
         lines = traceback.format_exception(type(error), error, frames)
-    except Exception:  # a __str__ or __repr__ that fails in the midst of formatting
+    except BaseException:  # a __str__ or __repr__ that fails in the midst of formatting
         lines = [*traceback.format_tb(frames), f"{type(error).__qualname__}: {_message(error)}\n"]
     text = sendable("".join(lines).rstrip())
     if len(text) <= TRACEBACK_CHARACTERS_MAX:
