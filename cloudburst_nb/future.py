@@ -11,6 +11,7 @@ import contextlib
 import contextvars
 import pickle
 import sys
+import threading
 from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, Any, Generic, cast
 
@@ -136,7 +137,9 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         """Call it back. Its context is that of the cell that asked for it, which is shown what it raises."""
         try:
             callback(self)
-        except Exception as error:
+        except BaseException as error:  # `get` raises what the function has, a SystemExit too
+            if type(error) is KeyboardInterrupt and threading.current_thread() is threading.main_thread():
+                raise
             shorten(error)
             sys.excepthook(*sys.exc_info())
 
@@ -345,7 +348,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         """Call ``fn(future)`` when there is an outcome; at once if there is one.
 
         It is called in a thread of the client, one callback after the other; what it prints is in the cell
-        that asked for it. What it raises is shown and otherwise ignored.
+        that asked for it. What it raises is shown and otherwise ignored. `down` waits up to five seconds for
+        those that are due.
 
         Examples
         --------
@@ -440,7 +444,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         return [Picture(figure) for step in steps for figure in step.figures or ()]
 
     def _printed(self, stream: str) -> str:
-        if self._result is not None:
+        if self._result is not None and self._result.steps:  # that of a call that was given up has none
             return "".join(getattr(step, stream) for step in self._result.steps)
         return "".join(getattr(news, stream) for _, news in sorted((self._news or {}).items()))
 

@@ -8,12 +8,16 @@ import queue
 import sys
 import threading
 import time
+import warnings
 import weakref
 
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.client import Client
 from cloudburst_nb.errors import CallTimeout
+from cloudburst_runtime.shell.client import ClientShell
+from tests.processes.watching import directory_of, eventually
 
 pytestmark = pytest.mark.usefixtures("client")
 
@@ -195,6 +199,50 @@ def test_what_a_callback_raises_is_shown_and_not_raised_whether_the_call_is_done
     assert shown.get(timeout=LIMIT) is KeyError
     waiting.add_done_callback(lambda _: 1 / 0)
     assert shown.get(timeout=LIMIT) is ZeroDivisionError
+
+
+@pytest.mark.parametrize("kind", [SystemExit, KeyboardInterrupt, GeneratorExit])
+def test_callbacks_go_on_whatever_one_raises(kind, monkeypatch):
+    @cb.function
+    def quits(_):
+        raise kind
+
+    shown: queue.Queue = queue.Queue()
+    monkeypatch.setattr(sys, "excepthook", lambda kind, error, frames: shown.put(kind))
+    future = quits(cb.ref(key := f"calls/{kind.__name__}"))
+    future.add_done_callback(lambda done: done.get())
+    future.add_done_callback(lambda _: shown.put("the next"))
+    cb.put(key, 1)
+    assert [shown.get(timeout=LIMIT) for _ in range(2)] == [kind, "the next"]
+
+
+def test_callbacks_go_on_after_a_warning_that_is_an_error(client, monkeypatch):
+    shown: queue.Queue = queue.Queue()
+    monkeypatch.setattr(sys, "excepthook", lambda kind, error, frames: shown.put(kind))
+    with warnings.catch_warnings(action="error"):
+        client._shell.loop.afterwards += [
+            lambda: warnings.warn("stuck", stacklevel=1),
+            lambda: shown.put("next"),
+        ]
+        client._shell.loop.nudge()
+        assert [shown.get(timeout=LIMIT) for _ in range(2)] == [UserWarning, "next"]
+
+
+def test_the_callbacks_of_calls_that_are_done_are_called_though_their_client_leaves(client):
+    cb.function(lambda x, _: x, name="echo")(0, 0).get(LIMIT)
+    told, other = [], Client(ClientShell(directory_of(client)), None)
+
+    def slow(done):
+        eventually(lambda: other.closed)
+        told.append(done.get())
+
+    futures = [other.call("echo", (number, cb.ref("calls/leaving"))) for number in range(5)]
+    for future in futures:
+        future.add_done_callback(slow)
+    cb.put("calls/leaving", 1)
+    cb.gather(futures, timeout=LIMIT)
+    other.down()
+    eventually(lambda: sorted(told) == [0, 1, 2, 3, 4])
 
 
 def test_a_callback_may_call_and_wait_itself():

@@ -183,6 +183,18 @@ def test_output_of_a_long_call_is_seen_while_it_runs():
     assert future.stdout == "first line\nlast line\n"
 
 
+def test_what_a_call_was_seen_to_print_stays_when_it_is_cancelled():
+    @cb.function
+    def stuck():
+        print("so far")
+        time.sleep(10 * LIMIT)
+
+    future = stuck()
+    eventually(lambda: future.stdout == "so far\n")
+    assert future.cancel()
+    assert future.stdout == "so far\n"
+
+
 def test_an_executor_keeps_no_value_of_a_long_call_that_it_has_told_of():
     @cb.function
     def long():

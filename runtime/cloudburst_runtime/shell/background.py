@@ -8,6 +8,7 @@ process has no wake-ups but its timers'. The foreground only counts its visits, 
 from __future__ import annotations
 
 import contextlib
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -85,16 +86,16 @@ class Background:
             self.bell.ring()
 
     def stop(self) -> None:
-        """End the thread, and wait for that."""
+        """End the thread once it has called the callbacks that are due, and wait some seconds for that."""
         self._stopped = True
         self.bell.ring()
         if self._thread is not None and self._thread is not threading.current_thread():
             self._thread.join(timeout=5)
 
     def _run(self, read: Callable[[], None]) -> None:
-        while not self._stopped:
+        while not self._stopped or self._callbacks:
             if self._callbacks:
-                self._callbacks.popleft()()
+                _call(self._callbacks.popleft())
             elif self.attended:
                 self._doze()
             elif self._is_away():
@@ -122,3 +123,10 @@ class Background:
         away = not self.attended and not self._stopped and (self._eager or self.visits == visits)
         self._eager = False
         return away
+
+
+def _call(callback: Callable[[], None]) -> None:
+    try:
+        callback()
+    except BaseException:  # a warning may be an error; without this thread nobody would read
+        sys.excepthook(*sys.exc_info())
