@@ -4,7 +4,8 @@ Law: this module finds them, and brings an edited one up to date; it does not kn
 
 Executors live longer than an edit of ``helpers.py``, so a module that the user edits must not be imported
 there once and for all. What lies under the working directory, or beside the notebook or script, and is
-not installed (standard library, site-packages, a virtual environment, this project) is taken along.
+not installed (standard library, site-packages, a virtual environment, by ``pip install --target``, this
+project) is taken along.
 
 When a function is registered, each such module that it reaches, and whose file changed since the import,
 is executed again, in place, in the way of ``importlib.reload``; but from the source, as the bytecode
@@ -23,7 +24,7 @@ import os
 import site
 import sys
 import types
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.by_value import BY_VALUE
@@ -101,6 +102,7 @@ def beside_modules() -> list[types.ModuleType]:
     """
     roots, installed = tuple(_roots()), tuple(_installed())
     in_environment = functools.cache(_in_environment)  # a folder has many modules
+    listed = functools.cache(_listed_in)
     found = []
     for name, module in list(sys.modules.items()):
         if name == "__main__" or _fact(module, "__name__") != name:
@@ -109,7 +111,7 @@ def beside_modules() -> list[types.ModuleType]:
             found.append(module)
         elif name.partition(".")[0] not in OURS:
             place = _place_of(module, roots, installed)
-            if place is not None and not in_environment(*place):
+            if place is not None and not in_environment(*place) and not _is_listed(module, listed):
                 found.append(module)
     return found
 
@@ -179,6 +181,32 @@ def _in_environment(folder: str, root: str) -> bool:
             return True
         folder = os.path.dirname(folder)
     return False
+
+
+def _is_listed(module: types.ModuleType, listed: Callable[[str], frozenset[str]]) -> bool:
+    """Whether an installer has put it where it is: ``pip install --target`` leaves no other mark."""
+    path, name = _fact(module, "__file__"), _fact(module, "__name__")
+    folder, *parts = os.path.abspath(path).rsplit(os.sep, name.count(".") + 1 + path.endswith("__init__.py"))
+    return "/".join(parts) in listed(folder)
+
+
+def _listed_in(folder: str) -> frozenset[str]:
+    """The sources that the distributions in a folder say are theirs."""
+    try:
+        return _records(folder, os.stat(folder).st_mtime_ns)
+    except OSError:
+        return frozenset()
+
+
+@functools.lru_cache(maxsize=64)
+def _records(folder: str, changed_ns: int) -> frozenset[str]:
+    """The same, as of the time when the folder was changed last."""
+    files: list[str] = []
+    for name in os.listdir(folder):
+        if name.endswith(".dist-info"):
+            with contextlib.suppress(OSError), open(os.path.join(folder, name, "RECORD"), "rb") as record:
+                files += (os.fsdecode(line.partition(b",")[0]) for line in record)
+    return frozenset(file for file in files if file.endswith(".py"))
 
 
 def _roots() -> list[str]:

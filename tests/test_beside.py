@@ -220,6 +220,22 @@ def test_installed_modules_travel_by_name(project: Any, monkeypatch: pytest.Monk
     assert len(pack(np.linalg.norm).spec.payload) < 100
 
 
+@pytest.mark.parametrize("target", [".", "libs"])
+def test_what_pip_has_put_into_a_folder_of_the_project_is_installed(
+    target: str, project: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = project() / target
+    listed = ["bought/__init__.py", "bought/deep/part.py", "bought_too.py"]
+    for name in [*listed, "own.py"]:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text("def g(): ...\n")
+    (folder / "bought-1.0.dist-info").mkdir()
+    (folder / "bought-1.0.dist-info" / "RECORD").write_text("".join(f"{name},,\n" for name in listed))
+    monkeypatch.syspath_prepend(str(folder))
+    cell("import bought.deep.part, bought_too, own")
+    assert [module.__name__ for module in beside.beside_modules()] == ["own"]
+
+
 def test_a_module_can_be_asked_to_travel(project: Any) -> None:
     project()
     names = cell("import colorsys\ndef f(): return colorsys.ONE_THIRD")
