@@ -95,6 +95,7 @@ class Connection:
             self._shell.close(why)
             if self._owned is not None:
                 self._owned.stop()
+            self._shell.leave_memory()
 
     def shutdown(self) -> None:
         """Stop the runtime, whoever started it, and disconnect.
@@ -108,6 +109,8 @@ class Connection:
         self._end(f"the runtime at {self.address} was taken down: call cb.up() to start a new one")
         if isinstance(self._shell.where, str):
             runtimes.wait_for_end(self._shell.where)
+            with self._shell.in_one_piece():
+                self._shell.leave_memory()
 
     def _disown(self) -> None:
         """In a forked child: the runtime is the parent's, and not to be stopped from here."""

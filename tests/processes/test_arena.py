@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import os
 import pickle
@@ -595,3 +596,60 @@ def test_many_threads_put_and_get_large_values():
         thread.join(max(0.0, end - time.monotonic()))
     assert not any(thread.is_alive() for thread in threads)
     assert wrong == []
+
+
+def of_removed_files(pid: int) -> int:
+    """The memory of those arenas without a name that a process has open."""
+    sizes = {}
+    for entry in os.scandir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(OSError):
+            if (target := os.readlink(entry)).startswith(arena_file.ROOT) and target.endswith("(deleted)"):
+                sizes[target] = os.stat(entry).st_blocks * 512
+    return sum(sizes.values())
+
+
+@pytest.mark.parametrize(("detach", "end"), [(False, "down"), (True, "shutdown")])
+def test_of_a_runtime_that_has_ended_only_what_is_in_use_keeps_its_memory(detach, end):
+    text = f"""
+        import numpy as np
+        import cloudburst_nb as cb
+        client = cb.up(executors=1, detach={detach})
+        for number in range(10):
+            cb.put(f"k{{number}}", np.full(1_000_000, number))
+        kept = [cb.get(f"k{{number}}") for number in range(3)]
+        client.{end}()
+        while kept:
+            print(sum(int(array.sum()) for array in kept))
+            input()
+            del kept[0]
+        print("none")
+        input()
+        """
+    with Script(text) as script:
+        for count, total in ((3, 3), (2, 3), (1, 2)):
+            assert script.line() == str(total * MILLION)
+            eventually(lambda: of_removed_files(script.pid) // (8 * MILLION) == count)  # noqa: B023
+            script.process.stdin.write("\n")
+            script.process.stdin.flush()
+        assert script.line() == "none"
+        eventually(lambda: of_removed_files(script.pid) == 0)
+
+
+def test_small_results_take_little_of_an_address_space_that_is_limited():
+    text = """
+        import resource
+        import numpy as np, psutil
+        import cloudburst_nb as cb
+        resource.setrlimit(resource.RLIMIT_AS, (64 << 30, resource.getrlimit(resource.RLIMIT_AS)[1]))
+        with cb.up(executors=1):
+            double = cb.function(lambda array: 2 * array, name="double")
+            double(1).get()
+            before = psutil.Process().memory_info().vms
+            kept = [double(np.full(size, 1)).get() for size in (25_000, 500_000, 1_500_000, 25_000)]
+            print(psutil.Process().memory_info().vms - before, sum(int(array.sum()) for array in kept))
+        """
+    with Script(text) as script:
+        grown, total = map(int, script.line().split())
+        script.end()
+    assert total == 2 * 2_050_000
+    assert grown < arena_file.FILE_BYTES_MIN

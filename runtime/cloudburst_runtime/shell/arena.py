@@ -27,7 +27,7 @@ from cloudburst_runtime.segments import SHARED_BYTES_MIN, Pool, Segment
 from cloudburst_runtime.shared import Shared, spans
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena_file import Line
-from cloudburst_runtime.shell.backing import Backing, mapped
+from cloudburst_runtime.shell.backing import Backing, mapped, to_map
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
@@ -65,12 +65,13 @@ class _File:
 
     def memory(self, segment: Segment) -> mmap.mmap:
         """A mapping that has the segment."""
-        length = os.fstat(self.fd).st_size if self._map is None else len(self._map)
-        while length < segment.offset + segment.size:
-            length *= 2
-        if self._map is None or len(self._map) < length:
+        end = segment.offset + segment.size
+        if self._map is None or len(self._map) < end:
+            length = os.fstat(self.fd).st_size
+            while length < end:
+                length *= 2
             os.ftruncate(self.fd, length)
-            self._map = mapped(self.fd, length)
+            self._map = mapped(self.fd, to_map(length, end))
         return self._map
 
     def close(self) -> None:

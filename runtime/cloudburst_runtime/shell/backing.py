@@ -17,6 +17,7 @@ import ctypes
 import errno
 import mmap
 import os
+import resource
 from typing import Any
 
 from cloudburst_runtime.imported import imported
@@ -31,8 +32,21 @@ STRETCH_BYTES = 1 << 24
 PUNCH_HOLE = 3  # FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE
 PUNCH_BYTES = HUGE_BYTES
 
+MAPPED_BYTES_MIN = 1 << 23
+
 PLACES_MAX = 10
 """So many places for a mapping are looked at."""
+
+
+def to_map(file_bytes: int, end: int) -> int:
+    """How much of a file to map for what ends there.
+
+    All of it, so that the mapping lasts. But a gigabyte for each writer would soon use up an address space
+    that is limited (``ulimit -v``), which the user needs: then no more than twice what is in use.
+    """
+    if resource.getrlimit(resource.RLIMIT_AS)[0] == resource.RLIM_INFINITY:
+        return file_bytes
+    return min(file_bytes, max(MAPPED_BYTES_MIN, 1 << (end - 1).bit_length()))
 
 
 def mapped(fd: int, length: int, access: int = mmap.ACCESS_DEFAULT) -> mmap.mmap:

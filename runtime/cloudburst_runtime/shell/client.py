@@ -574,14 +574,17 @@ class ClientShell:
         if self._alarm is not None:
             self._alarm.close()
         self.arena.close()
-        if isinstance(self.where, str):
-            holding.HOLDING.leave(self.where)
         failure = Failure("RuntimeUnavailable", because)
         for number, sink in list(self._sinks.items()):
             then = sink.resolve(Result(number, 0, None, [], failure), now_ms())
             if then is not None and threading.current_thread().is_alive():
                 then()
         self._sinks.clear()
+
+    def leave_memory(self) -> None:
+        """Keep of the runtime's shared memory only what is in use here; after `close`, and after its end."""
+        if isinstance(self.where, str):
+            holding.HOLDING.leave(self.where)
 
 
 def _forget_after_fork() -> None:

@@ -26,7 +26,7 @@ from typing import Any
 from cloudburst_runtime.shared import Installed, Shared, spans
 from cloudburst_runtime.shell import arena_file, backing, threads
 from cloudburst_runtime.shell.descriptors import is_shortage
-from cloudburst_runtime.shell.returning import Returning
+from cloudburst_runtime.shell.returning import Returning, prune
 
 RELEASED_MAX = 100_000
 """So many segments that were let go of are remembered; `returning` forgets them every second or two."""
@@ -44,13 +44,15 @@ READ_BYTES_MAX = 1 << 30
 class Mapped:
     """One arena as a reader has it: a descriptor, a mapping once it is needed, and counts of holds."""
 
-    __slots__ = ("arena", "counts", "fd", "map")
+    __slots__ = ("arena", "counts", "fd", "is_left", "map")
 
     def __init__(self, arena: str) -> None:
         self.arena = arena
         self.fd = arena_file.open_arena(arena)
         self.counts: dict[int, int] = {}
         self.map: mmap.mmap | None = None
+        self.is_left = False
+        """Whether a connection to its runtime has ended, and so that may have, too."""
 
     def acquire(self, segment: int, generation: int) -> bool:
         """Hold a segment once more, if it still is of that generation."""
@@ -83,9 +85,10 @@ class Mapped:
     def memory(self, offset: int, size: int) -> tuple[mmap.mmap, int]:
         """A mapping that has this range of the file, and where in the mapping it begins."""
         if self.map is None or len(self.map) < offset + size:  # the file only ever grows
+            length = backing.to_map(os.fstat(self.fd).st_size, offset + size)
             try:
-                self.map = backing.mapped(self.fd, os.fstat(self.fd).st_size, mmap.ACCESS_READ)
-            except OSError:  # the address space is limited, and the file far larger than what is in use
+                self.map = backing.mapped(self.fd, length, mmap.ACCESS_READ)
+            except OSError:  # the address space is limited, and used up
                 begin = offset // mmap.ALLOCATIONGRANULARITY * mmap.ALLOCATIONGRANULARITY
                 length = offset + size - begin
                 return mmap.mmap(self.fd, length, access=mmap.ACCESS_READ, offset=begin), offset - begin
@@ -100,7 +103,15 @@ class Mapped:
 
     def is_over(self) -> bool:
         """Whether nothing new will lie there: its writer is gone, or the file was removed."""
-        return arena_file.is_orphaned(self.fd) or os.fstat(self.fd).st_nlink == 0
+        return arena_file.is_orphaned(self.fd) or self._is_removed()
+
+    def _is_removed(self) -> bool:
+        return os.fstat(self.fd).st_nlink == 0
+
+    def prune(self) -> None:
+        """If the file was removed, give back what is not held: a small array would keep all of it."""
+        if self._is_removed():
+            prune(self.fd)
 
     def close(self) -> None:
         """Close the descriptor; views keep the mapping."""
@@ -196,13 +207,16 @@ class Holding:
             self.on_release(released)
 
     def leave(self, runtime: str) -> None:
-        """A connection to this runtime has ended: close what nobody here looks into any more."""
+        """A connection to this runtime has ended: keep only what somebody here looks into."""
         self.settle()
         prefix = arena_file.directory_name(runtime) + "/"
         with self._lock:
-            for arena in [arena for arena, mapped in self._arenas.items() if not mapped.counts]:
-                if arena.startswith(prefix):
-                    self._arenas.pop(arena).close()
+            for mapped in [mapped for arena, mapped in self._arenas.items() if arena.startswith(prefix)]:
+                if mapped.counts:
+                    mapped.is_left = True
+                    mapped.prune()
+                else:
+                    self._arenas.pop(mapped.arena).close()
 
     def segments(self, arena: str) -> dict[int, int]:
         """The segments of an arena that this process holds, with the number of holds."""
@@ -220,7 +234,7 @@ class Holding:
         return mapped
 
     def _settle(self) -> list[tuple[str, int]]:
-        released = []
+        released, left = [], {}
         while self.ended:
             end: _End = self.ended.popleft()
             self._ends.discard(end)
@@ -231,6 +245,11 @@ class Holding:
             self.bell.put(None)
             if not end.mapped.counts:
                 self._close_if_over(end.mapped.arena)
+            elif end.mapped.is_left:
+                left[end.mapped.arena] = end.mapped
+        for mapped in left.values():
+            if mapped.counts:
+                mapped.prune()
         return released
 
     def _close_if_over(self, arena: str) -> None:

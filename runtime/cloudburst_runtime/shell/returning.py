@@ -9,11 +9,12 @@ later. If others still hold it, they will look after it; if it was used again me
 once more. So that ends when the segment is held or has no memory left, and the thread that looks sleeps for
 good while nothing is let go of. The last to hold anything of a writer that is gone removes its file.
 
-The thread takes no lock of this process: Python may run anybody's finalizer in it, who waits for the runtime.
+The thread takes no lock of this process while that has a loop: Python may run anybody's finalizer in it, who
+waits for the runtime.
 
 What a process held that was killed nobody has let go of: the node looks through all arenas then (`search`).
-What a forked process has inherited keeps its memory after that, until it is used again or such a search;
-so does what a client still held when it had disconnected.
+What a forked process has inherited keeps its memory after that, until it is used again or such a search.
+The files of a runtime that has ended have no names: who still has one open gives back by that (`prune`).
 """
 
 from __future__ import annotations
@@ -44,6 +45,9 @@ class Holds(Protocol):
     bell: threads.Queue[Any]
     ended: deque[Any]
     released: deque[tuple[str, int, int]]
+
+    def settle(self) -> None:
+        """Give up the locks of the holds that have ended."""
 
 
 class Sleeper(Protocol):
@@ -95,10 +99,12 @@ class Returning:
                 self.look()
 
     def _wake_loops(self) -> None:
-        """Have the locks given up of what users have dropped while all sleep."""
-        for loop in list(self.loops):
-            if not loop.closed:
-                loop.hub.wake()
+        """Have the locks given up of what users have dropped while all sleep, or have ended."""
+        loops = [loop for loop in list(self.loops) if not loop.closed]
+        for loop in loops:
+            loop.hub.wake()
+        if not loops:
+            self._holds.settle()
 
     def look(self) -> None:
         """Give back what was let go of before the last look and is still free; note what was since."""
@@ -143,6 +149,13 @@ def bury(arena: str) -> None:
     """Remove a file whose writer is gone, unless somebody holds a segment: he may yet name that to others."""
     with contextlib.suppress(OSError), arena_file.opened(arena) as fd:
         _bury(fd, arena)
+
+
+def prune(fd: int) -> None:
+    """Give back at once what nobody holds of a file that has no name any more, and is open here."""
+    with contextlib.suppress(OSError), open(f"/proc/self/fd/{fd}", "r+b", buffering=0) as again:
+        for number, line in arena_file.lines(again.fileno()):
+            _return_segment(again.fileno(), number, line.generation)
 
 
 def _bury(fd: int, arena: str) -> None:
