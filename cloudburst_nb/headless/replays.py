@@ -32,7 +32,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.printed import Streams
 
 from .errors import UsageError
-from .run import DIFFERS, OK
+from .run import CELL_FAILED, DIFFERS, OK
 
 CHANGES_SHOWN_MAX = 10
 
@@ -192,7 +192,7 @@ def replay_command(arguments: argparse.Namespace) -> int:
         print(json.dumps(_told(outcome)))
     else:
         print("\n".join(_lines(record, outcome, arguments.all)))
-    return DIFFERS if outcome.divergences else OK
+    return DIFFERS if outcome.divergences else CELL_FAILED if outcome.skipped else OK
 
 
 def _begin_again() -> NoReturn:

@@ -70,8 +70,8 @@ def replay(future: CloudburstFuture, *, node: str | None = None, pdb: bool = Fal
         planned = {name for call in calls for name, *_ in call.nodes}
         raise RecordError(_nothing(future, node, [step.function for _, step in steps], node in planned))
     with undisturbed():
-        replayed = list(Replay(record, wrap=debugged if pdb else None).steps(wanted))
-    return _value(replayed[-1])
+        replayed = list(Replay(record, wrap=debugged if pdb else None).with_batches(wanted))
+    return _value([each for each in replayed if each.call.index == index][-1])
 
 
 def _found(future: CloudburstFuture) -> tuple[Record, int]:

@@ -103,6 +103,12 @@ class _Sandbox(Sandbox):
         return loaded if self.wrap is None else msgspec.structs.replace(loaded, call=self.wrap(loaded.call))
 
 
+def _run_of(call: Called, step: KeptStep) -> tuple[Any, ...]:
+    """What the steps of one batch have in common, and no others."""
+    alone = (call.index, step.node) if step.size == 1 else ()
+    return (call.client, step.executor, step.function, step.version, step.started, alone)
+
+
 @dataclass
 class Replay:
     """Executes steps of one record.
@@ -143,16 +149,22 @@ class Replay:
         ordered = sorted(wanted, key=lambda each: (each[0].client, each[1].started, each[1].place))
         batches: dict[tuple[Any, ...], list[tuple[Called, KeptStep]]] = {}
         for call, step in ordered:
-            alone = (call.index, step.node) if step.size == 1 else ()
-            place = (call.client, step.executor, step.function, step.version, step.started, alone)
-            batches.setdefault(place, []).append((call, step))
+            batches.setdefault(_run_of(call, step), []).append((call, step))
         for batch in batches.values():
             yield from self._batch(batch)
 
+    def with_batches(self, wanted: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
+        """These steps, and those of other calls that ran in one batch with them."""
+        runs = {_run_of(*each) for each in wanted}
+        steps = ((call, step) for call in self.record.calls for step in call.steps)
+        return self.steps([each for each in steps if _run_of(*each) in runs])
+
     def _batch(self, batch: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
         call, step = batch[0]
-        if len(batch) < step.size:
-            yield from self._not(batch, f"it ran in a batch with {step.size - len(batch)} calls of others")
+        if (missing := step.size - len(batch)) > 0:
+            yield from self._not(
+                batch, f"it ran in a batch with {missing} calls of others, or cancelled ones"
+            )
             return
         try:
             tasks = [self._task(*each) for each in batch]
