@@ -100,6 +100,38 @@ def test_results_with_labels_are_dealt_out_by_position(labels):
     assert [decode(outcome.value) for outcome in outcomes] == [10 * label for label in labels]
 
 
+class Frame:
+    """As that of pandas, of integers and fractions: a row has one type."""
+
+    columns = ("id", "score")
+
+    def __init__(self, ids, kind=float):
+        self.ids, self.iloc = ids, [(kind(each), 0.5) for each in ids]
+        self.dtypes = SimpleNamespace(nunique=lambda: 2)
+
+    def astype(self, kind):
+        return Frame(self.ids, int if kind is object else kind)
+
+    def __len__(self):
+        return len(self.ids)
+
+    def __getitem__(self, column):
+        raise KeyError(column)
+
+
+def test_the_rows_of_a_frame_keep_their_integers():
+    outcomes = run_batch(Frame, ((2**53 + 1,), {}), ((7,), {}))
+    assert [decode(outcome.value) for outcome in outcomes] == [(2**53 + 1, 0.5), (7, 0.5)]
+
+
+def one_result():
+    return ["one"]
+
+
+def test_requests_without_arguments_are_served_one_by_one():
+    assert [decode(outcome.value) for outcome in run_batch(one_result, ((), {}), ((), {}))] == ["one"] * 2
+
+
 class Immeasurable(Series):
     def __len__(self):
         raise ArithmeticError("no length")

@@ -19,8 +19,9 @@ from typing import TYPE_CHECKING, Any, Protocol, final
 import msgspec
 
 if TYPE_CHECKING:
-    from .ids import Millis, PeerName
+    from .ids import Micros, Millis, PeerName
     from .messages import Failure, Message
+    from .vectors import Vector
 
 
 class Record(msgspec.Struct, frozen=True, gc=False):
@@ -36,6 +37,14 @@ class Received(Record, frozen=True):
 
     peer: PeerName
     message: Message
+
+
+class Told(Record, frozen=True):
+    """User code has seen these changes and this stamp by another way. A function that calls others is served
+    by two cores, its executor's and a client's, and is to find by each what it has seen by the other."""
+
+    floor: Vector
+    clock: Micros
 
 
 class PeerLost(Record, frozen=True):

@@ -42,6 +42,12 @@ executor = ""
 clients: weakref.WeakSet[Any] = weakref.WeakSet()
 """The connections to that runtime which functions have made in this process, to call others."""
 
+answers = 0
+"""Grows when one of them is answered: then it may have seen more of the store."""
+
+seen: Callable[[], Any] | None = None
+"""Gives what the call that runs in this executor has seen of the store, as `effects.Told`, for these."""
+
 library: Callable[[], Any] | None = None
 """Gives the user library of the call that runs in this process; None where nobody has set it."""
 
@@ -194,6 +200,8 @@ def dealt(results: Any, count: int, by: str) -> list[Any]:
             f"{by} got lists of {count} and returned {said}: "
             "it must return a list with one result per request"
         )
+    if hasattr(results, "columns") and hasattr(results, "iloc") and results.dtypes.nunique() > 1:
+        results = results.astype(object)  # a row has one type: else large integers would be rounded
     by_position = getattr(results, "iloc", results)
     return [by_position[index] for index in range(count)]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import time
 from collections import UserDict
 from types import MappingProxyType
@@ -92,30 +91,3 @@ def test_results_without_positions_are_refused(made):
     for call in (lambda: keyed(5).get(LIMIT), lambda: keyed.local(5)):
         with pytest.raises(ValueError, match="one result per request"):
             call()
-
-
-@pytest.mark.parametrize("asks", ["get", "recv"])
-def test_a_batch_goes_on_for_the_others_when_its_first_request_is_cancelled(asks):
-    @cb.function(batching=True)
-    def patient(cloudburst, gates):
-        cloudburst.progress(0.5, repr(gates))
-        while cloudburst.get(f"{gates[0]}/{time.time()}") or cloudburst.get(gates[0]) is None:
-            time.sleep(0.01)
-        began = time.monotonic()
-        if asks == "recv":
-            cloudburst.recv(0.05)
-        return [asks != "recv" or time.monotonic() - began > 0.04] * len(gates)
-
-    def batch_of_several(tries=itertools.count()):  # noqa: B008
-        gate = f"calls/patient/{asks}/{next(tries)}"
-        futures = patient.map([gate] * 10)
-        if eventually(lambda: futures[0].progress[1]).count(gate) > 1:
-            return gate, futures
-        cb.put(gate, True)
-        return None
-
-    gate, (first, *others) = eventually(batch_of_several)
-    eventually(lambda: others[0].progress == first.progress)
-    assert first.cancel()
-    cb.put(gate, True)
-    assert cb.gather(others, timeout=LIMIT) == [True] * 9

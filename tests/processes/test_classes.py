@@ -275,3 +275,19 @@ def test_an_exception_in_init_is_the_calls_and_the_next_call_builds_again():
         Fragile().get(LIMIT)
     cb.put("calls/fragile", 1)
     assert Fragile().get(LIMIT) == "built"
+
+
+def test_what_an_instance_does_when_it_is_built_does_not_depend_on_the_level_of_the_first_call():
+    @cb.function
+    class Announced:
+        def __init__(self, cloudburst):
+            self.cloudburst = cloudburst
+            cloudburst.put("classes/built", 1, lattice="counter")
+
+        def run(self):
+            self.cloudburst.put("classes/undone", 1)
+            raise ArithmeticError(self.cloudburst.consistency)
+
+    with pytest.raises(ArithmeticError, match="atomic"):
+        Announced.bind()(consistency="atomic").get(LIMIT)
+    assert (cb.get("classes/built"), cb.get("classes/undone", None)) == (1, None)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import io
 import os
@@ -25,6 +26,7 @@ from matplotlib import pyplot
 import cloudburst_nb as cb
 from cloudburst_nb import runtimes
 from cloudburst_nb.content import content_of
+from cloudburst_nb.headless import replays
 from cloudburst_nb.headless.replays import replay, replay_of
 from cloudburst_nb.records import again, speed
 from cloudburst_nb.records.comparing import first_divergence
@@ -545,6 +547,7 @@ def test_each_way_out_of_a_client_is_watched() -> None:
         "wait",
         "check",
         "close",
+        "leave_memory",
     }
 
 
@@ -570,3 +573,31 @@ def test_large_values_between_steps_are_recorded_though_their_memory_is_used_aga
         futures = [chain(number) for number in range(20)]
         cb.gather(futures, timeout=60)
     assert [cb.replay(each, node="grow1")[0] for each in futures] == list(range(2, 22))
+
+
+def test_a_call_that_ran_in_a_batch_is_replayed_with_that(tmp_path: Path) -> None:
+    @cb.function(batching=True)
+    def sized(xs: list[int]) -> list[tuple[int, int]]:
+        time.sleep(0.02)
+        return [(x, len(xs)) for x in xs]
+
+    unrecorded = sized.map(range(30))
+    with cb.record(tmp_path / "r"):
+        futures = sized.map(range(15))
+        results = cb.gather(futures)
+    cb.gather(unrecorded)
+    assert max(size for _, size in results) > 1
+    assert [cb.replay(future) for future in futures] == results
+
+
+def test_a_replay_that_had_to_leave_steps_out_does_not_exit_as_one_that_did_all(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    record = recorded(tmp_path / "r")
+    cb.down()
+    record.functions = {key: each for key, each in record.functions.items() if each.name != "Sum"}
+    monkeypatch.setenv(replays.HASH_SEED, replays.OF_EXECUTORS)
+    monkeypatch.setattr(replays, "read", lambda _: record)
+    asked = argparse.Namespace(record="r", speed=False, json=False, all=False, rtol=0.0, atol=0.0)
+    assert replays.replay_command(asked) == 1
+    assert "not executed, 5 times" in capsys.readouterr().out

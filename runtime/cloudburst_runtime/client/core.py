@@ -56,7 +56,7 @@ from cloudburst_runtime.client.starts import make_one_task
 from cloudburst_runtime.client.windows import Windows
 from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Unreached
+from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Told, Unreached
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
@@ -243,6 +243,10 @@ class ClientCore:
             return self._on_peer_lost(event, now)
         if kind is Unreached:
             return (self.requests if is_store(event.peer) else self.recovery).on_unreached(event, now)
+        if kind is Told:
+            self.clock.observe(event.clock)
+            self._hear(event.floor)
+            return []
         raise TypeError(f"the client core knows no event {event!r}")
 
     def validate(self) -> None:

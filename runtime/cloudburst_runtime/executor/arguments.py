@@ -70,7 +70,7 @@ class Batch:
         self._served = [first]
         rows = [self._arguments.of_task(first)]
         count, names = len(rows[0][0]), rows[0][1].keys()
-        for task in self.left[1:]:
+        for task in self.left[1:] if count or names else ():  # without a list it cannot know how many
             with contextlib.suppress(BaseException):
                 args, kwargs = self._arguments.of_task(task)
                 if len(args) == count and kwargs.keys() == names:

@@ -25,7 +25,7 @@ from operator import attrgetter
 from typing import Any
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
+from cloudburst_runtime.effects import PeerLost, Received, Send, Timer, Told
 from cloudburst_runtime.executor import (
     agreement,
     along,
@@ -306,6 +306,11 @@ class ExecutorCore:
             return self._on_still_running(event, now)
         if kind is PeerLost:
             return self._on_peer_lost(event.peer, now)
+        if kind is Told:
+            self.clock.observe(event.clock)
+            for task in self.running:
+                task.hear(event.floor)
+            return []
         raise TypeError(f"the executor core knows no event {event!r}")
 
     def _to_cache(self, event: Any, now: Millis) -> Effects:
@@ -459,6 +464,8 @@ class ExecutorCore:
             self.load.loaded(tasks[0], outcomes[0].load_ms)
             self.runner.since += outcomes[0].load_ms  # which the next run will not take
         self.runner.ended(tasks, outcomes, now)
+        if tasks[0].batching:
+            self.operations.levels.share(tasks)
         effects: Effects = []
         if tasks[0].given is not None:
             effects = self.endings.after_giving(tasks[0], outcomes[0], now)

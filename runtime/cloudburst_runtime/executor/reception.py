@@ -39,7 +39,6 @@ from cloudburst_runtime.messages import (
     Unknown,
 )
 from cloudburst_runtime.values import is_lost
-from cloudburst_runtime.vectors import joined
 
 Effects = list[Any]
 
@@ -324,8 +323,7 @@ class Reception:
         """Raise a task's floor and clock to those of a step before it, or of its own tries elsewhere."""
         if header is task.header:  # then the task began with what it says
             return
-        task.floor = joined(task.floor, header.floor)
-        task.told = joined(task.told, header.floor)
+        task.hear(header.floor)
         self._clock.observe(header.clock)
 
     # ------------------------------------------------------------ they are asked after

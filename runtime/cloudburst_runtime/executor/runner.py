@@ -29,7 +29,6 @@ from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import InRow
-from cloudburst_runtime.vectors import joined
 
 Effects = list[Any]
 
@@ -157,7 +156,7 @@ class Runner:
         if task.batching:
             batch += self._companions(task)
             for other in batch[1:]:  # the first one reads and writes for all
-                task.floor, task.told = joined(task.floor, other.floor), joined(task.told, other.told)
+                task.hear(other.floor)
         for member in batch:
             member.state = "running"
             if member.unused and member.is_race:
@@ -203,7 +202,8 @@ class Runner:
         """Take the other waiting requests that make a batch with this one, up to its limit."""
 
         def fits(task: Task) -> bool:
-            return task.function is first.function and task.is_batchable
+            is_alike = task.function is first.function and task.header.record == first.header.record
+            return is_alike and task.is_batchable
 
         return self.queue.take(self._batch_max - 1, fits) if first.is_batchable else []
 

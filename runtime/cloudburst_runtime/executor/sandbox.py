@@ -14,7 +14,7 @@ import contextlib
 import os
 import pickle
 import sys
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from time import monotonic
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -428,14 +428,27 @@ class Sandbox:
     def _load_class(self, function: FunctionSpec) -> Any:
         """Build the instance: once per executor and version."""
         made, args, kwargs = pickle.loads(function.payload)
-        library = (self._library_for(self.tasks[0]),) if function.library_init else ()
         if self.seeds is not None:
             self.seeds.for_class(function.name, function.version)
-        instance = made(*library, *args, **kwargs)
+        with self._at_lww() as task:
+            library = (self._library_for(task),) if function.library_init else ()
+            instance = made(*library, *args, **kwargs)
         if self.tasks[0].header.record:
             with contextlib.suppress(SerializationError):  # then a replay can only build it anew
                 self.tasks[0].built = encode(instance).copied()
         return instance.run
+
+    @contextlib.contextmanager
+    def _at_lww(self) -> Iterator[Task]:
+        """The task that runs, without its session. An instance is for all calls, and what it does when it is
+        built is not to depend on the level of the one that comes first, nor be undone with that."""
+        tasks = self.tasks
+        if tasks[0].session is not None:
+            self.tasks = [replace(tasks[0], session=None, met={})]
+        try:
+            yield self.tasks[0]
+        finally:
+            tasks[0].floor, self.tasks = self.tasks[0].floor, tasks
 
     def _unload(self) -> None:
         """Forget the versions that no call needs any more, with all that they captured or built."""

@@ -76,6 +76,15 @@ class Levels:
             task.session.writes = task.before_try or {}
 
     @staticmethod
+    def share(batch: list[Task]) -> None:
+        """A batch has run: all of it have seen and written what the first one has, which asked for them."""
+        first = batch[0]
+        for task in batch[1:]:
+            task.floor = joined(task.floor, first.floor)
+            if first.session is not None:
+                task.session = sessions.begun(first.session)
+
+    @staticmethod
     def level(task: Task) -> str:
         """The level of a task's call."""
         return "lww" if task.session is None else task.session.level

@@ -29,7 +29,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.dag import Topology
 from cloudburst_runtime.values import Value
-from cloudburst_runtime.vectors import Vector
+from cloudburst_runtime.vectors import Vector, joined
 
 State = Literal["waiting", "queued", "running", "storing"]
 
@@ -161,6 +161,10 @@ class Task(msgspec.Struct, eq=False, gc=False):
     misses: int = 0
     stamps: list[Millis] | None = None
     """For its step, if the runtime is traced (`shell.tracing`)."""
+
+    def hear(self, floor: Vector) -> None:
+        """Somebody whom it goes on from knew of these changes."""
+        self.floor, self.told = joined(self.floor, floor), joined(self.told, floor)
 
     @property
     def is_race(self) -> bool:

@@ -41,7 +41,7 @@ from cloudburst_runtime.client.calls import (
 )
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.session import ClientSession
-from cloudburst_runtime.effects import Rouse, SetTimer
+from cloudburst_runtime.effects import Rouse, SetTimer, Told
 from cloudburst_runtime.errors import CallTimeout, ErrorKinds, RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, Millis
 from cloudburst_runtime.lattices import AnyLattice
@@ -61,6 +61,7 @@ from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import reach
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.values import Value, in_buffers
+from cloudburst_runtime.vectors import covers
 from cloudburst_runtime.wire import check_readable
 
 if TYPE_CHECKING:
@@ -158,6 +159,9 @@ class ClientShell:
             SetTimer: self._set_timer,
             Rouse: lambda effect: self.hub.rouse(effect.peer),
         }
+        self._outer = inplace.seen if where == inplace.home else None
+        if self._outer is not None:
+            carry |= {kind: _counted(carry[kind]) for kind in (Resolve, ResolveAll, Answered)}
         self._interrupts = Interrupts(mark)
         self.loop = Loop(self.core, self.hub, carry, interrupts=self._interrupts)
         self._polling = Polling(self.loop, POLL_MS, lambda: time.sleep(0))
@@ -177,7 +181,7 @@ class ClientShell:
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
         self.trace = _traced(self) if config.trace and near else None
-        if near and near == inplace.home:
+        if self._outer is not None:
             inplace.clients.add(self)
             self.core.leases.within = inplace.executor
         self.loop.start()
@@ -225,6 +229,8 @@ class ClientShell:
         """Start a call; ``sink`` gets its outcome."""
         if self.closed_because:
             self.check()
+        if self._outer is not None:
+            self._go_on_from(self._outer())
         self._sinks[call.number] = sink
         if call.watched:
             self._watching[call.number] = sink
@@ -251,6 +257,11 @@ class ClientShell:
             raise
         self._look(now)
 
+    def _go_on_from(self, told: Told) -> None:
+        """The function that uses this client has seen that by its library."""
+        if not covers(self.core.floor, told.floor) or told.clock > self.core.clock.last:
+            self.loop.post(told)
+
     def _stream_on(self, now: Millis) -> None:
         count = len(self._company.calls)
         self._submit_company()
@@ -265,6 +276,8 @@ class ClientShell:
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
         """Start calls that may go together (`SubmitAll`)."""
         self.check()
+        if self._outer is not None:
+            self._go_on_from(self._outer())
         if self._company.calls:
             self._submit_company()
         try:
@@ -407,6 +420,8 @@ class ClientShell:
         """A store operation: ``read`` keys, ``write`` key and lattice, ``delete`` key."""
         timeout = to_wait(timeout)
         self.check()
+        if self._outer is not None:
+            self._go_on_from(self._outer())
         if self.loop.amid():
             return self._store_amid(kind, arguments, session)
         self.looks += kind == "read"
@@ -585,6 +600,16 @@ class ClientShell:
         """Keep of the runtime's shared memory only what is in use here; after `close`, and after its end."""
         if isinstance(self.where, str):
             holding.HOLDING.leave(self.where)
+
+
+def _counted(carry: Callable[[Any], None]) -> Callable[[Any], None]:
+    """The same for a function's client: its executor is to look what has come with the answer."""
+
+    def counting(effect: Any) -> None:
+        inplace.answers += 1
+        carry(effect)
+
+    return counting
 
 
 def _forget_after_fork() -> None:

@@ -21,7 +21,7 @@ from typing import Any, NoReturn, TypeVar
 
 from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Hand, Send, SetTimer
+from cloudburst_runtime.effects import Hand, Send, SetTimer, Told
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.executor import fusion, runner, stealing
 from cloudburst_runtime.executor.catalog import FunctionKey
@@ -140,7 +140,7 @@ class ExecutorProcess:
             self._soon,
             self.core.cache.derived,
         )
-        inplace.library = self.sandbox.library_in_place
+        inplace.library, inplace.seen = self.sandbox.library_in_place, self._seen
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -154,6 +154,7 @@ class ExecutorProcess:
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
+        self._answers_heard = 0
         self._shown_for: TaskId | None = None
         self._reported_at = 0.0
         self._main = threading.get_ident()
@@ -229,6 +230,8 @@ class ExecutorProcess:
             self._sentry.begin()
             outcomes = self.sandbox.run(tasks)
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
+        if inplace.answers != self._answers_heard:
+            self._hear_clients()
         if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.feeds_last(task, outcomes[0]):
@@ -242,6 +245,8 @@ class ExecutorProcess:
         run, done, outcomes = self.sandbox.run_one, row.done, []
         for task in row:
             outcome = run(task, True)
+            if inplace.answers != self._answers_heard:
+                self._hear_clients()
             outcomes.append(outcome)
             done((task, outcome))
         ran = row.ran()
@@ -345,6 +350,8 @@ class ExecutorProcess:
         task = self._asking()
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
+        if inplace.answers != self._answers_heard:
+            self._in_between(self._hear_clients)
         return self._outside(self._write if kind == "write" else self._ask, task, kind, arguments)
 
     def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
@@ -415,11 +422,17 @@ class ExecutorProcess:
 
     def _freshen(self) -> None:
         """User code is about to read the cache: the background thread would bring it news only late."""
+        if inplace.answers != self._answers_heard:
+            self._in_between(self._hear_clients)
         now = monotonic() * 1000.0  # as `now_ms`: a call more would show in each read
         if now > self._polling.due and self._polling.is_due(now):
-            tasks = self.sandbox.tasks
-            if tasks and not (self.sandbox.forked or self.loop.amid()):
-                self._outside(lambda *_: self._look_and_report(now), tasks[0], None, None)
+            self._in_between(partial(self._look_and_report, now))
+
+    def _in_between(self, act: Callable[[], None]) -> None:
+        """Do something `_outside` of the user code that runs, if some does and may be kept waiting."""
+        tasks = self.sandbox.tasks
+        if tasks and not (self.sandbox.forked or self.loop.amid()):
+            self._outside(lambda *_: act(), tasks[0], None, None)
 
     def _look_and_report(self, now: Millis) -> None:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
@@ -442,6 +455,19 @@ class ExecutorProcess:
             self._sentry.resume()
             if finished or (deadline is not None and now_ms() >= deadline):
                 return finished
+
+    # ------------------------------------------------------------ what user code does by clients of its own
+
+    def _seen(self) -> Told:
+        tasks = self.sandbox.tasks
+        return Told(self.core.operations.levels.floor(tasks[0]) if tasks else {}, self.core.clock.last)
+
+    def _hear_clients(self) -> None:
+        """What runs has seen all that they have: what it has put by them, and what its calls have."""
+        answers = inplace.answers
+        for client in list(inplace.clients):
+            self.loop.post(Told(client.core.floor, client.core.clock.last))
+        self._answers_heard = answers
 
     # ------------------------------------------------------------ cancelling
 
