@@ -16,6 +16,7 @@ from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.messages import (
     Args,
+    Behind,
     Call,
     Calls,
     Cancel,
@@ -31,6 +32,7 @@ from cloudburst_runtime.messages import (
     Reclaim,
     Result,
     Revoke,
+    Running,
     Step,
     Unread,
     Unwanted,
@@ -459,3 +461,67 @@ def test_calls_do_not_go_from_one_silent_executor_to_another(client: Client) -> 
     client.tell(Received("node", Revoke(1, [3], 1, [])))  # as where an executor is avoided for a while
     assert places(waits.look()) == []
     assert (waits.at("e1"), waits.at("e2")) == ([1, 3, 5], [2, 4, 6])
+
+
+# ---------------------------------------------------------------- behind the call of another client
+
+
+def lone(client: Client, target: str = "again") -> Waits:
+    """The only call is at an executor that was found silent, and the scheduler has been told."""
+    waits = Waits(client, target)
+    waits.end(2, 3, 4, 5, 6)
+    client.silent.add("e1")
+    waits.now = 1_000.0
+    client.tell(Timer("tick"), waits.now)
+    assert len(unread(waits.look())) == 1
+    return waits
+
+
+def unread(effects: list[Any]) -> list[Unread]:
+    return [e.message for e in effects if isinstance(e, Send) and isinstance(e.message, Unread)]
+
+
+def look_behind(waits: Waits, at: float = 0.0) -> list[Any]:
+    """The scheduler answers that the executor runs what others have called."""
+    assert waits.client.tell(Received("node", Behind("e1", at)), waits.now) == []
+    return waits.look()
+
+
+def test_a_call_behind_that_of_another_client_is_reclaimed_and_made_elsewhere(client: Client) -> None:
+    waits = lone(client)
+    effects = look_behind(waits)
+    assert Send("e1", Reclaim([Cancel("c1", 1, 0, 1)])) in effects
+    assert places(effects) == []
+    (asked,) = unread(effects)
+    assert places(look_behind(waits, asked.at)) == ["e2"]
+
+
+def test_not_on_a_word_from_before_it_was_reclaimed(client: Client) -> None:
+    """The executor may have begun it between the two."""
+    waits = lone(client)
+    assert places(look_behind(waits) + look_behind(waits) + waits.look() + waits.look()) == []
+
+
+def test_a_word_that_is_not_repeated_holds_no_more(client: Client) -> None:
+    waits = lone(client)
+    look_behind(waits)
+    assert unread(waits.look()) == [Unread("e1", Load(0, "again", computing=True))]
+
+
+def test_where_nobody_has_time_such_a_call_is_said_to_wait(client: Client) -> None:
+    client.executors = ["e1"]
+    (told,) = unread(look_behind(lone(client)))
+    assert told.load == Load(1, "", ["again"], 1, computing=True)
+
+
+@pytest.mark.parametrize(
+    ("target", "said"),
+    [("f", None), ("again", InRow("e1", 1, [1])), ("again", Running(1, 0, 0, "e1"))],
+    ids=["without retries", "in a row", "it has run, and its result is held up"],
+)
+def test_some_calls_stay_behind_that_of_another_client(client: Client, target: str, said: Any) -> None:
+    waits = lone(client, target)
+    if said is not None:
+        client.tell(Received("e1", said), waits.now)
+    for _ in range(3):
+        assert places(look_behind(waits, waits.now + RECLAIM_MS)) == []

@@ -1772,11 +1772,19 @@ class Load(Wire, tag=83):
 class Unread(Wire, tag=90):
     """This executor reads nothing, and its client knows nobody else who has time for what waits there.
 
-    ``load`` is what it would say itself.
+    ``load`` is what it would say itself. ``at``: the client's time, if it wants that back with `Behind`.
     """
 
     executor: PeerName
     load: Load
+    at: float = 0.0
+
+
+class Behind(Wire, tag=175):
+    """Scheduler → client: after its `Unread` of that time, this executor ran only calls of other clients."""
+
+    executor: PeerName
+    at: float
 
 
 class Idle(Wire, tag=84):
@@ -1897,6 +1905,23 @@ class Exited(Wire, tag=102):
     running: tuple[TaskId, ...] | None = None
 
 
+class Peek(Wire, tag=104):
+    """Node → supervisor: what does this executor run? The rest is of an `Unread`, and comes back."""
+
+    name: PeerName
+    client: PeerName
+    at: float
+
+
+class Peeked(Wire, tag=105):
+    """Supervisor → node: the answer; ``running`` as of `Exited`."""
+
+    name: PeerName
+    client: PeerName
+    at: float
+    running: tuple[TaskId, ...] | None
+
+
 class Stop(Wire, tag=103):
     """Node → supervisor: end everything."""
 
@@ -1923,6 +1948,7 @@ Message: TypeAlias = (
     | Shutdown
     | Unwanted
     | Unread
+    | Behind
     | Put
     | PutReply
     | Get
@@ -2012,5 +2038,7 @@ Message: TypeAlias = (
     | Kill
     | Reported
     | Exited
+    | Peek
+    | Peeked
     | Stop
 )

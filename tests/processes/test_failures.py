@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import fcntl
 import multiprocessing
@@ -226,6 +227,46 @@ def test_a_call_has_an_executor_though_such_code_keeps_all(alone, tmp_path):
         assert cb.function(lambda: "soon", name="beside")().get(3 * LIMIT) == "soon"
         fcntl.flock(lock, fcntl.LOCK_UN)
         cb.gather(held, timeout=LIMIT)
+
+
+HOLDER = """
+import ctypes, fcntl, os, sys
+import cloudburst_nb as cb
+
+def hold(place):
+    open(f"{place}/{os.getpid()}.pid", "w").close()
+    ctypes.PyDLL(None).flock(os.open(f"{place}/lock", os.O_RDWR), fcntl.LOCK_SH)
+
+cb.connect(sys.argv[1])
+future = cb.function(hold)(sys.argv[2])
+sys.stdin.read()
+future.get()
+"""
+
+
+@contextlib.contextmanager
+def held_by_another(client, place):
+    """Another client, and the executor whose interpreter its call keeps meanwhile."""
+    command = [sys.executable, "-c", HOLDER, client.address, str(place)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE) as other, open(place / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        (begun,) = eventually(lambda: list(place.glob("*.pid")), 3 * LIMIT)
+        yield other, int(begun.stem)
+
+
+def test_a_call_does_not_wait_behind_such_code_of_another_client(alone, tmp_path):
+    @cb.function
+    def note(place):
+        with open(place / "runs", "a") as runs:
+            runs.write("run ")
+        return os.getpid()
+
+    with cb.up(executors=(1, 2)) as client:
+        with held_by_another(client, tmp_path) as (other, pid):
+            assert note(tmp_path).get(3 * LIMIT) != pid
+        assert other.returncode == 0
+        assert len(list(tmp_path.glob("*.pid"))) == 1
+        assert (tmp_path / "runs").read_text() == "run "
 
 
 # ---------------------------------------------------------------- forks

@@ -63,6 +63,7 @@ from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
     Astray,
+    Behind,
     Crowded,
     DefineDag,
     DeleteDag,
@@ -160,6 +161,7 @@ class ClientCore:
             Returns: self._on_returns,
             InRow: self.relief.on_row,
             Reclaimed: self.relief.on_reclaimed,
+            Behind: self.relief.on_behind,
             Placed: self._on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
@@ -167,7 +169,7 @@ class ClientCore:
             Crowded: self.leases.on_crowded,
             Gone: self.recovery.on_gone,
             Unknown: self.recovery.on_unknown,
-            Running: self.recovery.on_running,
+            Running: self._on_running,
             Kept: self.recovery.on_kept,
             AskCallsEnded: self.recovery.on_ask_ended,
             AskPlansDone: lambda message, now: self.leases.on_ask_done(message, self.calls.values()),
@@ -479,6 +481,10 @@ class ClientCore:
             effects += [ResolveAll(results[begin:last]), *self._on_result(results[last], now)]
             begin = last + 1
         return effects + self._place_all(unblocked, now) if unblocked else effects
+
+    def _on_running(self, message: Running, now: Millis) -> Effects:
+        self.relief.note_running(message)
+        return self.recovery.on_running(message, now)
 
     def _on_produced(self, message: Produced, now: Millis) -> Effects:
         """A task of a watched call is done; that is news even if the call is, too."""

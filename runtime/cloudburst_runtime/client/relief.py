@@ -14,6 +14,10 @@ before has come, and it will read before it begins anything: then they are taken
 
 What has begun follows from the order of the calls, and from what the executor has said of its row. How long
 other calls took says nothing: each executor goes by its own runs, also those for other clients.
+
+By that order the first call has begun. But what keeps the interpreter may be another client's: the scheduler
+finds that out when it is told of the silence, and says so (`Behind`). Then the first is reclaimed, too. It
+may have begun since that word, so it is taken only on another, asked for when it could begin no more.
 """
 
 from __future__ import annotations
@@ -28,7 +32,7 @@ from cloudburst_runtime.client.leases import Leases
 from cloudburst_runtime.client.recovery import may_be_spared, may_have_begun
 from cloudburst_runtime.effects import Rouse, Send, SetTimer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import Cancel, InRow, Load, Reclaim, Reclaimed, Unread
+from cloudburst_runtime.messages import Behind, Cancel, InRow, Load, Reclaim, Reclaimed, Running, Unread
 
 Effects = list[Any]
 
@@ -68,6 +72,10 @@ class Relief:
         self._rows: dict[PeerName, InRow] = {}
         self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
         """By executor, number and attempt: from when on a call is taken without an answer."""
+        self._behind: dict[PeerName, Millis] = {}
+        """Those that run only calls of others, and after when that was found; until it is asked again."""
+        self._began: dict[PeerName, tuple[int, int]] = {}
+        """By executor, number and attempt of the last call that it said it runs."""
         self._calls = calls
         self._leases = leases
         self._load = dispatcher.load
@@ -86,6 +94,18 @@ class Relief:
             self._rows = {peer: row for peer, row in self._rows.items() if peer in self._load}
         if known is None or known.serial < message.serial:
             self._rows[message.executor] = message
+        return []
+
+    def note_running(self, message: Running) -> None:
+        """Such a call has begun, whatever runs later: the silence may hold up its result."""
+        if message.executor not in self._began:
+            self._began = {peer: last for peer, last in self._began.items() if peer in self._load}
+        if not message.waits:
+            self._began[message.executor] = (message.number, message.attempt)
+
+    def on_behind(self, message: Behind, now: Millis) -> Effects:
+        """It is for the next look: to act at once might be to ask again at once, and so on."""
+        self._behind[message.executor] = max(message.at, self._behind.get(message.executor, 0.0))
         return []
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
@@ -110,6 +130,7 @@ class Relief:
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         doubted = self._silence.doubted
         self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
+        self._behind = {peer: at for peer, at in self._behind.items() if peer in doubted}
         return [effect for peer in silent for effect in self._relieve(peer, now)]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
@@ -125,20 +146,40 @@ class Relief:
     def _relieve(self, peer: PeerName, now: Millis) -> Effects:
         """Have half of what waits there made elsewhere: that may take long, too."""
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
-        in_turn = [call for call in had if call.runs or not self._is_behind(call, peer)]
-        if any(call.runs and _is_one_run(call) for call in had):
-            in_turn = [call for call in in_turn if call.runs or not _is_one_run(call)]
-        begun = may_have_begun(in_turn, 1) | self._row_at(peer)
+        first = self._first_of(had, peer)
+        cleared = {call.number for call in had if call.number in first and self._is_cleared(call, peer)}
+        begun = (first.keys() - cleared) | self._row_at(peer).keys()
         waiting = [call for call in had if call.number not in begun and may_be_spared(call)]
         moving = [call for call in waiting if self._has_room(call)]
         if not moving:
             unknown = dict.fromkeys(key for key in map(_key, waiting) if key not in self._leases.held)
-            return self._ask(unknown, now) if unknown else [Send(NODE, Unread(peer, _load(had, waiting)))]
+            return self._ask(unknown, now) if unknown else self._tell(peer, had, waiting, now)
         moving, asked = moving[: (len(moving) + 1) // 2], self._reclaimed.get(peer, {})
         due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= now]
-        if due:
-            return self._forestall(peer, due[:MANY]) + self._make_again(due, now)
-        return self._reclaim(peer, [call for call in moving if (call.number, call.attempt) not in asked], now)
+        found = self._behind.get(peer, 0.0)
+        sure = [c for c in due if c.number not in cleared or asked[c.number, c.attempt] <= found]
+        if sure:
+            return self._forestall(peer, sure[:MANY]) + self._make_again(sure, now)
+        new = [call for call in moving if (call.number, call.attempt) not in asked]
+        return self._reclaim(peer, new, now) + (self._tell(peer, had, waiting, now) if due else [])
+
+    def _first_of(self, had: list[OwnedCall], peer: PeerName) -> dict[int, None]:
+        """Which of its calls an executor may have begun, going by their order."""
+        in_turn = [call for call in had if call.runs or not self._is_behind(call, peer)]
+        if any(call.runs and _is_one_run(call) for call in had):
+            in_turn = [call for call in in_turn if call.runs or not _is_one_run(call)]
+        return may_have_begun(in_turn, 1)
+
+    def _is_cleared(self, call: OwnedCall, peer: PeerName) -> bool:
+        """Whether a call does not run, as the scheduler says, and it would be known if it had."""
+        began = call.runs or self._began.get(peer) == (call.number, call.attempt)
+        return peer in self._behind and _is_one_run(call) and not began
+
+    def _tell(self, peer: PeerName, had: list[OwnedCall], waiting: list[OwnedCall], now: Millis) -> Effects:
+        """Tell the scheduler, which answers anew if the executor is at another client's call."""
+        if self._behind.pop(peer, None) is None:
+            return [Send(NODE, Unread(peer, _load(had, waiting)))]
+        return [Send(NODE, Unread(peer, _load([], waiting), now))]
 
     def _reclaim(self, peer: PeerName, calls: list[OwnedCall], now: Millis) -> Effects:
         """In pieces: who wakes is to know of the next calls before it has read of all."""
@@ -203,7 +244,7 @@ def _key(call: OwnedCall) -> LeaseKey:
 def _load(had: list[OwnedCall], waiting: list[OwnedCall]) -> Load:
     """What an executor that computes would say of itself."""
     names = dict.fromkeys(name for call in waiting for name in _functions(call))
-    runs = _functions(had[0])[0] if had else ""  # or what was cancelled
+    runs = _functions(had[0])[0] if had else ""  # or what was cancelled, or is another client's
     return Load(len(waiting), runs, list(names), len(waiting), computing=True)
 
 

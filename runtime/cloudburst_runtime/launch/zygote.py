@@ -31,7 +31,7 @@ from cloudburst_runtime.config import from_json
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.executor import figures, workers
-from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, is_store
+from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, TaskId, is_store
 from cloudburst_runtime.launch import sharing
 from cloudburst_runtime.launch.children import (
     adopt_orphans,
@@ -43,7 +43,7 @@ from cloudburst_runtime.launch.children import (
     kill_group,
     run_child,
 )
-from cloudburst_runtime.messages import Exited, Hello, Kill, Spawn, Stop
+from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
@@ -221,6 +221,8 @@ class Supervisor:
             self._spawn(message)
         elif type(message) is Kill:
             self._end_executor(message.name, message.reason)
+        elif type(message) is Peek:
+            self.hub.send(NODE, Peeked(message.name, message.client, message.at, self._running(message.name)))
         elif type(message) is Exited:  # of a store on another host, by the gateway
             self.hub.send(NODE, message)
         elif type(message) is Stop:
@@ -304,6 +306,9 @@ class Supervisor:
                 slate = self.slates.pop(name, None)
                 running = None if slate is None or is_own_failure(status) else slate.read()
                 self.hub.send(NODE, Exited(name, reason, running))
+
+    def _running(self, name: str) -> tuple[TaskId, ...] | None:
+        return self.slates[name].read() if name in self.slates else None
 
     def _end_executor(self, name: str, reason: str) -> None:
         """Kill it, unless it ends by itself: the node notices that by its socket, and only we learn why."""

@@ -32,6 +32,7 @@ from cloudburst_runtime.errors import CloudburstError, NoResources
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
     Backlog,
+    Behind,
     DagSpec,
     DefineDag,
     DeleteDag,
@@ -63,7 +64,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.bequest import TIMER as BEQUEST_TIMER
 from cloudburst_runtime.scheduler.bequest import Bequest
-from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Spawn, Stop
+from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.scheduler.grants import TIMER as PLACES_TIMER
 from cloudburst_runtime.scheduler.grants import Grants
 from cloudburst_runtime.scheduler.leases import TIMER as REVOKE_TIMER
@@ -161,6 +162,8 @@ class SchedulerCore:
             return self._timer(event.key, now)
         if isinstance(event, Exited):
             return self._executor_gone(event.name, event.reason, now, event.running)
+        if isinstance(event, Peeked):
+            return self._peeked(event)
         if isinstance(event, Unwritten):
             return self._unwritten(event, now)
         if event.peer in self.pool.executors:
@@ -485,7 +488,15 @@ class SchedulerCore:
         if executor is None or executor.phase != READY:
             return []
         effects = self.pool.unheard(message.load, message.executor, now)
+        effects.append(Peek(message.executor, client, message.at))
         return effects + self._relieve(now) + self.grants.refresh(now)
+
+    def _peeked(self, event: Peeked) -> list[Effect]:
+        """A client takes its first call at a silent executor for the one that runs, unless it is told."""
+        callers = {task.client for task in event.running or ()}
+        if not callers or event.client in callers or event.client in self._lost_clients:
+            return []
+        return [Send(event.client, Behind(event.name, event.at))]
 
     def _shutdown(self, client: PeerName, message: Shutdown, now: Millis) -> list[Effect]:
         return [Send(client, Done(message.req)), Stop()]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple, TypeAlias
 
 from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, SetTimer, Timer, Unwritten
-from cloudburst_runtime.ids import PeerName, TaskId
+from cloudburst_runtime.ids import Millis, PeerName, TaskId
 
 
 class Exited(NamedTuple):
@@ -33,9 +33,26 @@ class Kill(NamedTuple):
     reason: str
 
 
+class Peek(NamedTuple):
+    """Find out what that executor runs, which ``client`` has found silent ``at`` a time of its own."""
+
+    name: PeerName
+    client: PeerName
+    at: Millis
+
+
+class Peeked(NamedTuple):
+    """What it runs, if that is known."""
+
+    name: PeerName
+    client: PeerName
+    at: Millis
+    running: tuple[TaskId, ...] | None
+
+
 class Stop(NamedTuple):
     """End the runtime, after what was sent before this has left. (As an empty tuple it is falsy.)"""
 
 
-Event: TypeAlias = Received | PeerLost | Timer | Exited | Unwritten
-Effect: TypeAlias = Send | SetTimer | Persist | Spawn | Kill | Stop
+Event: TypeAlias = Received | PeerLost | Timer | Exited | Peeked | Unwritten
+Effect: TypeAlias = Send | SetTimer | Persist | Spawn | Kill | Peek | Stop

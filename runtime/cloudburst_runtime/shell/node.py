@@ -23,7 +23,7 @@ from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis
 from cloudburst_runtime.messages import Hello, Papers
 from cloudburst_runtime.node import NodeCore
-from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
+from cloudburst_runtime.scheduler.events import Exited, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.clock import now_ms
@@ -53,6 +53,9 @@ class _Supervised:
     def handle(self, event: Any, now: Millis) -> list[Any]:
         if type(event) is Received and event.peer == SUPERVISOR:
             message = event.message
+            if isinstance(message, messages.Peeked):
+                event = Peeked(message.name, message.client, message.at, message.running)
+                return self.core.handle(event, now)
             assert isinstance(message, messages.Exited)
             return self.core.handle(Exited(message.name, message.reason, message.running), now)
         if type(event) is PeerLost:
@@ -134,6 +137,7 @@ def run_node(
         {
             Spawn: lambda effect: hub.send(SUPERVISOR, messages.Spawn(effect.name, list(effect.estates))),
             Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(effect.name, effect.reason)),
+            Peek: lambda effect: hub.send(SUPERVISOR, messages.Peek(*effect)),
             Stop: lambda effect: hub.send(SUPERVISOR, messages.Stop()),
             Withdraw: lambda effect: _take(loop, hub.withdraw(effect.peer), effect.event),
             TakeLeft: lambda effect: _take(loop, hub.take_all_left(), effect.event),

@@ -1,4 +1,4 @@
-"""What an executor is running, written where the supervisor can read it once the executor is dead.
+"""What an executor is running, written where the supervisor can read it when the executor cannot say.
 
 Law: a slate names tasks from before their user code begins until their outcomes are sent, and else none,
 at whatever moment the process is killed.

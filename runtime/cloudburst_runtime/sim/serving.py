@@ -23,13 +23,16 @@ from cloudburst_runtime.effects import Persist, Received, TakeLeft, Withdraw
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Papers, Retire
 from cloudburst_runtime.node import NodeCore
-from cloudburst_runtime.scheduler.events import Kill, Spawn, Stop
+from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.sim.disk import Disk, Scratch
 from cloudburst_runtime.sim.processes import Process
 from cloudburst_runtime.wire import pack as pack_message
 
 if TYPE_CHECKING:
     from cloudburst_runtime.sim.world import World
+
+PEEK_MS = 20.0
+"""The way to the supervisor, which may be busy; and the way back."""
 
 
 class ServingProcess(Process):
@@ -107,6 +110,7 @@ class NodeProcess(ServingProcess):
         self.core = mutant.node(world.config, self.replica, uniform, found, mutant.store)
         self.carry[Spawn] = lambda effect: world.spawn(effect.name, effect.estates)
         self.carry[Kill] = lambda effect: world.kill(effect.name, effect.reason)
+        self.carry[Peek] = lambda effect: world.after(PEEK_MS, self._peek, effect)
         self.carry[Stop] = lambda effect: None
         self.carry[Withdraw] = self._withdraw
         self.carry[TakeLeft] = self._take_all_left
@@ -117,6 +121,12 @@ class NodeProcess(ServingProcess):
     def take(self, event: Any) -> None:
         """Let the core take an event, after all that was left before it."""
         self._take_all_left(TakeLeft(event))
+
+    def _peek(self, effect: Peek) -> None:
+        """As the supervisor reads a slate."""
+        process = self.world.processes.get(effect.name)
+        running = None if process is None else tuple(task.id for task in process.core.running)
+        self.world.after(PEEK_MS, self.take, Peeked(*effect, running))
 
     def _take_left(self, writers: Iterable[PeerName]) -> None:
         history_max, take = self.world.config.history_max, self.world.buffers.take
