@@ -1,6 +1,8 @@
 """A lost executor costs a retry to what it was running, and to nothing that waited there."""
 
 import os
+import signal
+import subprocess
 import time
 
 import pytest
@@ -8,7 +10,8 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_runtime.client.recovery import CLEAN_SPARED_MAX, SPARED_MAX, may_have_begun
 from cloudburst_runtime.ids import NODE, TaskId
-from cloudburst_runtime.messages import ExecutorLost
+from cloudburst_runtime.launch.zygote import Supervisor
+from cloudburst_runtime.messages import ExecutorLost, Kill
 from cloudburst_runtime.shell.slate import BYTES, Slate
 from tests.test_client_core import Bench
 
@@ -75,6 +78,17 @@ def test_a_call_without_retries_is_never_made_again():
     bench = three_in_no_order(retries=0)
     charged(bench, TaskId("c1", 2, 0, 0))
     assert not bench.core.calls
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(("client", "status"), [("gone", -signal.SIGKILL), ("c1", 0)])
+def test_an_executor_is_ended_for_a_call_only_if_it_is_still_at_that(client, status):
+    supervisor, slate = Supervisor.__new__(Supervisor), Slate()
+    slate.write([TaskId(client, 1, 0, 0)])
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+        supervisor.pids, supervisor.slates, supervisor.reasons = {"e1": process.pid}, {"e1": slate}, {}
+        supervisor._end_amid(Kill("e1", "for nobody", (TaskId("gone", 1, 0, 0),)))
+    assert process.returncode == status
 
 
 def test_a_slate_names_all_or_nothing():

@@ -28,7 +28,8 @@ from cloudburst_runtime.messages import (
     Unread,
     Unwanted,
 )
-from cloudburst_runtime.scheduler.events import Peek, Peeked
+from cloudburst_runtime.scheduler.core import ORPHANED, ORPHANED_MS
+from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked
 from cloudburst_runtime.scheduler.pool import SILENT_MS
 from tests.scheduling import World, dag, fn, killed, receivers, sent, spawned
 
@@ -160,6 +161,17 @@ class TestLoss:
     def test_not_if_it_may_work_for_another_client(self, world: World) -> None:
         world.join("c2")
         assert killed(world.say("c1", Unwanted(["e1"]))) == []
+
+    def test_who_is_silent_amid_calls_of_clients_that_are_gone_is_ended(self, world: World) -> None:
+        world.join("c2", "c3")
+        world.lose("c2")
+        orphan = TaskId("c2", 1, 0, 0)
+        assert world.event(Peeked("e1", "c1", 0.0, (orphan,))) == [Send("c1", Behind("e1", 0.0))]
+        world.wait(ORPHANED_MS)
+        assert Kill("e1", ORPHANED, (orphan,)) in world.event(Peeked("e1", "c1", 0.0, (orphan,)))
+        assert world.lease("c1", "f").placement == [["e1", "e2"]], "it may have gone on, and is spared then"
+        for running in ((orphan, TaskId("c1", 1, 0, 0)), (orphan, TaskId("c3", 1, 0, 0)), (), None):
+            assert killed(world.event(Peeked("e1", "c1", 0.0, running))) == []
 
     def test_a_name_that_was_given_up_is_not_taken_back(self, world: World) -> None:
         world.exit("e1")

@@ -1890,10 +1890,11 @@ class Reported(Wire, tag=143):
 
 
 class Kill(Wire, tag=101):
-    """Node → supervisor: end this executor at once."""
+    """Node → supervisor: end this executor at once; with ``amid``, only if it still runs just these."""
 
     name: PeerName
     reason: str = ""
+    amid: tuple[TaskId, ...] = ()
 
 
 class Exited(Wire, tag=102):

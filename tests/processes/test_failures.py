@@ -230,10 +230,11 @@ def test_a_call_has_an_executor_though_such_code_keeps_all(alone, tmp_path):
 
 
 HOLDER = """
-import ctypes, fcntl, os, sys
+import ctypes, fcntl, os, signal, sys
 import cloudburst_nb as cb
 
 def hold(place):
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])  # nor is it interrupted before the C code
     open(f"{place}/{os.getpid()}.pid", "w").close()
     ctypes.PyDLL(None).flock(os.open(f"{place}/lock", os.O_RDWR), fcntl.LOCK_SH)
 
@@ -248,10 +249,11 @@ future.get()
 def held_by_another(client, place):
     """Another client, and the executor whose interpreter its call keeps meanwhile."""
     command = [sys.executable, "-c", HOLDER, client.address, str(place)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE) as other, open(place / "lock", "w") as lock:
+    with open(place / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        (begun,) = eventually(lambda: list(place.glob("*.pid")), 3 * LIMIT)
-        yield other, int(begun.stem)
+        with subprocess.Popen(command, stdin=subprocess.PIPE) as other, lock:  # let go before it is awaited
+            (begun,) = eventually(lambda: list(place.glob("*.pid")), 3 * LIMIT)
+            yield other, int(begun.stem)
 
 
 def test_a_call_does_not_wait_behind_such_code_of_another_client(alone, tmp_path):
@@ -267,6 +269,13 @@ def test_a_call_does_not_wait_behind_such_code_of_another_client(alone, tmp_path
         assert other.returncode == 0
         assert len(list(tmp_path.glob("*.pid"))) == 1
         assert (tmp_path / "runs").read_text() == "run "
+
+
+def test_an_executor_ends_that_such_code_keeps_for_a_client_that_was_killed(alone, tmp_path):
+    with cb.up(executors=(1, 1)) as client, held_by_another(client, tmp_path) as (other, pid):
+        other.kill()
+        assert cb.function(lambda: "next", name="after a restart")().get(3 * LIMIT) == "next"
+        eventually(lambda: not alive(pid))
 
 
 # ---------------------------------------------------------------- forks

@@ -219,6 +219,8 @@ class Supervisor:
         message = event.message
         if type(message) is Spawn:
             self._spawn(message)
+        elif type(message) is Kill and message.amid:
+            self._end_amid(message)
         elif type(message) is Kill:
             self._end_executor(message.name, message.reason)
         elif type(message) is Peek:
@@ -309,6 +311,19 @@ class Supervisor:
 
     def _running(self, name: str) -> tuple[TaskId, ...] | None:
         return self.slates[name].read() if name in self.slates else None
+
+    def _end_amid(self, message: Kill) -> None:
+        """It is stopped first: else it might begin what somebody wants between the look and the kill."""
+        pid = self.pids.get(message.name)
+        if pid is None:
+            return
+        os.kill(pid, signal.SIGSTOP)  # a child that was not reaped is there
+        time.sleep(0.001)  # for the signal to reach another processor
+        if self._running(message.name) == message.amid:
+            self.reasons[message.name] = message.reason
+            self._kill(pid)
+        else:
+            os.kill(pid, signal.SIGCONT)
 
     def _end_executor(self, name: str, reason: str) -> None:
         """Kill it, unless it ends by itself: the node notices that by its socket, and only we learn why."""

@@ -92,6 +92,9 @@ RETELL_MAX = 3
 LOST_CLIENTS_MAX = 1_000
 RETIRED = "retired"
 """The reason that is given when an executor left with nothing to do."""
+ORPHANED_MS = 2_000.0
+"""How long an executor may go on with calls of a client that is gone, once another finds it silent."""
+ORPHANED = "it went on with a call whose client is gone"
 
 
 class _Gone(msgspec.Struct):
@@ -147,7 +150,8 @@ class SchedulerCore:
         self.clients: dict[PeerName, None] = {}
         self._replies = Replies()
         self._store_stats = store_stats
-        self._lost_clients: OrderedDict[PeerName, None] = OrderedDict()
+        self._lost_clients: OrderedDict[PeerName, Millis] = OrderedDict()
+        """Since when each is gone."""
         self._retell: dict[PeerName, _Gone] = {}
 
     def start(self, now: Millis) -> list[Effect]:
@@ -163,12 +167,12 @@ class SchedulerCore:
         if isinstance(event, Exited):
             return self._executor_gone(event.name, event.reason, now, event.running)
         if isinstance(event, Peeked):
-            return self._peeked(event)
+            return self._peeked(event, now)
         if isinstance(event, Unwritten):
             return self._unwritten(event, now)
         if event.peer in self.pool.executors:
             return self.pool.doubt(event.peer, event.reason, now) + self.grants.refresh(now)
-        return self._client_lost(event.peer)
+        return self._client_lost(event.peer, now)
 
     @staticmethod
     def takes(message: Message) -> bool:
@@ -448,11 +452,11 @@ class SchedulerCore:
             effects.append(SetTimer("retell", now + self.config.resend_ms))
         return effects
 
-    def _client_lost(self, client: PeerName) -> list[Effect]:
+    def _client_lost(self, client: PeerName, now: Millis) -> list[Effect]:
         if client not in self.clients:
             return []
         del self.clients[client]
-        self._lost_clients[client] = None
+        self._lost_clients[client] = now
         while len(self._lost_clients) > LOST_CLIENTS_MAX:
             self._lost_clients.popitem(last=False)
         self._replies.forget(client)
@@ -491,12 +495,18 @@ class SchedulerCore:
         effects.append(Peek(message.executor, client, message.at))
         return effects + self._relieve(now) + self.grants.refresh(now)
 
-    def _peeked(self, event: Peeked) -> list[Effect]:
-        """A client takes its first call at a silent executor for the one that runs, unless it is told."""
+    def _peeked(self, event: Peeked, now: Millis) -> list[Effect]:
+        """A client takes its first call at a silent executor for the one that runs, unless it is told.
+
+        And nobody says `Unwanted` for a client that is gone.
+        """
         callers = {task.client for task in event.running or ()}
-        if not callers or event.client in callers or event.client in self._lost_clients:
+        if not event.running or event.client in callers or event.client in self._lost_clients:
             return []
-        return [Send(event.client, Behind(event.name, event.at))]
+        effects: list[Effect] = [Send(event.client, Behind(event.name, event.at))]
+        if all(self._lost_clients.get(caller, now) + ORPHANED_MS <= now for caller in callers):
+            effects.append(Kill(event.name, ORPHANED, event.running))
+        return effects
 
     def _shutdown(self, client: PeerName, message: Shutdown, now: Millis) -> list[Effect]:
         return [Send(client, Done(message.req)), Stop()]

@@ -27,10 +27,11 @@ class Spawn(NamedTuple):
 
 
 class Kill(NamedTuple):
-    """End that executor's process, if it still runs."""
+    """End that executor's process, if it still runs; with ``amid``, only if it is still at just these."""
 
     name: PeerName
     reason: str
+    amid: tuple[TaskId, ...] = ()
 
 
 class Peek(NamedTuple):

@@ -136,7 +136,7 @@ def run_node(
         hub,
         {
             Spawn: lambda effect: hub.send(SUPERVISOR, messages.Spawn(effect.name, list(effect.estates))),
-            Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(effect.name, effect.reason)),
+            Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(*effect)),
             Peek: lambda effect: hub.send(SUPERVISOR, messages.Peek(*effect)),
             Stop: lambda effect: hub.send(SUPERVISOR, messages.Stop()),
             Withdraw: lambda effect: _take(loop, hub.withdraw(effect.peer), effect.event),

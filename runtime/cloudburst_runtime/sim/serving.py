@@ -20,7 +20,7 @@ from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.effects import Persist, Received, TakeLeft, Withdraw
-from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Papers, Retire
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked, Spawn, Stop
@@ -109,7 +109,7 @@ class NodeProcess(ServingProcess):
         mutant, uniform = world.mutant, world.random("node").random
         self.core = mutant.node(world.config, self.replica, uniform, found, mutant.store)
         self.carry[Spawn] = lambda effect: world.spawn(effect.name, effect.estates)
-        self.carry[Kill] = lambda effect: world.kill(effect.name, effect.reason)
+        self.carry[Kill] = self._kill
         self.carry[Peek] = lambda effect: world.after(PEEK_MS, self._peek, effect)
         self.carry[Stop] = lambda effect: None
         self.carry[Withdraw] = self._withdraw
@@ -122,11 +122,16 @@ class NodeProcess(ServingProcess):
         """Let the core take an event, after all that was left before it."""
         self._take_all_left(TakeLeft(event))
 
+    def _slate(self, name: PeerName) -> tuple[TaskId, ...] | None:
+        process = self.world.processes.get(name)
+        return None if process is None else tuple(task.id for task in process.core.running)
+
     def _peek(self, effect: Peek) -> None:
-        """As the supervisor reads a slate."""
-        process = self.world.processes.get(effect.name)
-        running = None if process is None else tuple(task.id for task in process.core.running)
-        self.world.after(PEEK_MS, self.take, Peeked(*effect, running))
+        self.world.after(PEEK_MS, self.take, Peeked(*effect, self._slate(effect.name)))
+
+    def _kill(self, effect: Kill) -> None:
+        if not effect.amid or effect.amid == self._slate(effect.name):
+            self.world.kill(effect.name, effect.reason)
 
     def _take_left(self, writers: Iterable[PeerName]) -> None:
         history_max, take = self.world.config.history_max, self.world.buffers.take
