@@ -180,6 +180,7 @@ def test_an_executor_whose_code_cannot_be_interrupted_ends_after_a_cancel(alone,
 
     @cb.function
     def hold(place):
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])  # nor is it interrupted before the C code
         (place / str(os.getpid())).touch()
         ctypes.PyDLL(None).usleep(600_000_000)  # C code that does not let go of the interpreter
 
