@@ -87,16 +87,14 @@ class Printed(io.TextIOBase):
         for line in lines:
             self.write(line)
 
-    def peek(self) -> str:
-        """What was written since the last `take`."""
-        return sendable(self._text())
+    def last(self, count: int) -> str:
+        """The last characters of what `take` would give; it takes no longer if there are many before."""
+        return sendable(self._text(_end(self.parts, count), _end(self._tail, count))[-count:])
 
-    def _text(self) -> str:
-        head = "".join(self.parts)
-        if not self._tail:
+    def _text(self, head: str, tail: str) -> str:
+        if not tail:
             return head
-        tail = "".join(self._tail)
-        dropped = self._dropped + max(0, len(tail) - self._half)
+        dropped = self._dropped + max(0, self._tail_size - self._half)
         tail = tail[-self._half :]
         return f"{head}\n… {dropped} characters left out …\n{tail}" if dropped else head + tail
 
@@ -104,7 +102,7 @@ class Printed(io.TextIOBase):
         """What was written since the last `take`, and begin anew."""
         if not self.parts and not self._tail:
             return ""
-        text = self.peek()
+        text = sendable(self._text("".join(self.parts), "".join(self._tail)))
         self.parts, self._tail = [], []
         self._size = self._tail_size = self._dropped = 0
         return text
@@ -123,6 +121,14 @@ class Printed(io.TextIOBase):
 
     def close(self) -> None:
         """The next call prints, too."""
+
+
+def _end(parts: list[str], count: int) -> str:
+    """The last ones, joined: at least so many characters, if there are."""
+    taken = 64
+    while len(text := "".join(parts[-taken:])) < count and taken < len(parts):
+        taken *= 4
+    return text
 
 
 class _Bytes(io.RawIOBase):

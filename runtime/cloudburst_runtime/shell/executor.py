@@ -513,7 +513,7 @@ class ExecutorProcess:
         if not running or (len(running) > 1 and not running[0].batching):  # a row: soon it is known which
             return []
         shown = tuple(
-            stream.peek()[-LIVE_CHARACTERS_MAX:] for stream in (self.streams.stdout, self.streams.stderr)
+            stream.last(LIVE_CHARACTERS_MAX) for stream in (self.streams.stdout, self.streams.stderr)
         )
         if self._shown_for == running[0].id and shown == self._shown:
             return []
