@@ -1,9 +1,10 @@
 """What pressure moves and how many executors it asks for: of batches, and of a great many quick calls."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.effects import Hand, Timer
+from cloudburst_runtime.effects import Hand, SetTimer, Timer
 from cloudburst_runtime.executor.load import MANY, PRESSURE_TIMER
 from cloudburst_runtime.executor.outgoing import sending
 from cloudburst_runtime.executor.tasks import Measure, Measured
@@ -127,3 +128,50 @@ def test_the_executor_of_a_batching_function_does_not_steal():
     world.register("c1", fn("f"), fn("predict", batching=True))
     world.say("e1", Backlog(1, ["f"], ["c1"]))
     assert receivers(world.say("e3", Free(["c1"])), Steal) == []
+
+
+# ---------------------------------------------------------------- a queue that lasts
+
+
+def next_look(effects):
+    return [each.due for each in effects if isinstance(each, SetTimer) and each.key == PRESSURE_TIMER][-1]
+
+
+def periods(bench, until, share=0.0):
+    """How long it waits after each report, if it is looked at whenever it wants."""
+    waited = []
+    while bench.now < until:
+        bench.take(Timer(PRESSURE_TIMER))
+        effects = bench.take(Measured(share))
+        assert messages(effects, Load)
+        waited.append(round(next_look(effects) - bench.now))
+        bench.now = next_look(effects)
+    return waited
+
+
+def lasting():
+    bench = behind_another([SINGLE] * 40)
+    bench.now = 100.0
+    return bench, periods(bench, 60_000)
+
+
+def test_reports_that_nothing_comes_of_get_seldom_but_never_so_that_the_node_forgets_them():
+    bench, waited = lasting()
+    assert waited[:5] == [100] * 5
+    assert waited == sorted(waited)
+    assert waited[-1] == 1_000 < bench.core.config.avoid_busy_ms
+
+
+def test_they_are_frequent_again_when_they_say_something_new():
+    bench, _ = lasting()
+    assert periods(bench, bench.now + 300, share=1.0) == [100] * 3
+
+
+@pytest.mark.parametrize(
+    "change", [lambda bench: bench.call(99), lambda bench: bench.tell("node", Shed(["e2"]))]
+)
+def test_the_next_one_is_soon_when_tasks_have_come_or_gone(change):
+    bench, _ = lasting()
+    assert next_look(change(bench)) == bench.now + 100
+    bench.now += 100
+    assert periods(bench, bench.now + 300) == [100] * 3

@@ -42,6 +42,9 @@ MANY = 64
 GATHERING_MS = 1.0
 """Tasks that are held up by a long run are reported with those that come within this time."""
 
+PERIOD_SHARE = 0.2
+"""Reports that stay alike are this share apart of the time for which they have."""
+
 HELD_UP_TIMER = "held up"
 PRESSURE_TIMER = "pressure"
 MEASURE_TIMER = "measure"
@@ -88,6 +91,11 @@ class LoadWatch:
         """Until then, what waits counts as quick."""
         self._asked_for = 0
         """How many executors it was worth at the last report."""
+        self._alike: tuple[Any, ...] = ()
+        self._alike_since: Millis = 0.0
+        """What the reports have had in common since then."""
+        self._pause_ms = 0.0
+        """How much later than usual the next one is due."""
         self._load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
         """How long it took to load functions for which that is long: another version may be there at once."""
 
@@ -101,7 +109,7 @@ class LoadWatch:
     def waits(self, since: Millis, now: Millis) -> Effects:
         """A ready task has to wait for the one that has run ``since`` then."""
         if self._pressure_armed:
-            return []
+            return self._look_soon(now) if self._pause_ms else []
         self._pressure_armed = True
         period = self._config.pressure_after_ms
         timers = [SetTimer(MEASURE_TIMER, now + period / 2), SetTimer(PRESSURE_TIMER, now + period)]
@@ -157,10 +165,8 @@ class LoadWatch:
         queue, asking = runner.queue, self._is_asking(event, runner, now)
         if not queue:
             return self._calm(runner, now)
-        return [
-            SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms),
-            *self._report(event, asking, runner, now),
-        ]
+        report = self._report(event, asking, runner, now)
+        return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
 
     def _report(self, event: Measured, asking: bool, runner: Runner, now: Millis) -> Effects:
         queue, functions = runner.queue, _waiting(runner)
@@ -180,15 +186,35 @@ class LoadWatch:
         places = event.places if alike else None
         load = Load(len(queue), running, names, worth, computes, event.calling, asking, load_ms, places, runs)
         load.along = self._along(runner)
+        self._pace(load, now)
         return [Send(NODE, load)]
+
+    def _pace(self, load: Load, now: Millis) -> None:
+        """The longer the node has done nothing about reports like this one, the later is the next.
+
+        Behind functions that wait, a queue may last for hours; and the node goes through all executors for
+        each report. It is to hear again long before it takes this executor for free.
+        """
+        size = load.queued.bit_length()
+        alike = (load.running, load.functions, load.computing, load.calling, load.asking, size)
+        if alike != self._alike:
+            self._alike, self._alike_since = alike, now
+        period_ms = min(now - self._alike_since, self._config.avoid_busy_ms) * PERIOD_SHARE
+        self._pause_ms = max(0.0, period_ms - self._config.pressure_after_ms)
+
+    def _look_soon(self, now: Millis) -> Effects:
+        """Tasks have come or gone: the next report is not like the last ones."""
+        was_late, self._alike, self._pause_ms = self._pause_ms, (), 0.0
+        return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms)] if was_late else []
 
     def _along(self, runner: Runner) -> list[str]:
         return along.names_of(islice(runner.queue, AHEAD_MAX), self._is_light)
 
-    def note_shed(self, places: list[PeerName], now: Millis) -> None:
+    def note_shed(self, places: list[PeerName], now: Millis) -> Effects:
         """Tasks go to these executors. A large share is given only to who has run the last one quickly."""
         if max(Counter(places).values(), default=0) >= MANY:
             self._drains_until = now + self._config.drain_ms
+        return self._look_soon(now)
 
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
@@ -234,7 +260,7 @@ class LoadWatch:
         If what runs does so for long, this executor is not free, whatever its queue says: the tasks that
         it gave away would come back to it, and go round for ever among executors that all are blocked.
         """
-        self._asked_for = 0
+        self._asked_for, self._alike, self._pause_ms = 0, (), 0.0
         if not self._pressed:
             return []
         if not runner.running or now - runner.since < self._config.pressure_after_ms:
@@ -311,7 +337,8 @@ def _functions(task: Task) -> list[tuple[str, int]]:
 
 def _waiting(runner: Runner) -> dict[tuple[str, int], None]:
     """Those of the next tasks in the queue."""
-    return dict.fromkeys(each for task in islice(runner.queue, AHEAD_MAX) for each in _functions(task))
+    one_of_each = {id(task.function): task for task in islice(runner.queue, AHEAD_MAX)}
+    return dict.fromkeys(each for task in one_of_each.values() for each in _functions(task))
 
 
 def _names(functions: Iterable[tuple[str, int]]) -> list[str]:
