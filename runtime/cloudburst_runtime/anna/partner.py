@@ -83,7 +83,7 @@ class Partner:
         self.exchange = Exchange(
             config.resend_ms, self._entry, lambda: replica.records.seq, self.deltas, is_amid
         )
-        self.reconciler = Reconciler(config, replica, self.exchange, self._absorb)
+        self.reconciler = Reconciler(config, replica, self.exchange, self._absorb, is_amid)
         self.pulls = Pulls(config.resend_ms, replica.records.head, is_amid)
         self.fences = Fences()
         self.usage = Usage(config.stats_ms)

@@ -29,6 +29,7 @@ from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.wrap import is_lost
 from cloudburst_runtime.messages import Compare, Compared, Earlier, Entry, Want, Wanted
+from cloudburst_runtime.unanswered import at_rest
 
 HASHED_MAX, PAUSE_MS = 500, 10.0
 """So many keys are hashed for a comparison at rest; then requests have so long, here and elsewhere."""
@@ -51,15 +52,24 @@ class Reconciler:
         Of the store.
     absorb
         Merges what a store has sent whose ring is of some epoch: keys, an entry for each, and origins.
+    is_amid
+        As `Unanswered` wants it, and for the same reason.
     """
 
-    def __init__(self, config: Config, replica: ReplicaCore, exchange: Exchange, absorb: Absorb) -> None:
+    def __init__(
+        self,
+        config: Config,
+        replica: ReplicaCore,
+        exchange: Exchange,
+        absorb: Absorb,
+        is_amid: Callable[[PeerName], bool] = at_rest,
+    ) -> None:
         self._replica = replica
         self._name = replica.name
         self._exchange = exchange
         self._absorb = absorb
         self._after_ms = config.anti_entropy_ms
-        self._repair = Repair(config.resend_ms)
+        self._repair = Repair(config.resend_ms, is_amid)
         self._arcs = Arcs(replica.records)
         self._owners: Owners | None = None
         self._touched: dict[Part, Millis] = {}

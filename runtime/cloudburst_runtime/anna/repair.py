@@ -7,11 +7,12 @@ one by one, the parts that differ. Whatever is asked is asked again until it is 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from cloudburst_runtime.anna.ring import Part
 from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.unanswered import at_rest
 
 PARTS_MAX = 256
 """Parts whose digests are compared with one message."""
@@ -54,9 +55,10 @@ class Repair:
     ([Question(source='s3', parts=[7], same=True)], ['s3'])
     """
 
-    def __init__(self, resend_ms: Millis) -> None:
+    def __init__(self, resend_ms: Millis, is_amid: Callable[[PeerName], bool] = at_rest) -> None:
         self.handover = False
         self._resend_ms = resend_ms
+        self._is_amid = is_amid
         self._todo: dict[Part, list[PeerName]] = {}
         self._unasked: dict[PeerName, dict[Part, None]] = {}  # of which digests are to be compared
         self._differing: dict[Part, None] = {}  # of which entries are to be asked for
@@ -146,8 +148,11 @@ class Repair:
         return self._todo.get(part, []) if self.handover else []
 
     def overdue(self, now: Millis) -> list[Question]:
-        """What to ask again."""
-        late = [part for part, due in self._dues.items() if due <= now]
+        """What to ask again; not of a source whose answer may be on its way, for it would come twice."""
+        sources = {part: self._todo[part][0] for part, due in self._dues.items() if due <= now}
+        amid = {source: self._is_amid(source) for source in dict.fromkeys(sources.values())}
+        late = [part for part, source in sources.items() if not amid[source]]
+        self._dues.update({part: now + self._resend_ms for part, source in sources.items() if amid[source]})
         again = [self.go_on(part, now) for part in late if part in self._fully]
         for part in late:
             if part not in self._fully:
