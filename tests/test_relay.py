@@ -5,11 +5,15 @@ from __future__ import annotations
 import pytest
 
 from cloudburst_runtime.shell.attention import LOOK_MS, UNREAD_MS, Attention
+from cloudburst_runtime.shell.lag import UNASKED_BYTES_MAX, Lag
 from cloudburst_runtime.shell.relay import (
     ASK,
+    BEHIND,
     CALLED,
     CHANNELS_MAX,
     DATA,
+    ECHO,
+    ECHOED,
     HELLO,
     LOST,
     OPEN,
@@ -24,7 +28,10 @@ from cloudburst_runtime.shell.relay import (
     Connect,
     Departed,
     Disconnect,
+    Echoed,
     Ended,
+    Flag,
+    Lagged,
     Listen,
     Pass,
     RelayCore,
@@ -198,3 +205,48 @@ def test_a_store_elsewhere_has_no_more_channels_than_a_client(core):
     for _ in range(CHANNELS_MAX - 1):
         core.handle(Called(ROUTE))
     assert core.handle(Called(ROUTE)) == [Accept(ROUTE, None)]
+
+
+# ---------------------------------------------------------------- links that are behind
+
+
+def test_echoes_are_for_those_who_were_let_in(core):
+    assert say(core, ECHO) == [Tell(ROUTE, [ECHOED])]
+    assert say(core, ECHO, route=b"r2")[0].frames[0] == REFUSED
+    say(core, SERVE, b"s2")
+    assert say(core, ECHOED) == [Echoed(ROUTE)]
+
+
+def test_all_others_know_that_a_store_is_behind_until_it_is_not_or_is_gone(core):
+    def told(is_behind):
+        return [Flag("s2", is_behind), Tell(b"r2", [BEHIND, b"s2", b"%d" % is_behind])]
+
+    say(core, SERVE, b"s2")
+    assert core.handle(Lagged(ROUTE, False)) == []
+    assert core.handle(Lagged(ROUTE, True)) == told(True)[:1]
+    assert core.handle(Lagged(ROUTE, True)) == []
+    assert say(core, HELLO, PROTOCOL, b"3.12", route=b"r2")[1:] == told(True)[1:]
+    assert core.handle(Lagged(ROUTE, False)) == told(False)
+    assert core.handle(Lagged(ROUTE, True)) == told(True)
+    assert core.handle(Departed(ROUTE))[-2:] == told(False)
+    assert core.handle(Lagged(ROUTE, True)) == []
+
+
+def test_a_link_that_is_busy_and_keeps_up_is_not_behind():
+    lag = Lag(resend_ms=900.0)
+    assert lag.passed(UNASKED_BYTES_MAX + 1, 0.0)
+    for now in range(100, 5_000, 100):
+        assert not lag.passed(UNASKED_BYTES_MAX + 1, now), "one echo at a time"
+        assert not lag.is_behind(now)
+        assert lag.echoed(now)
+
+
+def test_a_link_is_behind_without_a_gap_from_one_late_echo_to_the_next():
+    lag = Lag(resend_ms=900.0)
+    lag.passed(1_000_000, 0.0)
+    lag.passed(1_000_000, 0.0)
+    assert (lag.due(0.0), lag.due(300.0)) == (300.0, None)
+    assert lag.echoed(2_000.0)
+    assert all(lag.is_behind(now) for now in range(2_000, 4_000, 50))
+    assert not lag.echoed(4_000.0)
+    assert (lag.due(4_000.0), lag.is_behind(4_300.0), lag.due(4_300.0)) == (4_300.0, False, None)

@@ -25,10 +25,13 @@ ANYWHERE = "tcp://127.0.0.1:0"
 class Elsewhere:
     """`cloudburst-nb store` in a process that knows the address and has a copy of the key file."""
 
-    def __init__(self, client: Client, home: Path, key_file: str = "", state_dir: Path | None = None) -> None:
+    def __init__(
+        self, client: Client, home: Path, key_file: str = "", state_dir: Path | None = None, address: str = ""
+    ) -> None:
         home.mkdir()
         more = [] if state_dir is None else ["--state-dir", str(state_dir)]
-        command = [sys.executable, "-m", "cloudburst_nb.cli", "store", "--connect", client.addresses[1]]
+        address = address or client.addresses[1]
+        command = [sys.executable, "-m", "cloudburst_nb.cli", "store", "--connect", address]
         self.process = subprocess.Popen(
             [*command, "--key-file", key_file or client.key_file, *more],
             stdout=subprocess.PIPE,

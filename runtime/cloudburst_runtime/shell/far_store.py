@@ -143,7 +143,7 @@ class FarStore:
         except BaseException:
             self._let_go()
             raise
-        self.served = _Served(StoreCore(self.config, replica), say)
+        self.served = _Served(StoreCore(self.config, replica, self.hub.is_amid), say)
         storage = None if self._disk is None else self._disk.storage
         self._journal = Journal(
             self.served, storage, self._open_scratch, self.config.flush_ms, replica.keeper.logs

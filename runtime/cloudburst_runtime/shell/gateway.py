@@ -36,8 +36,11 @@ from cloudburst_runtime.messages import Exited
 from cloudburst_runtime.shell import zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
 from cloudburst_runtime.shell.connection import Connection, frame
+from cloudburst_runtime.shell.lag import Lag
+from cloudburst_runtime.shell.names import BEHIND_SUFFIX
 from cloudburst_runtime.shell.relay import (
     CHUNK_BYTES,
+    ECHO,
     NOTHING,
     READ,
     REFUSED,
@@ -48,7 +51,10 @@ from cloudburst_runtime.shell.relay import (
     Connect,
     Departed,
     Disconnect,
+    Echoed,
     Ended,
+    Flag,
+    Lagged,
     Listen,
     Pass,
     RelayCore,
@@ -108,6 +114,9 @@ class Gateway:
         self.listeners: dict[int, tuple[bytes, socket.socket]] = {}
         self.look_at: list[float] = []
         self.attention = Attention()
+        self.lags: dict[bytes, Lag] = {}
+        self._lags_due: float | None = None
+        self._resend_ms = config.resend_ms
         self._context = zmq.Context()
         self._client_key, client_secret = zmq.curve_keypair()
         self._server_key, server_secret = zmq.curve_keypair()
@@ -166,6 +175,8 @@ class Gateway:
             self._look()
             if self.attention.due is not None:
                 self._look_who_reads()
+            if self._lags_due is not None and self._lags_due <= time.monotonic() * 1000:
+                self._look_who_lags()
         self._finish()
 
     def _finish(self) -> None:
@@ -183,8 +194,7 @@ class Gateway:
         if self.stuck:
             return RETRY_MS
         due = [self.look_at[0] * 1000] if self.look_at else []
-        if self.attention.due is not None:
-            due.append(self.attention.due)
+        due += [at for at in (self.attention.due, self._lags_due) if at is not None]
         return max(0, round(min(due) - time.monotonic() * 1000)) if due else None
 
     def _serve(self, fd: int, flags: int) -> None:
@@ -245,8 +255,12 @@ class Gateway:
             else:
                 self._act_for_store(effect)
 
-    def _act_for_store(self, effect: Listen | Accept | Unlisten | Report) -> None:
-        if isinstance(effect, Listen):
+    def _act_for_store(self, effect: Echoed | Flag | Listen | Accept | Unlisten | Report) -> None:
+        if isinstance(effect, Echoed):
+            self._echoed(effect.route)
+        elif isinstance(effect, Flag):
+            self._flag(effect)
+        elif isinstance(effect, Listen):
             self._listen(effect)
         elif isinstance(effect, Accept):
             self._accept(effect)
@@ -335,6 +349,7 @@ class Gateway:
             self._lose(connection.sock.fileno(), "the connection broke")
         elif connection.out:
             self._want(connection.sock.fileno(), connection, effect.route not in self.stuck)
+        self._passed(effect.route, len(effect.data))
 
     def _flush(self, fd: int) -> None:
         (route, _), connection = self.links[fd]
@@ -356,6 +371,7 @@ class Gateway:
             data = b""
         if data:
             self._handle(Said(route, channel, data))
+            self._passed(route, len(data))
         else:
             self._lose(fd, "the process ended")
 
@@ -392,6 +408,7 @@ class Gateway:
             return
         listener.setblocking(False)
         self.listeners[listener.fileno()] = (effect.route, listener)
+        self.lags[effect.route] = Lag(self._resend_ms)
         self._poller.register(listener.fileno(), select.POLLIN)
 
     def _accept(self, effect: Accept) -> None:
@@ -410,6 +427,7 @@ class Gateway:
             self._handle(Ended(effect.route, effect.channel, "it did not wait"))
 
     def _unlisten(self, effect: Unlisten) -> None:
+        self.lags.pop(effect.route, None)
         for fd, (route, listener) in list(self.listeners.items()):
             if route == effect.route:
                 del self.listeners[fd]
@@ -417,6 +435,32 @@ class Gateway:
                 listener.close()
                 with contextlib.suppress(OSError):
                     os.unlink(os.path.join(self.directory, effect.name))
+
+    def _passed(self, route: bytes, nbytes: int) -> None:
+        lag = self.lags.get(route)
+        if lag is not None and lag.passed(nbytes, time.monotonic() * 1000):
+            self._lags_due = 0.0
+            self._tell(route, [ECHO])
+
+    def _echoed(self, route: bytes) -> None:
+        self._lags_due = 0.0
+        if self.lags[route].echoed(time.monotonic() * 1000):
+            self._tell(route, [ECHO])
+
+    def _look_who_lags(self) -> None:
+        now = time.monotonic() * 1000
+        dues = [lag.due(now) for lag in self.lags.values()]
+        self._lags_due = min((due for due in dues if due is not None), default=None)
+        for route, lag in list(self.lags.items()):
+            self._handle(Lagged(route, lag.is_behind(now)))
+
+    def _flag(self, effect: Flag) -> None:
+        path = os.path.join(self.directory, effect.name + BEHIND_SUFFIX)
+        with contextlib.suppress(OSError):  # without it, something is sent twice
+            if effect.is_behind:
+                os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600))
+            else:
+                os.unlink(path)
 
 
 def run_gateway(directory: str, config: Config, supervisor: socket.socket) -> NoReturn:

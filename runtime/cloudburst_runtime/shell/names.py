@@ -4,6 +4,8 @@ LOG_NAME = "log"
 LOCK_NAME = "lock"
 CONFIG_NAME = "config.json"
 MARKS_NAME = "marks"
+BEHIND_SUFFIX = ".behind"
+"""After the name of a store on another host: there is such a file while its link is behind (`lag`)."""
 
 DATA_NAME = "data.mdb"
 """What LMDB calls its file, in the directory of a store."""

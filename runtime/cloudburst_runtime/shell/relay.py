@@ -20,6 +20,9 @@ the store itself believes, nobody hears of it any more, and no new owner of its 
     SHUT, channel                                  LOST, channel, reason
     ASK, channel, number                           READ, channel, number, whether its peer has read all
     SERVE, name of a store                         CALLED, channel: a peer has opened it
+    ECHO                                           ECHOED, at once (`lag`)
+    ECHOED, at once                                ECHO, to a store
+                                                   BEHIND, name of a store, whether its link is
                                                    NOTHING: is anybody there?
 
 The client numbers its channels, the gateway those that peers open (below zero), and neither uses a number
@@ -40,6 +43,7 @@ HELLO, WELCOME, REFUSED = b"H", b"W", b"R"
 OPEN, DATA, SHUT, LOST, NOTHING = b"O", b"D", b"X", b"L", b""
 SERVE, CALLED = b"S", b"C"
 ASK, READ = b"A", b"E"
+ECHO, ECHOED, BEHIND = b"P", b"Q", b"B"
 RUNTIME_ENDED = "the runtime has ended"
 """What a store on another host is refused with when that is so."""
 
@@ -97,6 +101,13 @@ class Ended(Record, frozen=True):
     reason: str
 
 
+class Lagged(Record, frozen=True):
+    """Whether the link of this store is behind, as of now."""
+
+    route: bytes
+    is_behind: bool
+
+
 class Tell(Record, frozen=True):
     """Send frames to a remote client."""
 
@@ -126,6 +137,19 @@ class Watch(Record, frozen=True):
     route: bytes
     channel: bytes
     number: bytes
+
+
+class Echoed(Record, frozen=True):
+    """Note that this store has answered an ``ECHO``."""
+
+    route: bytes
+
+
+class Flag(Record, frozen=True):
+    """Show the processes of this host whether the link of this store is behind."""
+
+    name: PeerName
+    is_behind: bool
 
 
 class Disconnect(Record, frozen=True):
@@ -185,6 +209,7 @@ class RelayCore:
         self.python = python
         self.clients: dict[bytes, dict[bytes, PeerName]] = {}
         self.serving: dict[bytes, PeerName] = {}
+        self._behind: dict[bytes, PeerName] = {}
         self._called = 0
 
     def handle(self, event: Any) -> list[Any]:
@@ -200,6 +225,8 @@ class RelayCore:
             return self._departed(event.route)
         if kind is Called:
             return self._call(event.route)
+        if kind is Lagged:
+            return self._lagged(event.route, event.is_behind)
         if kind is Unserved:
             del self.serving[event.route]
             return self._refuse(event.route, event.reason)
@@ -210,7 +237,18 @@ class RelayCore:
         channels, name = self.clients.pop(route, {}), self.serving.pop(route, None)
         effects: list[Any] = [] if name is None else [Unlisten(route, name)]
         effects += [Disconnect(route, channel) for channel in channels]
-        return effects if name is None else [*effects, Report(name, _GONE)]
+        return effects if name is None else [*effects, Report(name, _GONE), *self._lagged(route, False)]
+
+    def _lagged(self, route: bytes, is_behind: bool) -> list[Any]:
+        """All are told of a change: whoever speaks to that store sees only its own link."""
+        if is_behind and route in self.serving and route not in self._behind:
+            name = self._behind[route] = self.serving[route]
+        elif not is_behind and route in self._behind:
+            name = self._behind.pop(route)
+        else:
+            return []
+        frames = [BEHIND, name.encode(), b"%d" % is_behind]
+        return [Flag(name, is_behind), *(Tell(other, frames) for other in self.clients if other != route)]
 
     def _call(self, route: bytes) -> list[Any]:
         channels = self.clients[route]
@@ -238,6 +276,10 @@ class RelayCore:
             case [kind, channel, number] if kind == ASK:
                 known = channel in self.clients.get(route, {})
                 return [Watch(route, channel, number)] if known else []
+            case [kind] if kind == ECHO and route in self.clients:
+                return [Tell(route, [ECHOED])]
+            case [kind] if kind == ECHOED and route in self.serving:
+                return [Echoed(route)]
             case [kind, protocol, python] if kind == HELLO:
                 return self._hello(route, protocol, python)
             case [kind, channel, peer] if kind == OPEN and route in self.clients:
@@ -262,7 +304,8 @@ class RelayCore:
                 "cannot travel: use the same version on both sides",
             )
         self.clients.setdefault(route, {})
-        return [Tell(route, [WELCOME, self.config])]
+        behind = [Tell(route, [BEHIND, name.encode(), b"1"]) for name in self._behind.values()]
+        return [Tell(route, [WELCOME, self.config]), *behind]
 
     def _serve(self, route: bytes, name: PeerName) -> list[Any]:
         if _servable.fullmatch(name) is None or route in self.serving:

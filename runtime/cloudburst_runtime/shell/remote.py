@@ -29,11 +29,15 @@ from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import relay, zeromq
 from cloudburst_runtime.shell.connection import Connection, frame
+from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.relay import (
     ASK,
+    BEHIND,
     CALLED,
     CHUNK_BYTES,
     DATA,
+    ECHO,
+    ECHOED,
     LOST,
     OPEN,
     PROTOCOL,
@@ -98,6 +102,7 @@ class Channel:
     def send(self, data: bytes | memoryview, /) -> int:
         for start in range(0, len(data), CHUNK_BYTES):
             self.hub.tell(DATA, self.number, data[start : start + CHUNK_BYTES])
+        self.hub.passed(len(data))
         return len(data)
 
     def setblocking(self, flag: bool, /) -> None:
@@ -140,6 +145,7 @@ class RemoteHub(Hub):
         self.broken = ""
         self._numbers = itertools.count(1)
         self._doubted: dict[Channel, None] = {}
+        self._behind: set[PeerName] = set()  # stores on other hosts, as the gateway says
         self._monitor = self._socket.get_monitor_socket(sum(_ENDED))
         self._socket_fd, self._monitor_fd = zeromq.descriptor(self._socket), zeromq.descriptor(self._monitor)
         self._poller.add(self._socket_fd)
@@ -151,6 +157,7 @@ class RemoteHub(Hub):
             self.broken = "it was never there"
             self.close()
             raise
+        self._lag = Lag(self.config.resend_ms)
 
     def _greet(self) -> Config:
         """Introduce this client; wait for the configuration, or for the reason why there is none."""
@@ -236,6 +243,14 @@ class RemoteHub(Hub):
         connection = self.peers.get(peer)
         return True if connection is None else _channel(connection).read
 
+    def _is_behind(self, peer: PeerName) -> bool:
+        return peer in self._behind or self._lag.is_behind(time.monotonic() * 1000)
+
+    def passed(self, nbytes: int) -> None:
+        """So much of some channel was sent or received."""
+        if self._lag.passed(nbytes, time.monotonic() * 1000):
+            self._send([ECHO])
+
     def send(self, peer: PeerName, message: Any) -> None:
         super().send(peer, message)
         if type(message) in READ_AT_ONCE:
@@ -293,13 +308,11 @@ class RemoteHub(Hub):
 
     def _take(self, frames: list[bytes], events: list[Any]) -> None:
         kind = frames[0]
-        if kind == REFUSED:
-            self._break(frames[1].decode(errors="replace"))
-        if kind == CALLED:
-            number = int(frames[1])
-            self.connections[number] = Connection(Channel(self, number))
         if kind not in (DATA, LOST, READ):
+            self._take_of_link(kind, frames)
             return
+        if kind == DATA:
+            self.passed(len(frames[2]))
         connection = self.connections.get(int(frames[1]))
         if connection is None:  # it was shut, and the gateway did not know yet
             return
@@ -314,6 +327,21 @@ class RemoteHub(Hub):
         channel.arrived = frames[2]
         while channel.arrived and connection.sock.fileno() in self.connections:
             self._receive(connection, READABLE, events)
+
+    def _take_of_link(self, kind: bytes, frames: list[bytes]) -> None:
+        """What is not about a channel that there is."""
+        if kind == REFUSED:
+            self._break(frames[1].decode(errors="replace"))
+        elif kind == CALLED:
+            number = int(frames[1])
+            self.connections[number] = Connection(Channel(self, number))
+        elif kind == ECHO:
+            self._send([ECHOED])
+        elif kind == ECHOED and self._lag.echoed(time.monotonic() * 1000):
+            self._send([ECHO])
+        elif kind == BEHIND:
+            note = self._behind.add if frames[2] == b"1" else self._behind.discard
+            note(frames[1].decode())
 
     def _monitored(self) -> str:
         """Why there is no connection to the gateway any more; empty if there is one."""

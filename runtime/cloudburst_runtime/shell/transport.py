@@ -24,12 +24,13 @@ from typing import Any
 import msgspec
 
 from cloudburst_runtime.effects import PeerLost, Received, Unreached
-from cloudburst_runtime.ids import NODE, PeerName, is_client
+from cloudburst_runtime.ids import NODE, PeerName, is_client, is_store
 from cloudburst_runtime.messages import Hello, Update
 from cloudburst_runtime.shell import descriptors, lines
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
+from cloudburst_runtime.shell.names import BEHIND_SUFFIX
 from cloudburst_runtime.shell.poller import Poller
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
@@ -298,9 +299,15 @@ class Hub:
         return (connection.line is None or connection.line.was_taken) and connection.was_read()
 
     def is_amid(self, peer: PeerName) -> bool:
-        """Whether a peer has yet to read what it was sent, or a large message of its is on its way here."""
+        """Whether a peer has yet to read what it was sent, or much is on its way between here and there."""
         connection = self.peers.get(peer)
-        return connection is not None and (connection.large is not None or self.has_read(peer) is False)
+        if connection is None:
+            return False
+        return connection.large is not None or self.has_read(peer) is False or self._is_behind(peer)
+
+    def _is_behind(self, peer: PeerName) -> bool:
+        """Of a link on the way there. The gateway reads at once, and can add nothing to what it relays."""
+        return is_store(peer) and os.path.exists(os.path.join(self.directory, peer + BEHIND_SUFFIX))
 
     def hand(self, peer: PeerName, message: Any) -> None:
         """Send a message with values in shared memory, and keep it until the peer has read it."""
