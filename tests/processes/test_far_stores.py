@@ -5,6 +5,7 @@ The other host is a process with a directory of its own, which reaches the runti
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import socket
@@ -20,6 +21,7 @@ import zmq
 
 import cloudburst_nb as cb
 from cloudburst_nb import runtimes
+from cloudburst_nb.errors import RuntimeUnavailable
 from cloudburst_runtime.shell.ticket import read_ticket, write_ticket
 from tests.processes.elsewhere import ANYWHERE, Start, Writing, hosts, settled
 from tests.processes.watching import alive, directory_of, eventually, forget_all, runtime
@@ -120,21 +122,42 @@ def test_one_that_is_silent_is_given_up_and_ends_when_it_wakes(elsewhere: Start)
         assert {key: client.get(key) for key in writing.written} == writing.written
 
 
+def kill_gateway(client: cb.Client, store: str) -> None:
+    with socket.socket(socket.AF_UNIX) as asker:  # who listens under its name is the gateway
+        asker.connect(os.path.join(directory_of(client), store))
+        gateway = struct.unpack("3i", asker.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+    os.kill(gateway, signal.SIGKILL)
+
+
 def test_when_the_gateway_dies_its_stores_are_lost_and_others_repair(elsewhere: Start) -> None:
     client = cb.up(executors=1, stores=2, listen=ANYWHERE)
     far = elsewhere(client)
     name = far.joined()
     for number in range(50):
         client.put(f"k{number}", number)
-    with socket.socket(socket.AF_UNIX) as asker:  # who listens under its name is the gateway
-        asker.connect(os.path.join(directory_of(client), name))
-        gateway = struct.unpack("3i", asker.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-    os.kill(gateway, signal.SIGKILL)
+    kill_gateway(client, name)
     eventually(lambda: settled(client, "node", "s2"))
     out, status = far.said()
     assert status == 1
     assert "cannot be reached any more" in out
     assert [client.get(f"k{number}") for number in range(50)] == list(range(50))
+
+
+def test_another_gateway_lets_in_who_has_the_same_address_and_keys(elsewhere: Start, tmp_path: Path) -> None:
+    client = cb.up(executors=1, stores=2, listen=ANYWHERE)
+    copy = write_ticket(str(tmp_path), read_ticket(client.key_file))
+    client.put("k", 1)
+
+    def read_from_afar() -> bool:
+        with contextlib.suppress(RuntimeUnavailable), cb.connect(copy) as far:
+            return bool(far.get("k") == 1)
+        return False
+
+    for _ in range(2):
+        kill_gateway(client, elsewhere(client, copy).joined())
+        eventually(lambda: settled(client, "node", "s2"))
+        eventually(read_from_afar)
+    runtimes.use(client)
 
 
 def test_it_ends_with_the_runtime(elsewhere: Start) -> None:

@@ -69,6 +69,8 @@ EXIT_MILLISECONDS_MAX = 20
 """How long a process that closed its sockets takes to be gone."""
 SEE_OUT_MILLISECONDS_MAX = 1_000
 """How long the gateway may take to send what it has, or stores to write it."""
+GATEWAYS_MAX = 100
+"""So many are forked, one after the other: what ends each of them at once is not to go on for ever."""
 
 
 class Supervisor:
@@ -103,6 +105,7 @@ class Supervisor:
         self.pids: dict[str, int] = {}
         self.reasons: dict[str, str] = {}
         self.slates: dict[str, Slate] = {}
+        self.gateways_left = GATEWAYS_MAX if config.listen else 0
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
         self.wakeup_r, self.wakeup_w = os.pipe()
         os.set_blocking(self.wakeup_w, False)
@@ -137,8 +140,8 @@ class Supervisor:
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
         self._start_node()
-        if config.listen:
-            self._start_gateway()
+        if config.listen and (trouble := self._start_gateway()) is not None:
+            self._refuse(trouble)
         self._report_ready()
         if config.preload:
             _preload(config.preload)
@@ -170,8 +173,9 @@ class Supervisor:
         os.write(self.starter, " ".join(why.split()).encode())
         sys.exit(why)
 
-    def _start_gateway(self) -> None:
-        """Wait until it listens: whoever starts a runtime that listens may ask at once where."""
+    def _start_gateway(self) -> str | None:
+        """Wait until it listens, for whoever starts a runtime may ask at once where; else say why not."""
+        self.gateways_left -= 1
         mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
         pid = self._fork(GATEWAY)
         if pid == 0:
@@ -182,8 +186,19 @@ class Supervisor:
         with mine.makefile() as lines:
             said = lines.readline()
         if said != LISTENING:
-            self._refuse(said)
+            mine.close()
+            return said
         self.hub.adopt(mine, GATEWAY)
+        return None
+
+    def _replace_gateway(self) -> None:
+        """Only once it is reaped: the node hears that its stores have ended before any other can enlist."""
+        if self.gateways_left and GATEWAY not in self.pids:
+            trouble = self._start_gateway()
+            if trouble is not None:
+                self.gateways_left = 0
+            outcome = "another listens" if trouble is None else f"there is no other: {trouble.strip()}"
+            os.write(2, f"the gateway has ended, and {outcome}\n".encode())
 
     def _run_gateway(self, supervisor: socket.socket) -> NoReturn:
         from cloudburst_runtime.shell.gateway import run_gateway  # ZeroMQ: nobody else pays for it
@@ -208,6 +223,7 @@ class Supervisor:
             self._reap()
             if to_end:
                 return
+            self._replace_gateway()
             for event in self.hub.collect(self.hub.wait(None)):
                 if not self._handle(event):
                     return
@@ -255,14 +271,14 @@ class Supervisor:
         pid = self._fork(name)
         if pid:
             return
-        signal.set_wakeup_fd(-1)
-        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
         self._let_go(state=not is_store(name))
         run_child(lambda: self._run_store(message) if is_store(name) else self._run_executor(name))
 
     def _let_go(self, state: bool = True) -> None:
         """In a child: close what is the supervisor's alone; only stores keep the hold on the state."""
+        signal.set_wakeup_fd(-1)
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
         self.hub.close()
         self.lock.close()
         os.close(self.place)

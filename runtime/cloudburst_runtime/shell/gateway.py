@@ -11,7 +11,7 @@ A store on another host has a listening socket here besides, under its name in t
 its link is lost (the connection ended, or ZeroMQ's heartbeats were not answered for ``silence_ms``), socket
 and connections are closed first, and then the supervisor is told that it ended, as of a process that it has
 reaped; why that is a fence is said in `relay`. When this process ends, all such stores have, and the
-supervisor says so to the node.
+supervisor says so to the node, and forks another gateway, which finds address and keys in the directory.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from cloudburst_runtime.shell import zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
-from cloudburst_runtime.shell.names import BEHIND_SUFFIX
+from cloudburst_runtime.shell.names import BEHIND_SUFFIX, GATEWAY_NAME
 from cloudburst_runtime.shell.relay import (
     CHUNK_BYTES,
     ECHO,
@@ -86,8 +86,16 @@ ZAP_ADDRESS = "inproc://zeromq.zap.01"
 WILDCARDS = ("0.0.0.0", "[::]")
 
 
+class _Identity(msgspec.Struct, frozen=True):
+    """What a gateway needs for the connection file of the first one to hold."""
+
+    address: str
+    server_secret: bytes
+    client_key: bytes
+
+
 class Gateway:
-    """Listens at ``config.listen`` and writes the connection file.
+    """Listens at ``config.listen`` and writes the connection file; or as the gateway before it did.
 
     Parameters
     ----------
@@ -118,14 +126,16 @@ class Gateway:
         self._lags_due: float | None = None
         self._resend_ms = config.resend_ms
         self._context = zmq.Context()
-        self._client_key, client_secret = zmq.curve_keypair()
-        self._server_key, server_secret = zmq.curve_keypair()
+        former = _former(directory)
+        identity, ticket = (former, None) if former else _fresh(config.listen)
+        self._client_key = identity.client_key
         self._zap = self._context.socket(zmq.REP)
         self._zap.bind(ZAP_ADDRESS)
-        self._router = self._make_router(config.listen, server_secret, config.silence_ms)
+        self._router = self._make_router(identity.address, identity.server_secret, config.silence_ms)
         self._monitor = self._router.get_monitor_socket(zmq.EVENT_DISCONNECTED)
-        self._router.bind(config.listen)
-        self._write_ticket(client_secret)
+        self._router.bind(identity.address)
+        if ticket is not None:
+            self._publish(identity, ticket)
         self._chunk = memoryview(bytearray(CHUNK_BYTES))
         self._zap_fd, self._monitor_fd = zeromq.descriptor(self._zap), zeromq.descriptor(self._monitor)
         self._poller = select.poll()
@@ -148,15 +158,15 @@ class Gateway:
         router.setsockopt(zmq.IPV6, address.startswith("tcp://["))
         return router
 
-    def _write_ticket(self, client_secret: bytes) -> None:
-        host, port = split_address(self._router.getsockopt_string(zmq.LAST_ENDPOINT))
-        ticket = Ticket(
-            f"tcp://{os.uname().nodename if host in WILDCARDS else host}:{port}",
-            self._server_key.decode(),
-            self._client_key.decode(),
-            client_secret.decode(),
-        )
-        write_ticket(self.directory, ticket)
+    def _publish(self, identity: _Identity, ticket: Ticket) -> None:
+        """Write both with the port that was given; the server's secret apart, for it is not to be copied."""
+        bound = self._router.getsockopt_string(zmq.LAST_ENDPOINT)
+        host, port = split_address(bound)
+        address = f"tcp://{os.uname().nodename if host in WILDCARDS else host}:{port}"
+        write_ticket(self.directory, msgspec.structs.replace(ticket, address=address))
+        path = os.path.join(self.directory, GATEWAY_NAME)
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+            file.write(msgspec.json.encode(msgspec.structs.replace(identity, address=bound)))
 
     # ------------------------------------------------------------ the loop
 
@@ -461,6 +471,22 @@ class Gateway:
                 os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600))
             else:
                 os.unlink(path)
+
+
+def _former(directory: str) -> _Identity | None:
+    try:
+        with open(os.path.join(directory, GATEWAY_NAME), "rb") as file:
+            return msgspec.json.decode(file.read(), type=_Identity)
+    except FileNotFoundError:
+        return None
+
+
+def _fresh(address: str) -> tuple[_Identity, Ticket]:
+    """New keys: the gateway's share of them, and that of clients."""
+    client_key, client_secret = zmq.curve_keypair()
+    server_key, server_secret = zmq.curve_keypair()
+    ticket = Ticket(address, server_key.decode(), client_key.decode(), client_secret.decode())
+    return _Identity(address, server_secret, client_key), ticket
 
 
 def run_gateway(directory: str, config: Config, supervisor: socket.socket) -> NoReturn:

@@ -3,6 +3,7 @@
 LOG_NAME = "log"
 LOCK_NAME = "lock"
 CONFIG_NAME = "config.json"
+GATEWAY_NAME = "gateway.json"
 MARKS_NAME = "marks"
 BEHIND_SUFFIX = ".behind"
 """After the name of a store on another host: there is such a file while its link is behind (`lag`)."""
