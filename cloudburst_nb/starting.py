@@ -136,7 +136,8 @@ def up(
         was acknowledged is lost when one dies. No more than there may be stores, unless
         others can join from other hosts (``listen``).
     detach
-        Leave it running when this process ends; ``connect(client.address)`` from another one.
+        Leave it running when this process ends; ``connect(client.address)`` from another one. Functions, DAGs
+        and keys stay; calls of this process that are not done by then are given up.
 
     Raises
     ------

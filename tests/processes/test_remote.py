@@ -439,3 +439,23 @@ def test_a_shell_takes_a_connection_file(owner):
     client.put("far/shell", 1)
     assert owner.get("far/shell") == 1
     client.down()
+
+
+@pytest.mark.parametrize("ahead_s", [600, -600])
+def test_of_two_puts_the_later_one_stays_though_the_clock_of_a_host_is_wrong(owner, ahead_s):
+    text = f"""
+        import time
+        right = time.clock_gettime_ns
+        time.clock_gettime_ns = lambda which: right(which) + {ahead_s} * 10**9
+        import cloudburst_nb as cb
+        cb.connect({owner.key_file!r})
+        cb.put("clocks/{ahead_s}/first", "there")
+        cb.put("clocks/{ahead_s}/second", "there")
+        print("put")
+        """
+    owner.put(f"clocks/{ahead_s}/first", "here")
+    with Script(text) as script:
+        assert script.line() == "put"
+        script.end()
+    owner.put(f"clocks/{ahead_s}/second", "here")
+    assert [owner.get(f"clocks/{ahead_s}/{name}") for name in ("first", "second")] == ["there", "here"]

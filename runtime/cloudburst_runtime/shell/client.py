@@ -148,7 +148,8 @@ class ClientShell:
             importlib.import_module("cloudburst_runtime.anna.ring")
         self.hub.tells_unreached = True
         uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid, descriptors.shortage)
-        self.core = ClientCore(config, self.name, HostClock(), uniform, self.address, *known, self.passed_on)
+        clock = HostClock(self.hub.lead_us)
+        self.core = ClientCore(config, self.name, clock, uniform, self.address, *known, self.passed_on)
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,
             ResolveAll: self._resolve_all,

@@ -35,6 +35,7 @@ from cloudburst_runtime.config import PYTHON, Config
 from cloudburst_runtime.messages import Exited
 from cloudburst_runtime.shell import zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
+from cloudburst_runtime.shell.clock import wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.names import BEHIND_SUFFIX, GATEWAY_NAME
@@ -45,6 +46,7 @@ from cloudburst_runtime.shell.relay import (
     READ,
     REFUSED,
     RUNTIME_ENDED,
+    WELCOME,
     Accept,
     Arrived,
     Called,
@@ -252,7 +254,8 @@ class Gateway:
         for effect in self.core.handle(event):
             kind = type(effect)
             if kind is Tell:
-                self._tell(effect.route, effect.frames)
+                time_of_day = [b"%d" % wall_us()] if effect.frames[0] == WELCOME else []
+                self._tell(effect.route, effect.frames + time_of_day)
             elif kind is Pass:
                 self._pass(effect)
             elif kind is Connect:

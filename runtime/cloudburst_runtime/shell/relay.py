@@ -14,7 +14,7 @@ the store itself believes, nobody hears of it any more, and no new owner of its 
 ::
 
     client → gateway                               gateway → client
-    HELLO, protocol version, Python version        WELCOME, configuration     or REFUSED, why
+    HELLO, protocol version, Python version        WELCOME, configuration, its time   or REFUSED, why
     OPEN, channel, peer
     DATA, channel, bytes                           DATA, channel, bytes
     SHUT, channel                                  LOST, channel, reason

@@ -28,6 +28,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import relay, zeromq
+from cloudburst_runtime.shell.clock import lead_of, wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.relay import (
@@ -161,12 +162,14 @@ class RemoteHub(Hub):
 
     def _greet(self) -> Config:
         """Introduce this client; wait for the configuration, or for the reason why there is none."""
+        asked = wall_us()
         zeromq.send(self._socket, [relay.HELLO, PROTOCOL, PYTHON.encode()])  # or the monitor says why not
         deadline = time.monotonic() + CONNECT_SECONDS_MAX
         while True:
             why = self._monitored()
             frames = zeromq.receive(self._socket)
             if frames is not None and frames[0] == WELCOME:
+                self.lead_us = lead_of(int(frames[2]), asked, wall_us())
                 return msgspec.json.decode(frames[1], type=Config)
             if frames is not None and frames[0] == REFUSED:
                 raise RuntimeUnavailable(f"{self._there()} refuses: {frames[1].decode()}")

@@ -84,6 +84,8 @@ class Hub:
         """What looks in eager waits, if anything does."""
         self.shares = True
         """Whether this process sees the memory that others of the runtime share."""
+        self.lead_us = 0
+        """How far the wall clock of the runtime's host is ahead of this one's."""
         self.entrusted: Collection[PeerName] = ()
         """Peers that leave writes for this process: they are taken before whatever else has come."""
         self.lasting: Callable[[list[Any]], list[Any]] = list
