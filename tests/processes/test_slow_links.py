@@ -30,6 +30,10 @@ UP, DOWN = 0, 1
 LARGE_BYTES = 900_000
 PASSED_BYTES = 400_000
 """So much of what is large gets through before a link holds up the rest."""
+BEGUN_BYTES = 50_000
+"""More than all that is small, and less than an echo is asked for."""
+RESEND_MS = 2_500.0
+"""A process that gets no turn for two thirds of this may send twice."""
 
 
 class Link:
@@ -51,6 +55,10 @@ class Link:
     def holds(self, way: int) -> bool:
         return self.passed[way] >= self._limits[way]
 
+    def _is_under_way(self, way: int) -> bool:
+        """Then nothing goes the other way: an echo might be back just before the rest is held up."""
+        return self.passed[way] >= self._limits[way] - PASSED_BYTES + BEGUN_BYTES
+
     def release(self) -> None:
         self._free.set()
 
@@ -68,7 +76,7 @@ class Link:
     def _pump(self, source: socket.socket, sink: socket.socket, way: int) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(65_536):
-                if self.holds(way):
+                if self.holds(way) or self._is_under_way(1 - way):
                     self._free.wait()
                 self.passed[way] += len(data)
                 sink.sendall(data)
@@ -145,7 +153,7 @@ def test_all_who_speak_over_a_link_know_while_it_is_behind(ends: Ends, way: int)
 @pytest.fixture
 def owner() -> Iterator[cb.Client]:
     forget_all()
-    with runtime(executors_min=1, listen=ANYWHERE, replication=2) as client:
+    with runtime(executors_min=1, listen=ANYWHERE, replication=2, resend_ms=RESEND_MS) as client:
         yield client
         runtimes.use(client)
 
@@ -163,7 +171,7 @@ def held_up(link: Link, way: int, action) -> None:
         done = pool.submit(action)
         try:
             eventually(lambda: link.holds(way))
-            time.sleep(1.5 * Config().resend_ms / 1000)
+            time.sleep(1.5 * RESEND_MS / 1000)
         finally:
             link.release()
         done.result(PATIENCE)
