@@ -69,6 +69,7 @@ EXIT_MILLISECONDS_MAX = 20
 """How long a process that closed its sockets takes to be gone."""
 SEE_OUT_MILLISECONDS_MAX = 1_000
 """How long the gateway may take to send what it has, or stores to write it."""
+GATEWAY_SECONDS_MAX = 60.0
 GATEWAYS_MAX = 100
 """So many are forked, one after the other: what ends each of them at once is not to go on for ever."""
 
@@ -183,8 +184,13 @@ class Supervisor:
             self._let_go()
             run_child(lambda: self._run_gateway(theirs))
         theirs.close()
-        with mine.makefile() as lines:
-            said = lines.readline()
+        mine.settimeout(GATEWAY_SECONDS_MAX)  # what was preloaded may have had a thread amid a lock
+        try:
+            with mine.makefile() as lines:
+                said = lines.readline()
+        except TimeoutError:
+            self._kill(pid)
+            said = f"the gateway did not listen within {GATEWAY_SECONDS_MAX:g} s"
         if said != LISTENING:
             mine.close()
             return said
@@ -194,11 +200,15 @@ class Supervisor:
     def _replace_gateway(self) -> None:
         """Only once it is reaped: the node hears that its stores have ended before any other can enlist."""
         if self.gateways_left and GATEWAY not in self.pids:
-            trouble = self._start_gateway()
+            try:
+                trouble = self._start_gateway()
+            except OSError as error:  # no memory, no more processes: what is on this host goes on
+                trouble = str(error)
             if trouble is not None:
                 self.gateways_left = 0
             outcome = "another listens" if trouble is None else f"there is no other: {trouble.strip()}"
-            os.write(2, f"the gateway has ended, and {outcome}\n".encode())
+            with contextlib.suppress(OSError):
+                os.write(2, f"the gateway has ended, and {outcome}\n".encode())
 
     def _run_gateway(self, supervisor: socket.socket) -> NoReturn:
         from cloudburst_runtime.shell.gateway import run_gateway  # ZeroMQ: nobody else pays for it
