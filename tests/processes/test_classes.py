@@ -291,3 +291,19 @@ def test_what_an_instance_does_when_it_is_built_does_not_depend_on_the_level_of_
     with pytest.raises(ArithmeticError, match="atomic"):
         Announced.bind()(consistency="atomic").get(LIMIT)
     assert (cb.get("classes/built"), cb.get("classes/undone", None)) == (1, None)
+
+
+def test_an_instance_that_waits_while_it_is_built_is_given_up_at_any_level():
+    @cb.function
+    class Patient:
+        def __init__(self, cloudburst):
+            cloudburst.put("classes/patient", "waits")
+            cloudburst.recv(None)
+
+        def run(self): ...
+
+    future = Patient.bind()(consistency="dsc")
+    eventually(lambda: cb.get("classes/patient", None) == "waits")
+    eventually(lambda: any(executor.running for executor in cb.status().executors))
+    future.cancel()
+    eventually(lambda: not any(executor.running for executor in cb.status().executors))

@@ -12,12 +12,14 @@ from operator import attrgetter
 from typing import Any
 
 from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Args
 from cloudburst_runtime.values import Value, decode_own
 
 Derived = Callable[[str, AnyLattice, Callable[[AnyLattice], Any]], Any]
+Row = tuple[list[Any], dict[str, Any]]
 
 _value = attrgetter("value")
 
@@ -60,6 +62,7 @@ class Batch:
     def __init__(self, tasks: list[Task], arguments: Arguments) -> None:
         self.left = tasks
         self._arguments = arguments
+        self._rows: dict[TaskId, Row] = {}
         self._served = tasks  # should the function not even load
 
     def columns(self, first: Task) -> tuple[list[Any], dict[str, Any]]:
@@ -68,16 +71,21 @@ class Batch:
         One whose arguments cannot be decoded is left until it is the first, and then fails alone.
         """
         self._served = [first]
-        rows = [self._arguments.of_task(first)]
+        rows = [self._row(first)]
         count, names = len(rows[0][0]), rows[0][1].keys()
         for task in self.left[1:] if count or names else ():  # without a list it cannot know how many
             with contextlib.suppress(BaseException):
-                args, kwargs = self._arguments.of_task(task)
+                args, kwargs = self._row(task)
                 if len(args) == count and kwargs.keys() == names:
                     rows.append((args, kwargs))
                     self._served.append(task)
         by_position = [list(column) for column in zip(*(args for args, _ in rows), strict=True)]
         return by_position, {name: [kwargs[name] for _, kwargs in rows] for name in names}
+
+    def _row(self, task: Task) -> Row:
+        if task.id not in self._rows:
+            self._rows[task.id] = self._arguments.of_task(task)
+        return self._rows[task.id]
 
     def take(self) -> list[Task]:
         """Those that the function was last called for; they are not left any more."""

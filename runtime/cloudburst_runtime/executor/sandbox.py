@@ -17,7 +17,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from time import monotonic
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -29,7 +29,7 @@ from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.seeding import Seeds
-from cloudburst_runtime.executor.tasks import Outcome, Task
+from cloudburst_runtime.executor.tasks import Outcome, Sessionless, Task
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
@@ -444,11 +444,11 @@ class Sandbox:
         built is not to depend on the level of the one that comes first, nor be undone with that."""
         tasks = self.tasks
         if tasks[0].session is not None:
-            self.tasks = [replace(tasks[0], session=None, met={})]
+            self.tasks = [cast(Task, Sessionless(tasks[0]))]
         try:
             yield self.tasks[0]
         finally:
-            tasks[0].floor, self.tasks = self.tasks[0].floor, tasks
+            self.tasks = tasks
 
     def _unload(self) -> None:
         """Forget the versions that no call needs any more, with all that they captured or built."""

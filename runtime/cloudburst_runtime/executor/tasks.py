@@ -223,6 +223,22 @@ def sole_recipient(known: Known, header: Header, node: int, executor: PeerName) 
     return "" if peer == executor else peer
 
 
+class Sessionless:
+    """A task as it would be without its session. In all else it is that task, which may be cancelled."""
+
+    def __init__(self, task: Task) -> None:
+        vars(self).update(_task=task, session=None, own=None, met={})
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._task, name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if name in vars(self):
+            vars(self)[name] = value
+        else:
+            setattr(self._task, name, value)
+
+
 class Outcome(Record, frozen=True):
     """What running one task gave: a value or a failure, and when it ran (milliseconds, host clock).
 
