@@ -11,18 +11,21 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from cloudburst_runtime.lattices.wrap import delta, is_lost, reveal
-from cloudburst_runtime.messages import Put
+from cloudburst_runtime.messages import Hello, Put
 from cloudburst_runtime.shared import Installed
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena import Arena, Heir
 from cloudburst_runtime.shell.copying import HELPED_BYTES_MIN
 from cloudburst_runtime.shell.holding import Holding
+from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.returning import Returning
+from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.wire import pack, unpack
 
 pytestmark = pytest.mark.skipif(
@@ -337,3 +340,19 @@ def test_what_could_not_be_opened_for_want_of_a_descriptor_is_given_back_later(
             writer.look()
     writer.rest()
     assert used(runtime) <= TABLE
+
+
+def test_the_thread_leaves_settling_to_any_loop_that_there_is(
+    arena: Arena, tmp_path: Path, processes: list[Process], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A store frees what it has inherited when it settles, and has no lock for that."""
+    store = processes[0]
+    monkeypatch.setattr("cloudburst_runtime.shell.loop.RETURNING", store.returning)
+    loop = Loop(SimpleNamespace(), Hub(str(tmp_path), Hello("node", "node", 1)), {})
+    store.put(arena, 7)
+    store.arrays.clear()
+    store.returning._wake_loops()
+    assert store.holding.ended
+    loop.close()
+    store.returning._wake_loops()
+    assert not store.holding.ended

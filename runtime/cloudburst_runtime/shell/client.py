@@ -160,8 +160,8 @@ class ClientShell:
             SetTimer: self._set_timer,
             Rouse: lambda effect: self.hub.rouse(effect.peer),
         }
-        self._outer = inplace.seen if where == inplace.home else None
-        if self._outer is not None:
+        self._seen_here = inplace.seen if where == inplace.home else None
+        if self._seen_here is not None:
             carry |= {kind: _counted(carry[kind]) for kind in (Resolve, ResolveAll, Answered)}
         self._interrupts = Interrupts(mark)
         self.loop = Loop(self.core, self.hub, carry, interrupts=self._interrupts)
@@ -173,7 +173,6 @@ class ClientShell:
         self._company = Company(self._waiting, config.together_ms, self._remind, self.core.is_one_task)
         self.meanwhile: Callable[[], None] | None = None
         """What can wait until a thread waits."""
-        holding.RETURNING.loops.add(self.loop)
         self._alarm: Alarm | None = None
         near = where if isinstance(where, str) else ""
         shares = bool(near) and arena_file.is_reachable(near)
@@ -182,7 +181,7 @@ class ClientShell:
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
         self.trace = _traced(self) if config.trace and near else None
-        if self._outer is not None:
+        if self._seen_here is not None:
             inplace.clients.add(self)
             self.core.leases.within = inplace.executor
         self.loop.start()
@@ -230,8 +229,8 @@ class ClientShell:
         """Start a call; ``sink`` gets its outcome."""
         if self.closed_because:
             self.check()
-        if self._outer is not None:
-            self._go_on_from(self._outer())
+        if self._seen_here is not None:
+            self._hear_executor()
         self._sinks[call.number] = sink
         if call.watched:
             self._watching[call.number] = sink
@@ -258,8 +257,10 @@ class ClientShell:
             raise
         self._look(now)
 
-    def _go_on_from(self, told: Told) -> None:
-        """The function that uses this client has seen that by its library."""
+    def _hear_executor(self) -> None:
+        """Go on from what the function that uses this client has seen by its library."""
+        assert self._seen_here is not None
+        told: Told = self._seen_here()
         if not covers(self.core.floor, told.floor) or told.clock > self.core.clock.last:
             self.loop.post(told)
 
@@ -277,8 +278,8 @@ class ClientShell:
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
         """Start calls that may go together (`SubmitAll`)."""
         self.check()
-        if self._outer is not None:
-            self._go_on_from(self._outer())
+        if self._seen_here is not None:
+            self._hear_executor()
         if self._company.calls:
             self._submit_company()
         try:
@@ -421,8 +422,8 @@ class ClientShell:
         """A store operation: ``read`` keys, ``write`` key and lattice, ``delete`` key."""
         timeout = to_wait(timeout)
         self.check()
-        if self._outer is not None:
-            self._go_on_from(self._outer())
+        if self._seen_here is not None:
+            self._hear_executor()
         if self.loop.amid():
             return self._store_amid(kind, arguments, session)
         self.looks += kind == "read"

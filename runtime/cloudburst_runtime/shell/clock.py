@@ -20,8 +20,8 @@ def wall_us() -> Micros:
 def lead_of(theirs: Micros, asked: Micros, answered: Micros) -> Micros:
     """How far another host's wall clock is ahead, which showed ``theirs`` between two times of ours.
 
-    Clocks that may agree are taken to. Otherwise it is the least that it can be: who errs is to be behind,
-    for a stamp that is ahead makes others' later writes lose.
+    Clocks that may agree are taken to: mostly they do, better than this could tell. Otherwise it is the least
+    that it can be: who errs is to be behind, for a stamp that is ahead makes others' later writes lose.
 
     Examples
     --------

@@ -180,7 +180,6 @@ class ExecutorProcess:
         """For the timers that user code is not to hold up."""
         self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
         holding.install()
-        holding.RETURNING.loops.add(self.loop)
         if config.trace:
             from cloudburst_runtime.shell.tracing import ExecutorTrace
 

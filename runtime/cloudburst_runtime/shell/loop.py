@@ -29,7 +29,7 @@ from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.shell.background import Background, Bell
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.coalescing import coalesced
-from cloudburst_runtime.shell.holding import HOLDING
+from cloudburst_runtime.shell.holding import HOLDING, RETURNING
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.timers import Timers
 from cloudburst_runtime.shell.transport import Hub
@@ -120,6 +120,7 @@ class Loop:
         way."""
         self.before_waiting: Callable[[], None] | None = None
         """Called, without the lock, by a thread that is about to wait or to look."""
+        RETURNING.loops.add(self)
 
     def start(self) -> None:
         """Bring the core to life."""

@@ -71,7 +71,7 @@ class Returning:
         self._free: Free = {}
         self._started = False
         self.loops: weakref.WeakSet[Sleeper] = weakref.WeakSet()
-        """Loops that may sleep while a user drops arrays."""
+        """All of this process: they may sleep while a user drops arrays."""
 
     def start(self) -> None:
         """Begin to look, in a thread of its own, unless that was done."""
