@@ -45,7 +45,8 @@ class Printed(io.TextIOBase):
     ''
     """
 
-    __slots__ = ("parts",)  # looked at after each function: the `__dict__` of a stream is slow
+    # Looked at with each write, and after each function: the `__dict__` of a stream is slow.
+    __slots__ = ("_half", "_size", "_tail", "_tail_size", "parts")
 
     def __init__(self, fd: int, bytes_max: int) -> None:
         super().__init__()
@@ -64,24 +65,25 @@ class Printed(io.TextIOBase):
     def write(self, text: str) -> int:
         if not isinstance(text, str):
             raise TypeError(f"write() argument must be str, not {type(text).__name__}")
-        if self._size + len(text) <= self._half:
+        count, room = len(text), self._half - self._size
+        if count <= room:
             self.parts.append(text)
-            self._size += len(text)
-        else:
-            self._write_tail(text)
-        return len(text)
-
-    def _write_tail(self, text: str) -> None:
-        room = self._half - self._size
+            self._size += count
+            return count
         if room > 0:
             self.parts.append(text[:room])
             self._size += room
-        self._tail.append(text[room:] if room > 0 else text)
-        self._tail_size += len(self._tail[-1])
+            text = text[room:]
+        self._tail.append(text)
+        self._tail_size += len(text)
         if self._tail_size > 2 * self._half:
-            kept = "".join(self._tail)[-self._half :]
-            self._dropped += self._tail_size - len(kept)
-            self._tail, self._tail_size = [kept], len(kept)
+            self._shorten_tail()
+        return count
+
+    def _shorten_tail(self) -> None:
+        kept = "".join(self._tail)[-self._half :]
+        self._dropped += self._tail_size - len(kept)
+        self._tail, self._tail_size = [kept], len(kept)
 
     def writelines(self, lines: Iterable[str]) -> None:  # type: ignore[override]
         for line in lines:
