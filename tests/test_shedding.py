@@ -162,9 +162,10 @@ def test_reports_that_nothing_comes_of_get_seldom_but_never_so_that_the_node_for
     assert waited[-1] == 1_000 < bench.core.config.avoid_busy_ms
 
 
-def test_they_are_frequent_again_when_they_say_something_new():
+def test_they_are_frequent_for_as_long_as_it_computes_and_when_that_ends():
     bench, _ = lasting()
-    assert periods(bench, bench.now + 300, share=1.0) == [100] * 3
+    assert periods(bench, bench.now + 3_000, share=1.0) == [100] * 30
+    assert periods(bench, bench.now + 300) == [100] * 3
 
 
 @pytest.mark.parametrize(

@@ -193,11 +193,12 @@ class LoadWatch:
         """The longer the node has done nothing about reports like this one, the later is the next.
 
         Behind functions that wait, a queue may last for hours; and the node goes through all executors for
-        each report. It is to hear again long before it takes this executor for free.
+        each report. It is to hear again long before it takes this executor for free. But calls that compute
+        may begin to wait at any moment, which only a measurement shows, and then more executors help.
         """
         size = load.queued.bit_length()
-        alike = (load.running, load.functions, load.computing, load.calling, load.asking, size)
-        if alike != self._alike:
+        alike = (load.running, load.functions, load.calling, load.asking, size)
+        if load.computing or alike != self._alike:
             self._alike, self._alike_since = alike, now
         period_ms = min(now - self._alike_since, self._config.avoid_busy_ms) * PERIOD_SHARE
         self._pause_ms = max(0.0, period_ms - self._config.pressure_after_ms)
