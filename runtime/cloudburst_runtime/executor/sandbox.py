@@ -380,7 +380,8 @@ class Sandbox:
             failure, results, *times = self._attempt(batch.left[0], batch.columns)
             runs.append(times)
             served = batch.take()
-            each = [(None, failure, False)] * len(served) if failure else self._deal(results, served, batch)
+            waits = bool(batch.left)
+            each = [(None, failure, False)] * len(served) if failure else self._deal(results, served, waits)
             given.update(zip((task.id for task in served), each, strict=True))
         (started, _, decode_ms), (_, ended, _) = runs[0], runs[-1]
         printed, load_ms = self.streams.take(), self._take_load()
@@ -390,7 +391,7 @@ class Sandbox:
             for value, failure, invalid in (given[task.id] for task in tasks)
         ]
 
-    def _deal(self, results: Any, tasks: list[Task], batch: arguments.Batch) -> list[Given]:
+    def _deal(self, results: Any, tasks: list[Task], waits: bool) -> list[Given]:
         """What each of these tasks gives, for which a batching function has returned that."""
         assert tasks[0].function is not None
         name = tasks[0].function.name
@@ -398,7 +399,7 @@ class Sandbox:
             each = inplace.dealt(results, len(tasks), f"the batching function {name!r}")
         except BaseException as error:
             return [(None, failures.failure_of(error, name, OWN_FILES), False)] * len(tasks)
-        return [self._give(result, task, bool(batch.left)) for result, task in zip(each, tasks, strict=True)]
+        return [self._give(result, task, waits) for result, task in zip(each, tasks, strict=True)]
 
     def _give(self, result: Any, task: Task, waits: bool) -> Given:
         """As the end of `run_one`, where a call more would show."""

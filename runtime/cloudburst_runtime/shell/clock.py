@@ -47,8 +47,6 @@ class HostClock(HybridClock):
 
     def tick(self, now: Millis) -> Micros:
         """A stamp later than every stamp given out or observed before."""
-        wall = (
-            time.clock_gettime_ns(time.CLOCK_REALTIME) // 1000 + self._offset_us
-        )  # as `wall_us`, for each put
+        wall = wall_us() + self._offset_us
         self.last = wall if wall > self.last else self.last + 1
         return self.last
