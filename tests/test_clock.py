@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import tempfile
 import time
+from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.shell.clock import HostClock
+from cloudburst_runtime.shell.clock import HostClock, RuntimeClock, make_clock
 
 OFFSETS = st.integers(-(10**15), 10**15)
 EVENTS = st.lists(
@@ -79,3 +81,29 @@ def test_however_the_wall_clock_is_set_a_host_s_stamps_are_those_of_any_hybrid_c
 
 def test_a_stamp_is_the_time_of_day_in_microseconds() -> None:
     assert time.time_ns() // 1000 <= HostClock().tick(0.0) <= time.time_ns() // 1000
+
+
+@given(st.lists(st.tuples(st.integers(0, 2), st.integers(-(10**12), 10**12)), max_size=20))
+def test_of_a_runtime_s_processes_the_later_write_has_the_later_stamp_however_the_wall_clock_is_set(
+    events: list[tuple[int, int]],
+) -> None:
+    us = {time.CLOCK_REALTIME: 10**15, time.CLOCK_MONOTONIC: 10**6}
+    with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(time, "clock_gettime_ns", lambda which: us[which] * 1000)
+        make_clock(directory)
+        old, last = [RuntimeClock(directory), RuntimeClock(directory)], 0
+        for writer, step in events:
+            us[time.CLOCK_MONOTONIC] += 5
+            us[time.CLOCK_REALTIME] += 5 + step
+            stamp = [*old, RuntimeClock(directory)][writer].tick(0.0)
+            assert stamp == max(last + 5, us[time.CLOCK_REALTIME])
+            last = stamp
+
+
+def test_a_runtime_s_clock_goes_on_without_its_file(tmp_path: Path) -> None:
+    assert time.time_ns() // 1000 <= RuntimeClock(str(tmp_path)).tick(0.0) <= time.time_ns() // 1000
+    make_clock(str(tmp_path))
+    clock = RuntimeClock(str(tmp_path))
+    ahead = clock.reach(2 * time.time_ns() // 1000)
+    clock.close()
+    assert clock.tick(0.0) >= ahead

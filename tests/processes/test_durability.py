@@ -503,3 +503,19 @@ def test_a_node_without_a_state_dir_imports_nothing_that_reads_one():
     imported = set(subprocess.check_output([sys.executable, "-c", code], text=True, timeout=60).split())
     readers = ("anna.recovery", "anna.inherit", "anna.commits", "shell.storage")
     assert not imported & {f"cloudburst_runtime.{name}" for name in readers}
+
+
+def test_a_put_stays_though_the_wall_clock_was_set_back_since_another_client_s_and_a_restart(tmp_path):
+    right = time.clock_gettime_ns
+    with cb.up(executors=1, state_dir=tmp_path) as first:
+        with pytest.MonkeyPatch.context() as patch:
+            ahead = {time.CLOCK_REALTIME: 3_600 * 10**9}
+            patch.setattr(time, "clock_gettime_ns", lambda which: right(which) + ahead.get(which, 0))
+            first.put("now", "earlier")
+            first.put("next time", "earlier")
+        with cb.connect(first.address) as second:
+            second.put("now", "later")
+            assert second.get("now") == "later"
+    with cb.up(executors=1, state_dir=tmp_path) as again:
+        again.put("next time", "later")
+        assert again.get("next time") == "later"

@@ -105,6 +105,10 @@ class Records:
         """The generation that a key is known to have reached: one that is not here may live elsewhere."""
         return self.generation(key) if self.deletions.alone or self.find(key) else 0
 
+    def latest(self) -> Micros:
+        """When the last of all keys was written or deleted, by its writer's clock; looks at each."""
+        return max((each.stamp for kept in (self.live, self.deleted) for each in kept.values()), default=0)
+
     def next_generation(self, key: str, stamp: Micros) -> Micros:
         """What a deletion begins: later than the plain value that it ends, whatever its clock says."""
         live = self.live.get(key)

@@ -51,7 +51,7 @@ from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding
 from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
-from cloudburst_runtime.shell.clock import HostClock, now_ms
+from cloudburst_runtime.shell.clock import HostClock, RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
@@ -148,7 +148,7 @@ class ClientShell:
             importlib.import_module("cloudburst_runtime.anna.ring")
         self.hub.tells_unreached = True
         uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid, descriptors.shortage)
-        clock = HostClock(self.hub.lead_us)
+        self._clock = clock = RuntimeClock(where) if isinstance(where, str) else HostClock(self.hub.lead_us)
         self.core = ClientCore(config, self.name, clock, uniform, self.address, *known, self.passed_on)
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,
@@ -591,6 +591,7 @@ class ClientShell:
         if self._alarm is not None:
             self._alarm.close()
         self.arena.close()
+        self._clock.close()
         failure = Failure("RuntimeUnavailable", because)
         for number, sink in list(self._sinks.items()):
             then = sink.resolve(Result(number, 0, None, [], failure), now_ms())

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
+import mmap
+import os
 import time
 
 from cloudburst_runtime.ids import HybridClock, Micros, Millis
+from cloudburst_runtime.shell.names import CLOCK_NAME
+
+ORIGIN_BYTES = 8
 
 
 def now_ms() -> Millis:
@@ -50,3 +56,59 @@ class HostClock(HybridClock):
         wall = wall_us() + self._offset_us
         self.last = wall if wall > self.last else self.last + 1
         return self.last
+
+    def close(self) -> None:
+        """Hold no file any more."""
+
+
+class RuntimeClock(HostClock):
+    """The clock of all processes of a runtime's host: it follows the wall clock forward, but not back.
+
+    Else a write would lose against an earlier one of another process, for as long as the wall clock was set
+    back. The time is the monotonic one after an origin, which lies in a file in ``directory`` that all have
+    mapped; whoever finds the wall clock further on moves the origin. Without the file it is a process's own.
+
+    Examples
+    --------
+    >>> import tempfile
+    >>> with tempfile.TemporaryDirectory() as directory:
+    ...     make_clock(directory)
+    ...     tomorrow = RuntimeClock(directory).reach(wall_us() + 86_400_000_000)
+    ...     RuntimeClock(directory).tick(0.0) >= tomorrow
+    True
+    """
+
+    __slots__ = ("_origin",)
+
+    def __init__(self, directory: str) -> None:
+        super().__init__()
+        self._origin: memoryview | list[Micros] = [0]
+        with (
+            contextlib.suppress(OSError, ValueError),
+            open(os.path.join(directory, CLOCK_NAME), "r+b") as file,
+        ):
+            self._origin = memoryview(mmap.mmap(file.fileno(), ORIGIN_BYTES)).cast("q")
+
+    def reach(self, stamp: Micros) -> Micros:
+        """Let it be no earlier than this for any process from now on; returns what time it is."""
+        since = time.clock_gettime_ns(time.CLOCK_MONOTONIC) // 1000
+        if (now := self._origin[0] + since) >= stamp:
+            return now
+        self._origin[0] = stamp - since  # of two that do so at once either is right, to a microsecond
+        return stamp
+
+    def tick(self, now: Millis) -> Micros:
+        """A stamp later than every stamp given out or observed before."""
+        stamp = self.reach(wall_us())
+        self.last = stamp if stamp > self.last else self.last + 1
+        return self.last
+
+    def close(self) -> None:
+        """Hold no file any more."""
+        self._origin = [self._origin[0]]
+
+
+def make_clock(directory: str) -> None:
+    """Make the file of a new runtime's `RuntimeClock`; raises `OSError` if there is no room."""
+    with open(os.path.join(directory, CLOCK_NAME), "wb") as file:
+        file.write(bytes(ORIGIN_BYTES))

@@ -56,7 +56,7 @@ from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
-from cloudburst_runtime.shell.clock import HostClock, now_ms
+from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.leaving import Leaving
@@ -123,7 +123,7 @@ class ExecutorProcess:
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
         self.core = ExecutorCore(
-            config, name, HostClock(), self.hub.is_amid, self.hub.peers.keys, self._can_reach
+            config, name, RuntimeClock(directory), self.hub.is_amid, self.hub.peers.keys, self._can_reach
         )
         inplace.home, inplace.executor = directory, name
         self.streams = Streams(config.printed_bytes_max)

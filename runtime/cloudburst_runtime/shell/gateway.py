@@ -35,7 +35,7 @@ from cloudburst_runtime.config import PYTHON, Config
 from cloudburst_runtime.messages import Exited
 from cloudburst_runtime.shell import zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
-from cloudburst_runtime.shell.clock import wall_us
+from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.names import BEHIND_SUFFIX, GATEWAY_NAME
@@ -116,6 +116,7 @@ class Gateway:
 
     def __init__(self, directory: str, config: Config, supervisor: socket.socket) -> None:
         self.directory = directory
+        self._clock = RuntimeClock(directory)
         self.supervisor = supervisor
         self.core = RelayCore(msgspec.json.encode(config), PYTHON)
         self.links: dict[int, tuple[Key, Connection]] = {}
@@ -254,7 +255,7 @@ class Gateway:
         for effect in self.core.handle(event):
             kind = type(effect)
             if kind is Tell:
-                time_of_day = [b"%d" % wall_us()] if effect.frames[0] == WELCOME else []
+                time_of_day = [b"%d" % self._clock.reach(wall_us())] if effect.frames[0] == WELCOME else []
                 self._tell(effect.route, effect.frames + time_of_day)
             elif kind is Pass:
                 self._pass(effect)

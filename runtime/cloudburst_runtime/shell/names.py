@@ -5,6 +5,7 @@ LOCK_NAME = "lock"
 CONFIG_NAME = "config.json"
 GATEWAY_NAME = "gateway.json"
 MARKS_NAME = "marks"
+CLOCK_NAME = "clock"
 BEHIND_SUFFIX = ".behind"
 """After the name of a store on another host: there is such a file while its link is behind (`lag`)."""
 

@@ -26,7 +26,7 @@ from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena import Heir
-from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_rest, take_over, within_memory
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
@@ -113,6 +113,7 @@ def run_node(
         if disk is not None:
             take_over(config, disk, replica)
             publish_rest(disk, replica)
+            RuntimeClock(directory).reach(replica.records.latest() + 1)
     except StorageError as error:
         report(str(error))
         os._exit(1)

@@ -85,7 +85,7 @@ class Hub:
         self.shares = True
         """Whether this process sees the memory that others of the runtime share."""
         self.lead_us = 0
-        """How far the wall clock of the runtime's host is ahead of this one's."""
+        """How far the runtime's clock is ahead of this host's wall clock, if that is another host."""
         self.entrusted: Collection[PeerName] = ()
         """Peers that leave writes for this process: they are taken before whatever else has come."""
         self.lasting: Callable[[list[Any]], list[Any]] = list
