@@ -9,13 +9,16 @@ import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
+import psutil
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import (
     RuntimeUnavailable,
 )
+from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.ticket import TICKET_NAME
 from tests.processes.watching import (
     DEADLINE,
@@ -29,6 +32,17 @@ from tests.processes.watching import (
 
 LIMIT = 20.0
 ANYWHERE = "tcp://127.0.0.1:0"
+
+EXHAUSTED = """
+import errno, os
+
+def failing(right=os.{name}):
+    if os.path.exists({mark!r}):
+        raise OSError(errno.EAGAIN, os.strerror(errno.EAGAIN))
+    return right()
+
+os.{name} = failing
+"""
 
 
 def command(*arguments):
@@ -104,6 +118,25 @@ def test_the_death_of_the_owner_ends_the_gateway(alone):
         with pytest.raises(RuntimeUnavailable):
             far.get("k")
         far.down()
+
+
+@pytest.mark.parametrize("failing", ["fork", "setsid"])
+def test_a_runtime_goes_on_where_no_other_gateway_can_be_started(failing, alone, tmp_path, monkeypatch):
+    (tmp_path / "exhausted.py").write_text(EXHAUSTED.format(name=failing, mark=str(tmp_path / "now")))
+    monkeypatch.syspath_prepend(tmp_path)
+    client = cb.up(executors=(1, 1), listen=ANYWHERE, preload=["exhausted"])
+    same = cb.function(lambda x: x, name="same")
+    assert same(1).get(timeout=PATIENCE) == 1
+    (tmp_path / "now").touch()
+    before = set(processes_of(directory_of(client)))
+    (gateway,) = [pid for pid in before if psutil.Process(pid).net_connections("tcp")]
+    os.kill(gateway, signal.SIGKILL)
+    log = Path(directory_of(client), LOG_NAME)
+    eventually(lambda: "the gateway has ended, and there is no other" in log.read_text())
+    assert "Resource temporarily unavailable" in log.read_text()
+    eventually(lambda: set(processes_of(directory_of(client))) == before - {gateway})
+    assert log.read_text().count("the gateway has ended") == 1
+    assert same(2).get(timeout=PATIENCE) == 2
 
 
 # ---------------------------------------------------------------- where it cannot listen

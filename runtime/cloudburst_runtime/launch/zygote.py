@@ -24,7 +24,7 @@ import sys
 import time
 import traceback
 import warnings
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
 
 from cloudburst_runtime.config import from_json
@@ -153,13 +153,13 @@ class Supervisor:
         listener = bind(os.path.join(self.directory, NODE))
         mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
         told, tell = os.pipe()
-        pid = self._fork(NODE)
-        if pid == 0:
+
+        def node() -> None:
             mine.close()
             os.close(told)
-            self._let_go(state=False)
-            report = functools.partial(_report, tell)
-            run_child(lambda: run_node(self.directory, self.config, listener, theirs, report))
+            run_node(self.directory, self.config, listener, theirs, functools.partial(_report, tell))
+
+        self._fork(NODE, node)
         theirs.close()
         listener.close()
         os.close(tell)
@@ -178,11 +178,7 @@ class Supervisor:
         """Wait until it listens, for whoever starts a runtime may ask at once where; else say why not."""
         self.gateways_left -= 1
         mine, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
-        pid = self._fork(GATEWAY)
-        if pid == 0:
-            mine.close()
-            self._let_go()
-            run_child(lambda: self._run_gateway(theirs))
+        pid = self._fork(GATEWAY, lambda: self._run_gateway(theirs, mine))
         theirs.close()
         mine.settimeout(GATEWAY_SECONDS_MAX)  # what was preloaded may have had a thread amid a lock
         try:
@@ -210,9 +206,10 @@ class Supervisor:
             with contextlib.suppress(OSError):
                 os.write(2, f"the gateway has ended, and {outcome}\n".encode())
 
-    def _run_gateway(self, supervisor: socket.socket) -> NoReturn:
+    def _run_gateway(self, supervisor: socket.socket, other_end: socket.socket) -> NoReturn:
         from cloudburst_runtime.shell.gateway import run_gateway  # ZeroMQ: nobody else pays for it
 
+        other_end.close()
         run_gateway(self.directory, self.config, supervisor)
 
     def _report_ready(self) -> None:
@@ -259,7 +256,15 @@ class Supervisor:
 
     # ------------------------------------------------------------ children
 
-    def _fork(self, name: str) -> int:
+    def _fork(self, name: str, body: Callable[[], object]) -> int:
+        """Run ``body`` in a child. What is raised there ends it alone: above, it would end the runtime."""
+
+        def child() -> None:
+            gc.enable()  # while the supervisor imports, it collects none
+            become_child(mortal=name != NODE)
+            self._let_go(state=name != NODE and not is_store(name))
+            body()
+
         gc.freeze()  # a collection writes to each object that it looks at: the child's would copy our memory
         # What is preloaded may have threads, and warnings may be errors: Python 3.15 raises this one when the
         # child runs already, and its pid is lost. Executors inherit the filter: functions that fork are not
@@ -267,24 +272,20 @@ class Supervisor:
         warnings.filterwarnings("ignore", r"This process \(pid=\d+\) is multi-threaded", DeprecationWarning)
         pid = os.fork()
         if pid == 0:
-            gc.enable()  # while the supervisor imports, it collects none
-            become_child(mortal=name != NODE)
-            return 0
+            run_child(child)
         self.children[pid] = name
         self.pids[name] = pid
         return pid
 
     def _spawn(self, message: Spawn) -> None:
         name = message.name
-        if not is_store(name):
+        if is_store(name):
+            self._fork(name, lambda: self._run_store(message))
+        else:
             self.slates[name] = Slate()
-        pid = self._fork(name)
-        if pid:
-            return
-        self._let_go(state=not is_store(name))
-        run_child(lambda: self._run_store(message) if is_store(name) else self._run_executor(name))
+            self._fork(name, lambda: self._run_executor(name))
 
-    def _let_go(self, state: bool = True) -> None:
+    def _let_go(self, state: bool) -> None:
         """In a child: close what is the supervisor's alone; only stores keep the hold on the state."""
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
