@@ -13,7 +13,7 @@ from html import escape
 
 from cloudburst_nb.display.html import pre
 
-FRAME = re.compile(r'^  File "(?P<file>.+)", line (?P<line>\d+)(?:, in (?P<name>.+))?$')
+FRAME = re.compile(r'^  File "(?P<file>.+)", line (?P<line>\d+)(?:, in (?P<name>.+))?$', re.MULTILINE)
 _MARKED = "display:block;border-left:3px solid #E69F00;background:rgba(230,159,0,0.16);padding-left:4px"
 
 
@@ -38,14 +38,13 @@ def named(text: str, cell: Callable[[str], str] = cell_of) -> str:
     >>> named('  File "c1", line 3, in f\\n    1 / 0', {"c1": "In[2]"}.get)
     '  Cell In[2], line 3, in f\\n    1 / 0'
     """
-    return "\n".join(_renamed(line, cell) for line in text.split("\n"))
+    return FRAME.sub(lambda frame: _renamed(frame, cell), text)
 
 
-def _renamed(line: str, cell: Callable[[str], str]) -> str:
-    frame = FRAME.match(line)
-    name = cell(frame["file"]) if frame else ""
-    if not frame or not name:
-        return line
+def _renamed(frame: re.Match[str], cell: Callable[[str], str]) -> str:
+    name = cell(frame["file"])
+    if not name:
+        return frame[0]
     inside = f", in {frame['name']}" if frame["name"] else ""
     return f"  Cell {name}, line {frame['line']}{inside}"
 

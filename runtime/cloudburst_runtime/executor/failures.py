@@ -7,20 +7,28 @@ import io
 import linecache
 import pickle
 import traceback
-from types import FunctionType, TracebackType
+from collections.abc import Iterator
+from types import CodeType, FunctionType, TracebackType
 from typing import Any
 
-from cloudburst_runtime.by_value import Pickler
+from cloudburst_runtime.by_value import Pickler, ValuePickler, dumps_by_value
 from cloudburst_runtime.errors import CloudburstError, ErrorKinds
 from cloudburst_runtime.executor.printed import sendable
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.values import Value
 
 TRACEBACK_CHARACTERS_MAX = 100_000
+STACKS_MAX = 64
+"""Of so many ways on which exceptions came the text is kept: to make it takes twenty short calls' time."""
+TOLD_WITH_FRAMES = (BaseExceptionGroup, NameError, AttributeError, ImportError)
+"""What Python says of these depends on more than they have: "Did you mean …?" looks at the variables."""
+
+_stacks: dict[tuple[tuple[CodeType, str, int], ...], list[str]] = {}
 
 
 def remember_cells(cells: dict[str, str]) -> None:
     """Let tracebacks show the lines of a notebook's cells, which exist in no file here."""
+    _stacks.clear()
     for filename, text in cells.items():
         linecache.cache[filename] = (len(text), None, text.splitlines(keepends=True), filename)
 
@@ -58,7 +66,7 @@ def _message(error: BaseException) -> str:
 def _format(error: BaseException, own_files: tuple[str, ...]) -> str:
     frames = _user_frames(error.__traceback__, own_files)
     try:
-        lines = traceback.format_exception(type(error), error, frames)
+        lines = _lines(error, frames)
     except BaseException:  # a __str__ or __repr__ that fails in the midst of formatting
         lines = [*traceback.format_tb(frames), f"{type(error).__qualname__}: {_message(error)}\n"]
     text = sendable("".join(lines).rstrip())
@@ -66,6 +74,29 @@ def _format(error: BaseException, own_files: tuple[str, ...]) -> str:
         return text
     half = TRACEBACK_CHARACTERS_MAX // 2
     return f"{text[:half]}\n…\n{text[-half:]}"
+
+
+def _lines(error: BaseException, frames: TracebackType | None) -> list[str]:
+    """As `traceback.format_exception`, and quickly for one that has come the same way as another."""
+    follows = error.__cause__ is not None or (
+        error.__context__ is not None and not error.__suppress_context__
+    )
+    if follows or isinstance(error, TOLD_WITH_FRAMES):
+        return traceback.format_exception(type(error), error, frames)
+    way = tuple(_places(frames))
+    stack = _stacks.get(way)
+    if stack is None:
+        if len(_stacks) >= STACKS_MAX:
+            _stacks.clear()
+        stack = _stacks[way] = traceback.format_exception(Exception, Exception(), frames)[:-1]
+    return stack + traceback.format_exception_only(error)
+
+
+def _places(frames: TracebackType | None) -> Iterator[tuple[CodeType, str, int]]:
+    while frames is not None:
+        code = frames.tb_frame.f_code
+        yield code, code.co_filename, frames.tb_lasti  # code of different files may be equal
+        frames = frames.tb_next
 
 
 def _user_frames(frames: TracebackType | None, own_files: tuple[str, ...]) -> TracebackType | None:
@@ -79,14 +110,18 @@ def _pickle(error: BaseException) -> Value | None:
 
     Some exception classes pickle and then fail to unpickle; so it is tried here rather than at the caller.
     """
-    for pickler in (Pickler, _Sifter):
+    for dumps in (ValuePickler.dumps, dumps_by_value, _sifted):
         with contextlib.suppress(BaseException):
-            file = io.BytesIO()
-            pickler(file, 5).dump(error)
-            again = pickle.loads(file.getvalue())
+            again = pickle.loads(data := dumps(error))
             if type(again) is type(error) or _same_class(again, error):
-                return Value(file.getvalue())
+                return Value(data)
     return None
+
+
+def _sifted(error: object) -> bytes:
+    file = io.BytesIO()
+    _Sifter(file, 5).dump(error)
+    return file.getvalue()
 
 
 class _Sifter(Pickler):
