@@ -8,13 +8,13 @@ from cloudburst_runtime.shell.attention import LOOK_MS, UNREAD_MS, Attention
 from cloudburst_runtime.shell.lag import UNASKED_BYTES_MAX, Lag
 from cloudburst_runtime.shell.relay import (
     ASK,
-    BEHIND,
     CALLED,
     CHANNELS_MAX,
     DATA,
     ECHO,
     ECHOED,
     HELLO,
+    LAGGING,
     LOST,
     OPEN,
     PROTOCOL,
@@ -207,7 +207,7 @@ def test_a_store_elsewhere_has_no_more_channels_than_a_client(core):
     assert core.handle(Called(ROUTE)) == [Accept(ROUTE, None)]
 
 
-# ---------------------------------------------------------------- links that are behind
+# ---------------------------------------------------------------- links that lag
 
 
 def test_echoes_are_for_those_who_were_let_in(core):
@@ -217,9 +217,9 @@ def test_echoes_are_for_those_who_were_let_in(core):
     assert say(core, ECHOED) == [Echoed(ROUTE)]
 
 
-def test_all_others_know_that_a_store_is_behind_until_it_is_not_or_is_gone(core):
-    def told(is_behind):
-        return [Flag("s2", is_behind), Tell(b"r2", [BEHIND, b"s2", b"%d" % is_behind])]
+def test_all_others_know_that_a_store_lags_until_it_does_not_or_is_gone(core):
+    def told(lags):
+        return [Flag("s2", lags), Tell(b"r2", [LAGGING, b"s2", b"%d" % lags])]
 
     say(core, SERVE, b"s2")
     assert core.handle(Lagged(ROUTE, False)) == []
@@ -232,21 +232,21 @@ def test_all_others_know_that_a_store_is_behind_until_it_is_not_or_is_gone(core)
     assert core.handle(Lagged(ROUTE, True)) == []
 
 
-def test_a_link_that_is_busy_and_keeps_up_is_not_behind():
+def test_a_link_that_is_busy_and_keeps_up_does_not_lag():
     lag = Lag(resend_ms=900.0)
     assert lag.passed(UNASKED_BYTES_MAX + 1, 0.0)
     for now in range(100, 5_000, 100):
         assert not lag.passed(UNASKED_BYTES_MAX + 1, now), "one echo at a time"
-        assert not lag.is_behind(now)
+        assert not lag.lags(now)
         assert lag.echoed(now)
 
 
-def test_a_link_is_behind_without_a_gap_from_one_late_echo_to_the_next():
+def test_a_link_lags_without_a_gap_from_one_late_echo_to_the_next():
     lag = Lag(resend_ms=900.0)
     lag.passed(1_000_000, 0.0)
     lag.passed(1_000_000, 0.0)
     assert (lag.due(0.0), lag.due(300.0)) == (300.0, None)
     assert lag.echoed(2_000.0)
-    assert all(lag.is_behind(now) for now in range(2_000, 4_000, 50))
+    assert all(lag.lags(now) for now in range(2_000, 4_000, 50))
     assert not lag.echoed(4_000.0)
-    assert (lag.due(4_000.0), lag.is_behind(4_300.0), lag.due(4_300.0)) == (4_300.0, False, None)
+    assert (lag.due(4_000.0), lag.lags(4_300.0), lag.due(4_300.0)) == (4_300.0, False, None)

@@ -139,11 +139,6 @@ class Replay:
         """Every step of every call, in the order in which each executor ran them."""
         return self.steps([(call, step) for call in self.record.calls for step in call.steps])
 
-    def call(self, index: int) -> Iterator[Replayed]:
-        """The steps of one call."""
-        calls = [call for call in self.record.calls if call.index == index]
-        return self.steps([(call, step) for call in calls for step in call.steps])
-
     def steps(self, wanted: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
         """These steps; those that ran as one batch run as one."""
         ordered = sorted(wanted, key=lambda each: (each[0].client, each[1].started, each[1].place))

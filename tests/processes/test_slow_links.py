@@ -137,7 +137,7 @@ def ends(tmp_path: Path) -> Iterator[Ends]:
 
 
 @pytest.mark.parametrize("way", [UP, DOWN], ids=["up", "down"])
-def test_all_who_speak_over_a_link_know_while_it_is_behind(ends: Ends, way: int) -> None:
+def test_all_who_speak_over_a_link_know_while_it_lags(ends: Ends, way: int) -> None:
     ends.until(lambda: not any(ends.amid()))
     ends.link.hold(way)
     sender, peer = (ends.store, "node") if way == UP else (ends.node, "s2")

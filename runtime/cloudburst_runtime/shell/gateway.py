@@ -38,7 +38,7 @@ from cloudburst_runtime.shell.attention import Attention, Key
 from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
-from cloudburst_runtime.shell.names import BEHIND_SUFFIX, GATEWAY_NAME
+from cloudburst_runtime.shell.names import GATEWAY_NAME, LAGGING_SUFFIX
 from cloudburst_runtime.shell.relay import (
     CHUNK_BYTES,
     ECHO,
@@ -466,12 +466,12 @@ class Gateway:
         dues = [lag.due(now) for lag in self.lags.values()]
         self._lags_due = min((due for due in dues if due is not None), default=None)
         for route, lag in list(self.lags.items()):
-            self._handle(Lagged(route, lag.is_behind(now)))
+            self._handle(Lagged(route, lag.lags(now)))
 
     def _flag(self, effect: Flag) -> None:
-        path = os.path.join(self.directory, effect.name + BEHIND_SUFFIX)
+        path = os.path.join(self.directory, effect.name + LAGGING_SUFFIX)
         with contextlib.suppress(OSError):  # without it, something is sent twice
-            if effect.is_behind:
+            if effect.lags:
                 os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600))
             else:
                 os.unlink(path)

@@ -22,7 +22,7 @@ the store itself believes, nobody hears of it any more, and no new owner of its 
     SERVE, name of a store                         CALLED, channel: a peer has opened it
     ECHO                                           ECHOED, at once (`lag`)
     ECHOED, at once                                ECHO, to a store
-                                                   BEHIND, name of a store, whether its link is
+                                                   LAGGING, name of a store, whether its link lags
                                                    NOTHING: is anybody there?
 
 The client numbers its channels, the gateway those that peers open (below zero), and neither uses a number
@@ -43,7 +43,7 @@ HELLO, WELCOME, REFUSED = b"H", b"W", b"R"
 OPEN, DATA, SHUT, LOST, NOTHING = b"O", b"D", b"X", b"L", b""
 SERVE, CALLED = b"S", b"C"
 ASK, READ = b"A", b"E"
-ECHO, ECHOED, BEHIND = b"P", b"Q", b"B"
+ECHO, ECHOED, LAGGING = b"P", b"Q", b"B"
 RUNTIME_ENDED = "the runtime has ended"
 """What a store on another host is refused with when that is so."""
 
@@ -102,10 +102,10 @@ class Ended(Record, frozen=True):
 
 
 class Lagged(Record, frozen=True):
-    """Whether the link of this store is behind, as of now."""
+    """Whether the link of this store lags, as of now."""
 
     route: bytes
-    is_behind: bool
+    lags: bool
 
 
 class Tell(Record, frozen=True):
@@ -146,10 +146,10 @@ class Echoed(Record, frozen=True):
 
 
 class Flag(Record, frozen=True):
-    """Show the processes of this host whether the link of this store is behind."""
+    """Show the processes of this host whether the link of this store lags."""
 
     name: PeerName
-    is_behind: bool
+    lags: bool
 
 
 class Disconnect(Record, frozen=True):
@@ -209,7 +209,7 @@ class RelayCore:
         self.python = python
         self.clients: dict[bytes, dict[bytes, PeerName]] = {}
         self.serving: dict[bytes, PeerName] = {}
-        self._behind: dict[bytes, PeerName] = {}
+        self._lagging: dict[bytes, PeerName] = {}
         self._called = 0
 
     def handle(self, event: Any) -> list[Any]:
@@ -226,7 +226,7 @@ class RelayCore:
         if kind is Called:
             return self._call(event.route)
         if kind is Lagged:
-            return self._lagged(event.route, event.is_behind)
+            return self._lagged(event.route, event.lags)
         if kind is Unserved:
             del self.serving[event.route]
             return self._refuse(event.route, event.reason)
@@ -239,16 +239,16 @@ class RelayCore:
         effects += [Disconnect(route, channel) for channel in channels]
         return effects if name is None else [*effects, Report(name, _GONE), *self._lagged(route, False)]
 
-    def _lagged(self, route: bytes, is_behind: bool) -> list[Any]:
+    def _lagged(self, route: bytes, lags: bool) -> list[Any]:
         """All are told of a change: whoever speaks to that store sees only its own link."""
-        if is_behind and route in self.serving and route not in self._behind:
-            name = self._behind[route] = self.serving[route]
-        elif not is_behind and route in self._behind:
-            name = self._behind.pop(route)
+        if lags and route in self.serving and route not in self._lagging:
+            name = self._lagging[route] = self.serving[route]
+        elif not lags and route in self._lagging:
+            name = self._lagging.pop(route)
         else:
             return []
-        frames = [BEHIND, name.encode(), b"%d" % is_behind]
-        return [Flag(name, is_behind), *(Tell(other, frames) for other in self.clients if other != route)]
+        frames = [LAGGING, name.encode(), b"%d" % lags]
+        return [Flag(name, lags), *(Tell(other, frames) for other in self.clients if other != route)]
 
     def _call(self, route: bytes) -> list[Any]:
         channels = self.clients[route]
@@ -304,8 +304,8 @@ class RelayCore:
                 "cannot travel: use the same version on both sides",
             )
         self.clients.setdefault(route, {})
-        behind = [Tell(route, [BEHIND, name.encode(), b"1"]) for name in self._behind.values()]
-        return [Tell(route, [WELCOME, self.config]), *behind]
+        lagging = [Tell(route, [LAGGING, name.encode(), b"1"]) for name in self._lagging.values()]
+        return [Tell(route, [WELCOME, self.config]), *lagging]
 
     def _serve(self, route: bytes, name: PeerName) -> list[Any]:
         if _servable.fullmatch(name) is None or route in self.serving:

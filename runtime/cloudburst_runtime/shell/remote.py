@@ -33,12 +33,12 @@ from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.relay import (
     ASK,
-    BEHIND,
     CALLED,
     CHUNK_BYTES,
     DATA,
     ECHO,
     ECHOED,
+    LAGGING,
     LOST,
     OPEN,
     PROTOCOL,
@@ -146,7 +146,7 @@ class RemoteHub(Hub):
         self.broken = ""
         self._numbers = itertools.count(1)
         self._doubted: dict[Channel, None] = {}
-        self._behind: set[PeerName] = set()  # stores on other hosts, as the gateway says
+        self._lagging: set[PeerName] = set()  # stores on other hosts, as the gateway says
         self._monitor = self._socket.get_monitor_socket(sum(_ENDED))
         self._socket_fd, self._monitor_fd = zeromq.descriptor(self._socket), zeromq.descriptor(self._monitor)
         self._poller.add(self._socket_fd)
@@ -246,8 +246,8 @@ class RemoteHub(Hub):
         connection = self.peers.get(peer)
         return True if connection is None else _channel(connection).read
 
-    def _is_behind(self, peer: PeerName) -> bool:
-        return peer in self._behind or self._lag.is_behind(time.monotonic() * 1000)
+    def _lags(self, peer: PeerName) -> bool:
+        return peer in self._lagging or self._lag.lags(time.monotonic() * 1000)
 
     def passed(self, nbytes: int) -> None:
         """So much of some channel was sent or received."""
@@ -342,8 +342,8 @@ class RemoteHub(Hub):
             self._send([ECHOED])
         elif kind == ECHOED and self._lag.echoed(time.monotonic() * 1000):
             self._send([ECHO])
-        elif kind == BEHIND:
-            note = self._behind.add if frames[2] == b"1" else self._behind.discard
+        elif kind == LAGGING:
+            note = self._lagging.add if frames[2] == b"1" else self._lagging.discard
             note(frames[1].decode())
 
     def _monitored(self) -> str:

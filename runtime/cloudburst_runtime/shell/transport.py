@@ -30,7 +30,7 @@ from cloudburst_runtime.shell import descriptors, lines
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
-from cloudburst_runtime.shell.names import BEHIND_SUFFIX
+from cloudburst_runtime.shell.names import LAGGING_SUFFIX
 from cloudburst_runtime.shell.poller import Poller
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
@@ -305,11 +305,11 @@ class Hub:
         connection = self.peers.get(peer)
         if connection is None:
             return False
-        return connection.large is not None or self.has_read(peer) is False or self._is_behind(peer)
+        return connection.large is not None or self.has_read(peer) is False or self._lags(peer)
 
-    def _is_behind(self, peer: PeerName) -> bool:
+    def _lags(self, peer: PeerName) -> bool:
         """Of a link on the way there. The gateway reads at once, and can add nothing to what it relays."""
-        return is_store(peer) and os.path.exists(os.path.join(self.directory, peer + BEHIND_SUFFIX))
+        return is_store(peer) and os.path.exists(os.path.join(self.directory, peer + LAGGING_SUFFIX))
 
     def hand(self, peer: PeerName, message: Any) -> None:
         """Send a message with values in shared memory, and keep it until the peer has read it."""
