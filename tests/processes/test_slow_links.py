@@ -147,6 +147,20 @@ def test_all_who_speak_over_a_link_know_while_it_lags(ends: Ends, way: int) -> N
     ends.until(lambda: not any(ends.amid()))
 
 
+def test_a_gateway_that_ends_before_its_stores_leaves_no_socket_open(tmp_path: Path) -> None:
+    ours, its = socket.socketpair()
+    gateway = Gateway(str(tmp_path), Config(listen=ANYWHERE), its)
+    thread = threading.Thread(target=gateway.run)
+    thread.start()
+    with ours, its, contextlib.ExitStack() as stack:
+        Ends(tmp_path, stack)
+        sockets = [listener for _, listener in gateway.listeners.values()]
+        sockets += [connection.sock for connection in gateway.by_key.values()]
+        ours.close()
+        thread.join(PATIENCE)
+        assert {sock.fileno() for sock in sockets} == {-1}
+
+
 # ---------------------------------------------------------------- what is sent
 
 

@@ -202,6 +202,10 @@ class Gateway:
         self._router.close()
         self._zap.close()
         self._context.term()
+        for _, listener in self.listeners.values():
+            listener.close()
+        for connection in self.by_key.values():
+            connection.sock.close()
 
     def _timeout_ms(self) -> int | None:
         if self.stuck:
