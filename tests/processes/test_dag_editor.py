@@ -272,3 +272,11 @@ def test_a_copy_is_a_function_of_its_own_that_follows_its_original(page: Page) -
     page.until(lambda: {"add", "add_2"} <= page.stale())
     page.run()
     assert ">1<" in page.do("details", node="add_2")["value"]
+
+
+def test_a_call_of_a_cell_is_measured_by_its_own_functions_whatever_is_drawn(page: Page) -> None:
+    page.dag._heard = page.editor.hear
+    page.do("delete", nodes=["mean", "load"])  # no DAG: cells call what was defined before
+    page.dag(3).get(timeout=PATIENCE)
+    page.until(lambda: page.seen["status"]["counted"] == 1)
+    assert {(source, target) for source, target, _ in page.seen["status"]["edges"]} == set(EDGES)

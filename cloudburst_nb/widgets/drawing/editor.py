@@ -265,7 +265,7 @@ class Editor:
         """Publish what has come since; whether more is to be expected."""
         with self._lock:
             self.catch_up()
-            heard = self.runs.take_heard(list(self.sketch.nodes))
+            heard = self.runs.take_heard()
             before = self.runs.booked
             self._going_on = self.runs.follow()
             ended = self.runs.booked != before  # a short run ends before it was ever seen to go on

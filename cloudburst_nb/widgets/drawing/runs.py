@@ -123,13 +123,13 @@ class Runs:
         """A cell's call is done (called by the client's loop, with its lock held)."""
         self._heard.append(future)
 
-    def take_heard(self, names: list[str]) -> bool:
+    def take_heard(self) -> bool:
         """Count what was heard; whether there was anything."""
         heard = bool(self._heard)
         while self._heard:
             future = self._heard.popleft()
             if future._result is not None and future._result.failure is None:
-                self.book.add(measured(future._steps(), names))
+                self.book.add(measured(future._steps(), future._nodes))
         return heard
 
     def follow(self) -> bool:
