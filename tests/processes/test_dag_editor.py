@@ -280,3 +280,12 @@ def test_a_call_of_a_cell_is_measured_by_its_own_functions_whatever_is_drawn(pag
     page.dag(3).get(timeout=PATIENCE)
     page.until(lambda: page.seen["status"]["counted"] == 1)
     assert {(source, target) for source, target, _ in page.seen["status"]["edges"]} == set(EDGES)
+
+
+def test_a_cell_that_is_run_again_redraws_what_was_left_half_done(page: Page) -> None:
+    page.do("delete", edges=[["longest", "mean"]])
+    cb.dag("average", functions=["load", "add", "longest", "mean"], edges=EDGES)
+    page.editor.catch_up()
+    assert page.seen["graph"]["obstacle"] == ""
+    page.do("undo")
+    assert "2 sinks" in page.seen["graph"]["obstacle"]

@@ -187,7 +187,7 @@ class Editor:
                 self.refresh()
 
     def _adopt(self, spec: DagSpec) -> None:
-        if spec == self._defined:
+        if spec is self._defined:  # its own word; a cell's equal one is news to a drawing that is half done
             return
         self._defined = spec
         self._refresh()
