@@ -40,7 +40,7 @@ class Shown:
         Its editor, and what front ends see of it.
     """
 
-    def __init__(self, dag: Dag) -> None:
+    def __init__(self, dag: Dag, client: Client) -> None:
         from cloudburst_nb.widgets.drawing.widget import DagWidget
 
         self._dag = dag
@@ -48,9 +48,9 @@ class Shown:
         self._outputs: list[str] = []
         self._picture = ""
         self.widget: DagWidget = DagWidget()
-        client = dag._client
+        self._client = client
         self.editor = Editor(
-            lambda: _living(client),
+            lambda: _living(self._client),
             dag._spec,
             self.widget.publish,
             self.widget.tell,
@@ -59,7 +59,18 @@ class Shown:
         )
         self.widget.listen(self.editor.receive)
         self.editor.publish_all()
+        self._belong_to(client)
+        runtimes.state.watchers.append(self._move_on)
+
+    def _belong_to(self, client: Client) -> None:
+        self._client = client
+        client._displays[self._dag.name] = self
         client._on_change(self._notice)
+
+    def _move_on(self, client: Client) -> None:
+        """A runtime comes into use: if its own is gone, the editor follows what cells do with that one."""
+        if self._client.closed:
+            self._belong_to(client)
 
     def hold(self, dag: Dag) -> None:
         """One more handle of the DAG: it follows what is drawn, and its calls are measured."""
@@ -106,11 +117,10 @@ class Shown:
 
 def shown(dag: Dag) -> Shown:
     """The display of a DAG: the same for all handles of its name."""
-    displays: dict[str, Shown] = dag._client._displays
-    if dag.name not in displays:
-        displays[dag.name] = Shown(dag)
-    displays[dag.name].hold(dag)
-    return displays[dag.name]
+    client = _living(dag._client) if runtimes.running() else dag._client
+    found: Shown = client._displays.get(dag.name) or Shown(dag, client)
+    found.hold(dag)
+    return found
 
 
 def show(dag: Dag) -> bool:

@@ -142,11 +142,13 @@ class Editor:
         self._push(made)
 
     def _push(self, sketch: Sketch) -> None:
+        self._client()  # without a runtime it is refused, before anything has changed
         self.history.push(sketch)
         self._define()
         self.publish_graph()
 
     def _step(self, go: Callable[[], bool], word: str) -> None:
+        self._client()  # as in `_push`
         if not go():
             raise Refused(f"there is nothing to {word}")
         self._define()
@@ -155,8 +157,6 @@ class Editor:
     def _define(self) -> None:
         """Make the runtime's definition that of the sketch, if it is a DAG."""
         spec, client = self.sketch.spec, self._client()
-        if client is not self._home:  # another runtime, which knows nothing of it
-            self._home, self._defined = client, None
         if spec == self._defined or obstacle(self.sketch, marks(self.sketch, self.known)):
             return
         register_copies(client, self.sketch)
@@ -238,8 +238,8 @@ class Editor:
             raise Refused(f"it cannot run yet: {why_not}")
         if start and start not in sketch.nodes:
             raise Refused(f"there is no node {start!r:.60} any more")
-        if sketch.name not in self.palette.dags:  # a cell, or another notebook, has deleted it
-            self._defined = None
+        if client is not self._home or sketch.name not in self.palette.dags:  # another runtime, or deleted
+            self._home, self._defined = client, None
         self._define()
         versions = {name: each.version for name, each in self.known.items() if name in sketch.nodes}
         run = self.runs.begin(client, sketch, versions, start)

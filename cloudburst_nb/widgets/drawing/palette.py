@@ -33,6 +33,7 @@ class Palette:
     def __init__(self) -> None:
         self.known: dict[str, Known] = {}
         self.dags: list[str] = []
+        self._of: Client | None = None
 
     def refresh(self, client: Client) -> bool:
         """Ask the runtime; whether anything has changed."""
@@ -44,11 +45,11 @@ class Palette:
         except CloudburstError:
             return False
         changed = found != self.known
-        self.known, self.dags = found, reply.dags
+        self.known, self.dags, self._of = found, reply.dags, client
         return changed
 
     def _known(self, client: Client, name: str, version: int) -> Known:
-        before = self.known.get(name)
+        before = self.known.get(name) if client is self._of else None  # each runtime counts from v1
         if before is not None and before.version == version:
             return before
         said = client._shell.ask(lambda req: messages.Describe(req, "function", name), timeout=PATIENCE_S)

@@ -1,0 +1,53 @@
+"""DAGs on display: an editor stays that of its name, whatever handles and runtimes come and go."""
+
+from __future__ import annotations
+
+import json
+from itertools import pairwise
+from typing import Any
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb import runtimes
+from cloudburst_nb.pipeline import Dag
+from cloudburst_nb.widgets.drawing.board import Shown, shown
+from tests.processes.watching import PATIENCE
+
+
+@pytest.fixture(autouse=True)
+def running(alone: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtimes.state, "watchers", [])
+    cb.up(executors=1)
+    cb.function(lambda x: x + 1, name="more")
+    cb.function(lambda x: -x, name="negate")
+
+
+def chain(*names: str) -> Dag:
+    return cb.dag("pipe", functions=list(names), edges=list(pairwise(names)))
+
+
+def do(board: Shown, op: str, **given: Any) -> None:
+    board.editor.receive({"op": op, **given})
+
+
+def seen(board: Shown) -> dict[str, str]:
+    """The nodes that a page has, with their signatures."""
+    board.editor.catch_up()
+    return {node["id"]: node["signature"] for node in json.loads(board.widget.graph)["nodes"]}
+
+
+def test_an_editor_follows_the_cells_of_the_next_runtime() -> None:
+    board = shown(chain("more", "negate"))
+    cb.down()
+    do(board, "delete", nodes=["negate"])
+    do(board, "undo")
+    assert list(board.editor.sketch.nodes) == ["more", "negate"]
+    assert not board.editor.history.can(1), "what is refused is not done"
+    cb.function(lambda y: -y, name="negate")
+    cb.up(executors=1)
+    again = chain("negate")
+    assert seen(board) == {"negate": "(y)"}, "though it is v1 as before"
+    do(board, "move", places={"negate": [1, 1]})
+    assert again(1).get(timeout=PATIENCE) == -1
+    assert shown(again) is board
