@@ -291,7 +291,7 @@ class Client(Futures, Keys, Stores):
         ----------
         name
             What it is registered as once it has functions; if not given, a free ``"drawn_1"``, ``"drawn_2"``…
-            A DAG of that name is replaced by what is drawn.
+            A DAG of that name is replaced by what is drawn; if it is on display, its drawing stays.
 
         Returns
         -------
@@ -305,7 +305,7 @@ class Client(Futures, Keys, Stores):
         <cloud DAG draft: nothing is drawn yet>
         """
         if name is None:
-            taken = set(self.dags())
+            taken = {*self.dags(), *self._displays}
             name = next(free for count in itertools.count(1) if (free := f"drawn_{count}") not in taken)
         return self._handle(DagSpec(check_name(name, "DAG"), []))
 

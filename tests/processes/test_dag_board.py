@@ -51,3 +51,13 @@ def test_an_editor_follows_the_cells_of_the_next_runtime() -> None:
     do(board, "move", places={"negate": [1, 1]})
     assert again(1).get(timeout=PATIENCE) == -1
     assert shown(again) is board
+
+
+def test_the_cell_of_a_builder_can_be_run_again() -> None:
+    board = shown(cb.builder("draft"))
+    do(board, "add", function="more")
+    again = cb.builder("draft")
+    assert shown(again) is board
+    assert again(1).get(timeout=PATIENCE) == 2
+    first, second = shown(cb.builder()), shown(cb.builder())
+    assert first is not second, "a name is not free that an empty board has"

@@ -74,6 +74,9 @@ class Shown:
 
     def hold(self, dag: Dag) -> None:
         """One more handle of the DAG: it follows what is drawn, and its calls are measured."""
+        if not dag.functions:  # a builder's cell is run again: what was drawn stays
+            dag._adopt(self._dag._spec)
+            dag._client = self._dag._client  # if that is gone, a call defines the DAG again
         self._handles.add(dag)
         dag._heard = self.editor.hear
         self._dag = dag
