@@ -221,3 +221,10 @@ test("changes of the traits are told by name, and an empty model has all that is
   assert.deepEqual(told, ["graph", "palette"]);
   assert.deepEqual([session.graph.nodes[0].id, session.graph.nodes[0].inputs], ["a", []]); // what is empty is left out
 });
+
+test("a function may be called as what every object has", () => {
+  const model = new Model({ status: '{"nodes":{"__proto__":{"state":"done"}},"latency":{}}' });
+  const { nodes, latency } = new dag.Session(model).status;
+  assert.deepEqual([nodes.constructor, latency.valueOf, latency["__proto__"]], [undefined, undefined, undefined]);
+  assert.equal(nodes["__proto__"].state, "done");
+});

@@ -252,6 +252,11 @@ export const KEYS = [
 /** What Python leaves out of a node when it is empty. */
 const NODE = { words: "", arguments: "", gpu: false, batching: false, colocated: false, signature: "", names: [], inputs: [], bends: [], ports: 1, marks: [] };
 
+/** A table by the names of functions: one may be called `constructor`, which any other object has. */
+function byName(table = {}) {
+  return Object.assign(Object.create(null), table);
+}
+
 /** Operations out, answers in: each operation's promise gives its answer. */
 export class Session {
   constructor(model) {
@@ -274,7 +279,8 @@ export class Session {
   }
 
   get status() {
-    return { run: 0, runs: [], nodes: {}, latency: {}, edges: [], counted: 0, state: "", ...this.read("status", "{}") };
+    const said = this.read("status", "{}");
+    return { run: 0, runs: [], edges: [], counted: 0, state: "", ...said, nodes: byName(said.nodes), latency: byName(said.latency) };
   }
 
   get palette() {
@@ -908,7 +914,7 @@ class View {
   }
 
   sendPlaces(ids) {
-    const places = {};
+    const places = byName();
     for (const id of ids) if (this.drawn.has(id)) places[id] = [round(this.drawn.get(id).x), round(this.drawn.get(id).y)];
     return this.send("move", { places });
   }
@@ -916,7 +922,7 @@ class View {
   // ------------------------------------------------------------ drawing arrows
 
   beginLink(source) {
-    this.linking = { source, refused: {}, target: null };
+    this.linking = { source, refused: byName(), target: null };
     this.refusal = this.hint = "";
     this.drawSaid();
     const linking = this.linking;
@@ -924,7 +930,7 @@ class View {
     this.svg.classList.add("linking");
     this.session.send("targets", { source }).then((answer) => {
       if (this.linking !== linking || !answer.refused) return;
-      linking.refused = answer.refused;
+      linking.refused = byName(answer.refused);
       for (const id of Object.keys(answer.refused)) this.drawn.get(id)?.group.classList.add("unfit");
       this.aimAt(linking.target, linking.port);
     });
