@@ -61,3 +61,13 @@ def test_the_cell_of_a_builder_can_be_run_again() -> None:
     assert again(1).get(timeout=PATIENCE) == 2
     first, second = shown(cb.builder()), shown(cb.builder())
     assert first is not second, "a name is not free that an empty board has"
+
+
+def test_a_run_is_the_first_use_of_the_next_runtime() -> None:
+    board = shown(chain("more", "negate"))
+    do(board, "arguments", node="more", text="1")
+    cb.down()
+    cb.up(executors=1)
+    do(board, "run")
+    assert board.editor.runs.last is not None
+    assert board.editor.runs.last.future.get(timeout=PATIENCE) == -2

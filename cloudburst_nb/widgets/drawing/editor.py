@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from cloudburst_nb import runtimes
 from cloudburst_nb.errors import CloudburstError
 from cloudburst_nb.widgets.drawing import placing, views
 from cloudburst_nb.widgets.drawing.checking import marks, obstacle
@@ -232,6 +233,7 @@ class Editor:
 
     def _run(self, start: str) -> None:
         sketch, client = self.sketch, self._client()
+        runtimes.settle(client)  # a new one gets the notebook's functions at its first use
         self._refresh()
         why_not = obstacle(sketch, marks(sketch, self.known))
         if why_not:
