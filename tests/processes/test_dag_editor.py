@@ -16,6 +16,7 @@ from cloudburst_nb.client import Client
 from cloudburst_nb.errors import InvalidDag
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.widgets.drawing.editor import Editor
+from cloudburst_nb.widgets.drawing.measuring import Figures
 from cloudburst_runtime.messages import DagSpec
 from tests.processes.watching import PATIENCE, eventually
 
@@ -289,3 +290,29 @@ def test_a_cell_that_is_run_again_redraws_what_was_left_half_done(page: Page) ->
     assert page.seen["graph"]["obstacle"] == ""
     page.do("undo")
     assert "2 sinks" in page.seen["graph"]["obstacle"]
+
+
+def test_counting_takes_a_share_of_the_time_and_no_more(page: Page, monkeypatch: pytest.MonkeyPatch) -> None:
+    book, summed = page.editor.runs.book, []
+    figures = book.figures
+
+    def counting() -> Figures:
+        if book._figures is None:
+            summed.append(len(book))
+        return figures()
+
+    monkeypatch.setattr(book, "figures", counting)
+    monkeypatch.setattr("cloudburst_nb.widgets.drawing.runs.COUNTING_SHARE", 1e-12)  # as if it took long
+    monkeypatch.setattr("cloudburst_nb.widgets.drawing.runs.COUNTING_PAUSE_S_MAX", 1e6)
+    page.do("arguments", node="load", text="5")
+    page.run(times=10)
+    page.until(lambda: page.seen["status"]["counted"] == 10)  # the last run does not wait for its turn
+    page.do("move", places={"load": [1, 1]})
+    assert summed == [1, 10], "after the first run, and after the last"
+    page.dag._heard = page.editor.hear
+    page.dag(3).get(timeout=PATIENCE)
+    assert page.editor._beat(), "it is still to be counted"
+    assert len(summed) == 2
+    cb.function(lambda n: list(range(n)), name="load")
+    page.until(lambda: "load" in page.stale())
+    assert "load" not in page.seen["status"]["latency"], "not of the call that waited, either"

@@ -214,7 +214,7 @@ class Editor:
         before = self.palette.known
         try:
             changed = self.palette.refresh(self._client())
-            self.runs.book.forget([name for name in before if self.known.get(name) != before[name]])
+            self.runs.forget([name for name in before if self.known.get(name) != before[name]])
             return changed
         except CloudburstError as error:
             self.message = str(error)
@@ -267,17 +267,17 @@ class Editor:
         """Publish what has come since; whether more is to be expected."""
         with self._lock:
             self.catch_up()
-            heard = self.runs.take_heard()
             before = self.runs.booked
             self._going_on = self.runs.follow()
             ended = self.runs.booked != before  # a short run ends before it was ever seen to go on
+            counted = self.runs.count(at_once=ended and not self.runs.left)
             self._repeat()
-            self._owed = self._owed or heard or ended or self._going_on
+            self._owed = self._owed or counted or ended or self._going_on
             if self._owed and (
                 (ended and not self._going_on) or time.monotonic() >= self._published_at + PERIOD_S
             ):
                 self.publish_status()
-            return self._settle() or self._going_on or self._owed
+            return self._settle() or self._going_on or self._owed or self.runs.behind
 
     def _repeat(self) -> None:
         run = self.runs.another()
@@ -334,7 +334,7 @@ class Editor:
         self._drawn_at = time.monotonic()
         self._ticker.wake()
         self._publish({"graph": views.graph(self.sketch, self.known, self.history, self.rev)})
-        if self.runs.last is not None:  # what is stale may have changed
+        if self.runs.last is not None or self.runs.book:  # what is stale, or counts, may have changed
             self.publish_status()
 
     def publish_palette(self) -> None:

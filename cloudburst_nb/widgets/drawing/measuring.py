@@ -77,6 +77,13 @@ def measured(steps: Iterable[Step], names: Sequence[str]) -> Measured:
     return Measured(nodes, edges)
 
 
+class Figures(NamedTuple):
+    """By function and by arrow, and by what was measured: the last, p50 and p99."""
+
+    nodes: dict[str, dict[str, list[float]]]
+    edges: dict[Edge, dict[str, list[float]]]
+
+
 class Book:
     """The last runs, and what they say together.
 
@@ -84,12 +91,13 @@ class Book:
     --------
     >>> book = Book()
     >>> book.add(Measured({"a": OfNode(0.0, 0.1, 2.0, 0, 0)}, {}))
-    >>> book.nodes()["a"]["run"]
+    >>> book.figures().nodes["a"]["run"]
     [2.0, 2.0, 2.0]
     """
 
     def __init__(self) -> None:
         self._runs: deque[Measured] = deque(maxlen=KEPT_MAX)
+        self._figures: Figures | None = None
 
     def __len__(self) -> int:
         return len(self._runs)
@@ -97,25 +105,30 @@ class Book:
     def add(self, run: Measured) -> None:
         """One more run."""
         self._runs.append(run)
+        self._figures = None
 
     def forget(self, names: Collection[str]) -> None:
         """These functions are others now: what was measured of them, and of their arrows, counts no more."""
+        gone = set(names)
+        if all(gone.isdisjoint(run.nodes) for run in self._runs):
+            return
         kept = [
             Measured(
-                {name: each for name, each in run.nodes.items() if name not in names},
-                {edge: each for edge, each in run.edges.items() if not set(edge) & set(names)},
+                {name: each for name, each in run.nodes.items() if name not in gone},
+                {edge: each for edge, each in run.edges.items() if gone.isdisjoint(edge)},
             )
             for run in self._runs
         ]
-        self._runs = deque(kept, maxlen=KEPT_MAX)
+        self._runs, self._figures = deque(kept, maxlen=KEPT_MAX), None
 
-    def nodes(self) -> dict[str, dict[str, list[float]]]:
-        """By function, and by what was measured: the last, p50 and p99."""
-        return _together([run.nodes for run in self._runs])
-
-    def edges(self) -> dict[Edge, dict[str, list[float]]]:
-        """By arrow, and by what was measured: the last, p50 and p99."""
-        return _together([run.edges for run in self._runs])
+    def figures(self) -> Figures:
+        """What the runs say together; it is worked out once for each change."""
+        if self._figures is None:
+            runs = self._runs
+            self._figures = Figures(
+                _together([run.nodes for run in runs]), _together([run.edges for run in runs])
+            )
+        return self._figures
 
 
 def _together(runs: Sequence[Mapping[Key, OfNode | OfEdge]]) -> dict[Key, dict[str, list[float]]]:

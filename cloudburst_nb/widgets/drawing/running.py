@@ -13,7 +13,6 @@ import msgspec
 
 from cloudburst_nb.display.tracebacks import named
 from cloudburst_nb.future import CloudburstFuture
-from cloudburst_nb.widgets.drawing.measuring import Measured, measured
 from cloudburst_nb.widgets.drawing.sketch import Sketch
 from cloudburst_runtime.messages import Produced, Running, Step
 from cloudburst_runtime.values import Value
@@ -162,10 +161,6 @@ class Run:
         if self.future._result is not None:
             found.update({self.names[step.node]: step for step in self.future._result.steps})
         return found
-
-    def measured(self) -> Measured:
-        """Where the time went."""
-        return measured(self.steps().values(), self.names)
 
     # ------------------------------------------------------------ what came out
 

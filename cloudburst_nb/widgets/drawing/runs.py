@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb.widgets.drawing import arguments, views
 from cloudburst_nb.widgets.drawing.editing import Refused
-from cloudburst_nb.widgets.drawing.measuring import Book, measured
+from cloudburst_nb.widgets.drawing.measuring import KEPT_MAX, Book, measured
 from cloudburst_nb.widgets.drawing.running import Run, WatchedFuture
 from cloudburst_nb.widgets.drawing.sketch import Sketch
+from cloudburst_runtime.laps import unfolded
+from cloudburst_runtime.messages import Step
 
 if TYPE_CHECKING:
     from cloudburst_nb.client import Client
@@ -25,6 +27,9 @@ RUNS_MAX = 20
 TIMES_MAX = 1000
 LAST_WORDS_S = 2.0
 """How long values are waited for that come after the result."""
+COUNTING_SHARE = 0.05
+"""How much of the time may go into the figures: cells that call at full speed want the interpreter, too."""
+COUNTING_PAUSE_S_MAX = 10.0
 
 
 class Runs:
@@ -46,7 +51,8 @@ class Runs:
         self.kept: deque[Run] = deque(maxlen=RUNS_MAX)
         self.book = Book()
         self.left = 0
-        self._heard: deque[CloudburstFuture] = deque(maxlen=TIMES_MAX)
+        self._uncounted: deque[tuple[list[Step], list[str]]] = deque(maxlen=KEPT_MAX)
+        self._count_at = 0.0
         self._count = 0
         self.booked = 0
         self._ended_at = 0.0
@@ -121,16 +127,31 @@ class Runs:
 
     def hear(self, future: CloudburstFuture) -> None:
         """A cell's call is done (called by the client's loop, with its lock held)."""
-        self._heard.append(future)
+        if future._result is not None and future._result.failure is None:
+            self._uncounted.append((future._result.steps, future._nodes))
 
-    def take_heard(self) -> bool:
-        """Count what was heard; whether there was anything."""
-        heard = bool(self._heard)
-        while self._heard:
-            future = self._heard.popleft()
-            if future._result is not None and future._result.failure is None:
-                self.book.add(measured(future._steps(), future._nodes))
-        return heard
+    @property
+    def behind(self) -> bool:
+        """Whether something has ended that is not in the book yet."""
+        return bool(self._uncounted)
+
+    def count(self, at_once: bool = False) -> bool:
+        """Put what has ended into the book, if it is time for that; whether the book has changed."""
+        began = time.monotonic()
+        if not self._uncounted or (began < self._count_at and not at_once):
+            return False
+        for _ in range(len(self._uncounted)):  # more may come all the time
+            steps, names = self._uncounted.popleft()
+            self.book.add(measured(unfolded(steps), names))
+        self.book.figures()
+        self._count_at = began + min((time.monotonic() - began) / COUNTING_SHARE, COUNTING_PAUSE_S_MAX)
+        return True
+
+    def forget(self, names: Collection[str]) -> None:
+        """These functions are others now: what has ended so far does not count for them."""
+        if names:
+            self.count(at_once=True)
+            self.book.forget(names)
 
     def follow(self) -> bool:
         """Look after the last run; whether it goes on, or has not said all yet."""
@@ -144,7 +165,7 @@ class Runs:
             return True
         self.booked = run.number
         if run.state == "done":
-            self.book.add(run.measured())
+            self._uncounted.append((list(run.steps().values()), run.names))
         else:
             self.left = 0
         return False

@@ -124,8 +124,8 @@ def status(
         "left": left,
         "runs": [_headline(run) for run in runs],
         "nodes": {} if last is None else _nodes(sketch, known, last),
-        "latency": book.nodes(),
-        "edges": [[*edge, figures] for edge, figures in book.edges().items()],
+        "latency": book.figures().nodes,
+        "edges": [[*edge, figures] for edge, figures in book.figures().edges.items()],
         "counted": len(book),
     }
     return found
