@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import collections
 import sys
+import tracemalloc
 from typing import Any
 
 import numpy as np
@@ -99,3 +101,41 @@ def test_a_method_that_raises_is_passed_over() -> None:
 
 def test_a_class_is_not_asked_for_what_its_objects_show() -> None:
     assert "Figure" in read(preview(Figure))
+
+
+def test_a_dict_is_shown_in_its_own_order() -> None:
+    assert read(preview({"b": 1, "a": {3: 1, 2: 2}})) == "{'b': 1, 'a': {3: 1, 2: 2}}"
+    assert read(preview(collections.Counter("abb"))) == "Counter({'b': 2, 'a': 1})"
+
+
+@pytest.mark.parametrize(
+    "kind", [dict, set, frozenset, collections.OrderedDict, collections.Counter, collections.defaultdict]
+)
+def test_of_a_large_value_only_what_is_shown_is_looked_at(kind: Any) -> None:
+    looks: list[object] = []
+
+    class Key:
+        def __repr__(self) -> str:
+            looks.append(self)
+            return "key"
+
+        def __lt__(self, other: object) -> bool:
+            looks.append(self)
+            return False
+
+    many = {Key(): 1 for _ in range(1000)}
+    assert "{key" in read(preview(kind(int, many) if kind is collections.defaultdict else kind(many)))
+    assert len(looks) < 100
+
+
+@pytest.mark.parametrize("kind", [bytes, bytearray])
+def test_many_bytes_are_not_all_made_text(kind: Any) -> None:
+    value = [kind(b"first" + bytes(1_000_000) + b"last")]
+    tracemalloc.start()
+    try:
+        text = module.text_of(value)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert ("b'first" in text, "last'" in text) == (True, True)
+    assert peak < 1_000_000

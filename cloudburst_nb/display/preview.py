@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import io
 import reprlib
+from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Iterable
 from html import escape
+from itertools import islice
 from typing import Any
 
 from cloudburst_nb.display.amounts import size
@@ -16,6 +18,7 @@ from cloudburst_nb.display.html import code, faint, image, pre
 from cloudburst_runtime.imported import imported
 
 TEXT_CHARACTERS_MAX = 2_000
+SORTED_MAX = 500
 HTML_CHARACTERS_MAX = 200_000
 IMAGE_BYTES_MAX = 4_000_000
 _IMAGES = ("image/png", "image/jpeg", "image/svg+xml")
@@ -28,7 +31,10 @@ _METHODS = {
 
 
 class _Bounded(reprlib.Repr):
-    """A ``repr`` that stops early in long containers and long texts."""
+    """A ``repr`` that stops early in long containers and long texts.
+
+    `reprlib` itself sorts a whole dict or set, and makes the whole text of what it does not know.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -37,6 +43,24 @@ class _Bounded(reprlib.Repr):
         self.maxstring = 400
         self.maxlong = 400
         self.maxother = TEXT_CHARACTERS_MAX
+
+    def repr_dict(self, x: dict[Any, Any], level: int) -> str:
+        if x and level <= 0:
+            return "{...}"
+        first = islice(x.items(), self.maxdict)
+        pieces = [f"{self.repr1(key, level - 1)}: {self.repr1(value, level - 1)}" for key, value in first]
+        return "{" + ", ".join([*pieces, "..."] if len(x) > self.maxdict else pieces) + "}"
+
+    def repr1(self, x: Any, level: int) -> str:
+        kind = type(x)
+        if kind in (set, frozenset) and len(x) > SORTED_MAX:
+            x = kind(islice(x, self.maxset + 1))
+        elif kind in (bytes, bytearray) and len(x) > 2 * self.maxother:
+            x = x[: self.maxother] + x[-self.maxother :]  # its middle is cut out in any case
+        elif kind in (Counter, OrderedDict, defaultdict) and len(x) > self.maxdict:
+            first = dict(x.most_common(self.maxdict + 1)) if kind is Counter else x
+            return f"{kind.__name__}({self.repr_dict(first, level)})"
+        return super().repr1(x, level)
 
 
 _bounded = _Bounded()
