@@ -231,6 +231,36 @@ def test_of_very_many_the_oldest_stay_as_they_are(
     assert len(shown[0].bundles) == 2
 
 
+def test_one_that_was_too_many_still_says_how_it_ended(
+    shown: list[Handle], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(showing, "SHOWN_MAX", 1)
+    oldest = Counter()
+    begun(oldest)
+    newest = begun(Counter())
+    oldest.number, oldest.ended = 7, True
+    oldest.changed()
+    eventually(lambda: "number 7" in shown[0].html)
+    eventually(lambda: showing.displays._shown == [newest])
+
+
+def test_a_cell_that_shows_very_many_opens_no_widget_for_each(
+    shown: list[Handle], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shell = SimpleNamespace(user_ns={showing.IN_VSCODE: ""}, execution_count=1)
+    monkeypatch.setattr(showing, "kernel_shell", lambda: shell)
+    monkeypatch.setattr(showing, "SHOWN_MAX", 2)
+    counters = [Counter() for _ in range(4)]
+    for each in counters:
+        showing.show(each)
+    shell.execution_count = 2
+    showing.show(Counter())
+    assert [showing.VIEW in each.bundles[0] for each in shown] == [True, True, False, False, True]
+    counters[3].number, counters[3].ended = 7, True
+    counters[3].changed()
+    eventually(lambda: "number 7" in shown[3].html)
+
+
 def test_a_button_is_carried_out_in_a_thread_of_its_own(shown: list[Handle]) -> None:
     card = Counter()
     threads: list[int] = []

@@ -2,7 +2,8 @@
 
 Law: one thread looks after all displays of this process. It looks at those that somebody watches (their page
 says so now and then) and at those that say that they changed, at most every `PAUSE_S`; otherwise it sleeps.
-Displays that will not change any more, and the oldest when there are very many, become plain HTML for good.
+Displays that will not change any more become plain HTML for good. Of very many, the oldest are *set aside*:
+plain HTML too, which is renewed once more if the card says that it is over.
 
 What is displayed is HTML with a mark in it. The widget is opened beside it, finds the mark, and takes its
 place over: so the notebook's document never names a widget, which a later kernel would not know.
@@ -53,14 +54,20 @@ def show(card: Card) -> None:
     shell = kernel_shell()
     if shell is None or os.environ.get(HEADLESS) or card.over():
         raise NotImplementedError("not in a notebook that somebody looks at")
-    Display(card, as_view=IN_VSCODE in shell.user_ns).begin()
+    display = Display(card, IN_VSCODE in shell.user_ns, getattr(shell, "execution_count", None))
+    if displays.is_filled_by(display.cell):  # a widget takes a page a tenth of a second, to be closed at once
+        display.begin_aside()
+    else:
+        display.begin()
 
 
 class Display:
     """A card in a cell's output, with the widget that keeps it current."""
 
-    def __init__(self, card: Card, as_view: bool = False) -> None:
+    def __init__(self, card: Card, as_view: bool = False, cell: int | None = None) -> None:
         self.card = card
+        self.cell = cell
+        self.aside = False
         self.place = uuid.uuid4().hex
         self.watched_until = 0.0
         self.looked_at = 0.0
@@ -69,34 +76,45 @@ class Display:
         self._as_view = as_view
         self._pressed: list[dict[str, Any]] = []
         self._pressing = threading.Lock()
+        self._settling = threading.Lock()
         self._context = contextvars.copy_context()
         self._live: Live | None = None
         self._handle: Any = None
 
     def begin(self) -> None:
         """Put it into the cell that runs."""
-        from IPython.display import display
-
         from cloudburst_nb.widgets.live import Live
 
         self._live = Live(self)
         self.watched_until = time.monotonic() + WATCHED_S
-        self._handle = display(self.bundle(), raw=True, display_id=self.place)  # type: ignore[no-untyped-call]
+        self._publish()
         displays.add(self)
         self.card.subscribe(self.tell)
 
+    def begin_aside(self) -> None:
+        """The same without a widget."""
+        self.aside = True
+        self._publish()
+        self.card.subscribe(self.tell)
+
+    def _publish(self) -> None:
+        from IPython.display import display
+
+        self._handle = display(self.bundle(), raw=True, display_id=self.place)  # type: ignore[no-untyped-call]
+
     def bundle(self) -> dict[str, Any]:
         """What stands in the document: never a widget, but where a front end opens none by itself."""
-        assert self._live is not None
         inner = f'<div data-cloudburst-live="{self.place}">{self.card.still()}</div>'
         plain: dict[str, Any] = {"text/plain": self.card.text(), "text/html": inner}
-        if self._as_view:
+        if self._as_view and self._live is not None:
             plain[VIEW] = {"version_major": 2, "version_minor": 0, "model_id": self._live.model_id}
         return plain
 
     def tell(self) -> None:
         """It changed: look as soon as may be. Called from any thread, with any lock held."""
         self.changed = True
+        if self.aside:
+            displays.recall(self)
         displays.wake()
 
     def watch(self) -> None:
@@ -114,21 +132,24 @@ class Display:
 
     def due(self) -> float:
         """When to look next, on the monotonic clock; infinity if nobody watches."""
+        if self.aside:
+            return 0.0
         if self.changed:
             return self.looked_at + PAUSE_S
         next_look = self.looked_at + self.card.period_s
         return next_look if next_look <= self.watched_until else float("inf")
 
     def look(self) -> bool:
-        """Show what is; False once that is final. In the cell that displayed it."""
+        """Show what is; False if there is no need to look again. In the cell that displayed it."""
         self.changed = False
         self.looked_at = time.monotonic()
         return self._context.copy().run(self._look)
 
     def _look(self) -> bool:
-        assert self._live is not None
         if self.card.over():
             self._settle()
+            return False
+        if self.aside or self._live is None:
             return False
         self._live.update(self.card)
         return True
@@ -138,11 +159,16 @@ class Display:
         self._context.copy().run(self._settle)
 
     def _settle(self) -> None:
-        assert self._live is not None
+        with self._settling:  # it may be set aside just as it ends: the later word is to stay
+            html = self.card.still() if self._live is None else self._last_of(self._live)
+            self._handle.update({"text/plain": self.card.text(), "text/html": html}, raw=True)
+            if self._live is not None:
+                self._live.close()
+
+    def _last_of(self, live: Live) -> str:
         with contextlib.suppress(Exception):  # whatever is shown has ended; what it last said remains
-            self._live.html = self.opened(self.card.still())
-        self._handle.update({"text/plain": self.card.text(), "text/html": self._live.html}, raw=True)
-        self._live.close()
+            live.html = self.opened(self.card.still())
+        return live.html
 
     def press(self, content: dict[str, Any]) -> None:
         """Carry out what is asked for, one after the other, without keeping the page's messages waiting."""
@@ -180,16 +206,36 @@ class Displays:
         self._thread: threading.Thread | None = None
 
     def add(self, display: Display) -> None:
-        """Look after one more; the oldest ends when there are too many."""
+        """Look after one more; the oldest is set aside when there are too many."""
         with self._lock:
-            self._shown.append(display)
-            oldest = self._shown.pop(0) if len(self._shown) > SHOWN_MAX else None
-            if self._thread is None or not self._thread.is_alive():
-                self._thread = threading.Thread(target=self._run, name="cloudburst-displays", daemon=True)
-                self._thread.start()
+            self._take(display)
+            live = self._live()
+            oldest = live[0] if len(live) > SHOWN_MAX else None
+            if oldest is not None:
+                self._shown.remove(oldest)
+                oldest.aside = True
         if oldest is not None:
             oldest.end()
         self.wake()
+
+    def recall(self, display: Display) -> None:
+        """Look once more at one that was set aside."""
+        with self._lock:
+            self._take(display)
+
+    def is_filled_by(self, cell: int | None) -> bool:
+        """Whether that cell has as many displays as there may be."""
+        with self._lock:
+            return cell is not None and sum(each.cell == cell for each in self._live()) >= SHOWN_MAX
+
+    def _live(self) -> list[Display]:
+        return [each for each in self._shown if not each.aside]
+
+    def _take(self, display: Display) -> None:
+        self._shown.append(display)
+        if self._thread is None or not self._thread.is_alive():
+            self._thread = threading.Thread(target=self._run, name="cloudburst-displays", daemon=True)
+            self._thread.start()
 
     def end(self, display: Display) -> None:
         """It is over: leave it as it is before this returns."""
