@@ -316,3 +316,12 @@ def test_counting_takes_a_share_of_the_time_and_no_more(page: Page, monkeypatch:
     cb.function(lambda n: list(range(n)), name="load")
     page.until(lambda: "load" in page.stale())
     assert "load" not in page.seen["status"]["latency"], "not of the call that waited, either"
+
+
+def test_what_a_cell_has_defined_is_not_defined_again_for_the_order_of_its_arrows(page: Page) -> None:
+    """That would happen at a registration, and might come after the cell's next definition."""
+    spec = cb.dag("average", functions=["load", "add", "longest", "mean"], edges=EDGES[::-1])._spec
+    page.editor.catch_up()
+    cb.function(lambda: None, name="another")
+    page.editor.catch_up()
+    assert cb.get_dag("average")._spec == spec

@@ -158,12 +158,16 @@ class Editor:
     def _define(self) -> None:
         """Make the runtime's definition that of the sketch, if it is a DAG."""
         spec, client = self.sketch.spec, self._client()
-        if spec == self._defined or obstacle(self.sketch, marks(self.sketch, self.known)):
+        if self._is_defined(spec) or obstacle(self.sketch, marks(self.sketch, self.known)):
             return
         register_copies(client, self.sketch)
         self._defined = spec  # before: the client's word of this definition is not news here
         client._define(spec, replace=True)
         self._adopted(spec)
+
+    def _is_defined(self, spec: DagSpec) -> bool:
+        """Whether that is the definition; a cell may have listed its arrows in another order."""
+        return self._defined is not None and (spec == self._defined or spec == Sketch.of(self._defined).spec)
 
     # ------------------------------------------------------------ what cells do
 
