@@ -10,6 +10,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb import runtimes
+from cloudburst_nb.cells import Cells
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.widgets.drawing.board import Shown, shown
 from tests.processes.watching import PATIENCE
@@ -71,3 +72,22 @@ def test_a_run_is_the_first_use_of_the_next_runtime() -> None:
     do(board, "run")
     assert board.editor.runs.last is not None
     assert board.editor.runs.last.future.get(timeout=PATIENCE) == -2
+
+
+def test_a_handle_whose_dag_was_replaced_shows_what_its_calls_run() -> None:
+    old = chain("more", "negate")
+    chain("negate")
+    assert list(seen(shown(old))) == ["negate"]
+    cb.delete_dag((gone := cb.dag("gone", functions=["more"], edges=[])).name)
+    assert list(seen(shown(gone))) == ["more"]
+
+
+def test_an_interrupt_of_a_cell_leaves_an_editor_its_run() -> None:
+    board, cell = shown(chain("negate", "more")), Cells()
+    do(board, "arguments", node="negate", text="__import__('cloudburst_nb').ref('go')")
+    cell.begin()
+    do(board, "run")
+    cell.end(None)
+    cb.put("go", -1)
+    assert board.editor.runs.last is not None
+    assert board.editor.runs.last.future.get(timeout=PATIENCE) == 2

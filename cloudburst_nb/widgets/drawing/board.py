@@ -7,6 +7,7 @@ cannot do that (VS Code), the output names the widget, too.
 
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
 import uuid
@@ -17,6 +18,7 @@ import psutil
 
 from cloudburst_nb import runtimes
 from cloudburst_nb.display import dags
+from cloudburst_nb.errors import CloudburstError
 from cloudburst_nb.widgets.drawing.editor import Editor
 from cloudburst_nb.widgets.showing import HEADLESS, IN_VSCODE, VIEW, kernel_shell
 from cloudburst_runtime.messages import DagSpec
@@ -121,6 +123,10 @@ class Shown:
 def shown(dag: Dag) -> Shown:
     """The display of a DAG: the same for all handles of its name."""
     client = _living(dag._client) if runtimes.running() else dag._client
+    if dag.functions and dag.name not in client._displays:
+        with contextlib.suppress(CloudburstError):  # its calls are of what has the name now, and so is a run
+            if (now := client.get_dag(dag.name)._spec) != dag._spec:
+                dag._adopt(now)
     found: Shown = client._displays.get(dag.name) or Shown(dag, client)
     found.hold(dag)
     return found

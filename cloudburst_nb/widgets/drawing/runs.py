@@ -194,4 +194,5 @@ def _submit(
         make=WatchedFuture,
     )
     assert isinstance(future, WatchedFuture)
+    future.detach()  # it is not of the cell that may run meanwhile, and be interrupted
     return future
