@@ -8,6 +8,7 @@ import pytest
 from IPython.core.inputtransformer2 import TransformerManager
 
 from cloudburst_kernel.capture import Captured, CaptureError, capture
+from cloudburst_kernel.commands import split_command
 from cloudburst_kernel.line import LineError, Options, parse_line
 
 
@@ -348,3 +349,11 @@ def test_name_needs_exactly_one_function():
 
 def test_names_are_compared_as_python_reads_them():
     assert run("ﬁn = 1\n", "f() -> ﬁn")["f"]() == 1
+
+
+def test_a_magic_s_line_may_end_in_a_comment():
+    assert parse_line("--name 'a # b' --retries 2  # it's flaky").options == Options("a # b", 2)
+    assert parse_line("# nothing").options == Options()
+    assert parse_line(r"f(x='\' # ') -> y # why").signature.text == r"f(x='\' # ')"
+    assert split_command("status # how is it?") == ("status", "")
+    assert split_command("keys #tag") == ("keys", "#tag")

@@ -17,6 +17,8 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
 
+from cloudburst_kernel.line import without_comment
+
 USAGES = {
     "up": "%cloudburst up [--executors N or MIN:MAX] [--state-dir DIR] [--seed N]",
     "down": "%cloudburst down",
@@ -64,9 +66,9 @@ def split_command(line: str) -> tuple[str, str]:
     >>> split_command("dag pipe a >> b")
     ('dag', 'pipe a >> b')
     """
-    if not line.strip():
+    if not (line := without_comment(line)):
         raise CommandError("say what to do:\n  " + "\n  ".join(USAGES.values()))
-    word, rest = _first_word(line.strip())
+    word, rest = _first_word(line)
     if word in USAGES:
         return word, rest
     near = get_close_matches(word, USAGES, 1)

@@ -30,6 +30,7 @@ OPTIONS = tuple(f"--{key}" for key in (*VALUED, *FLAGS))
 _OPTION = re.compile(r"--(?P<key>[^\s=]*)(?P<equals>=?)")
 _VALUE = re.compile(r"\s*(?:\"(?P<double>[^\"]*)\"|'(?P<single>[^']*)'|(?P<bare>[^\s\"'][^\s]*))(?=\s|$)")
 _RESULT = re.compile(r"\s*->\s*(?:\((?P<many>[^()]*)\)|(?P<bare>[^\s,()]+(?:\s*,\s*[^\s,()-]+)*))")
+_TEXT_OR_COMMENT = re.compile(r"""\"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|(?<!\S)#(?!\S)""")
 
 
 class LineError(ValueError):
@@ -80,6 +81,18 @@ class Line:
     signature: Signature | None = None
 
 
+def without_comment(line: str) -> str:
+    """A magic's line up to a ``#`` that stands by itself, outside quotes: a key may begin with one.
+
+    Examples
+    --------
+    >>> without_comment("call tag '# a' #b  # why")
+    "call tag '# a' #b"
+    """
+    end = next((found.start() for found in _TEXT_OR_COMMENT.finditer(line) if found[0] == "#"), None)
+    return line[:end].strip()
+
+
 def parse_line(line: str) -> Line:
     """Take apart what follows ``%%cloudburst`` on its line.
 
@@ -102,7 +115,7 @@ def parse_line(line: str) -> Line:
     """
     values: dict[str, Any] = {}
     signature: Signature | None = None
-    rest = line.strip()
+    rest = without_comment(line)
     while rest:
         if rest.startswith("--"):
             rest = _take_option(rest, values)
