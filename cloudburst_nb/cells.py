@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import weakref
+from collections.abc import Mapping
 from typing import Any
 
 from cloudburst_nb import overrides, runtimes
@@ -57,25 +58,27 @@ class Cells:
     """Knows which calls there were before the running cell began."""
 
     def __init__(self) -> None:
-        self._before: frozenset[tuple[str, int]] = frozenset()
+        self._client, self._last = "", 0
 
     def begin(self, info: object = None) -> None:
         """A cell begins."""
-        self._before = frozenset(_unfinished())
+        self._client, calls = _unfinished()
+        self._last = max(calls, default=0)  # later calls have higher numbers
 
     def end(self, result: Any = None) -> None:
         """The cell has ended; there is no result if it was interrupted while it awaited something."""
         error = getattr(result, "error_in_exec", None)
         if result is None or isinstance(error, KeyboardInterrupt | asyncio.CancelledError):
-            give_up(future for key, future in _unfinished().items() if key not in self._before)
+            client, calls = _unfinished()
+            last = self._last if client == self._client else 0
+            give_up(
+                each for number, each in calls.items() if number > last and isinstance(each, CloudburstFuture)
+            )
 
 
-def _unfinished() -> dict[tuple[str, int], CloudburstFuture]:
-    """The calls of the runtime in use that have no outcome, by client and number."""
+def _unfinished() -> tuple[str, Mapping[int, object]]:
+    """The name of the client in use, and its calls that have no outcome, by number."""
     client = runtimes.state.current
     if client is None or client.closed:
-        return {}
-    sinks = client._shell.unfinished()
-    return {
-        (client.name, number): sink for number, sink in sinks.items() if isinstance(sink, CloudburstFuture)
-    }
+        return "", {}
+    return client.name, client._shell.unfinished()

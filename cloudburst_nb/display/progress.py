@@ -12,6 +12,7 @@ import os
 import shutil
 import sys
 import time
+from collections import deque
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TextIO
 
@@ -25,6 +26,8 @@ if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
 
 PERIOD_S = 0.1
+LOOKS_MAX = 5_000
+"""So many futures are asked in a period whether they have begun to run, in turn."""
 
 
 class View(Protocol):
@@ -177,6 +180,9 @@ class _Watched:
         self.futures = list(dict.fromkeys(futures))
         self.tally = Tally(future._target for future in self.futures)
         self._arrived: list[CloudburstFuture] = []
+        self._waiting = deque(self.futures)
+        self._running: list[CloudburstFuture] = []
+        self._first = 0  # of those that are not done
         for future in self.futures:
             future._subscribe(self._arrived.append)
         self.count()
@@ -185,9 +191,10 @@ class _Watched:
     def wait(self, start: float, timeout: float | None) -> bool:
         """Wait for a moment; True once all have ended."""
         left = PERIOD_S if timeout is None else min(PERIOD_S, start + timeout - time.monotonic())
-        first = next((future for future in self.futures if not future._is_done()), None)
-        if first is not None:
-            first._client._shell.wait(self._all_ended, max(0.0, left))
+        while self._first < len(self.futures) and self.futures[self._first]._is_done():
+            self._first += 1
+        if self._first < len(self.futures):
+            self.futures[self._first]._client._shell.wait(self._all_ended, max(0.0, left))
         self.count()
         if self._all_ended():
             return True
@@ -205,4 +212,8 @@ class _Watched:
         """Take note of those that have ended since, and of those that run."""
         for future in self._arrived[self.tally.over :]:
             self.tally.ended(future._target, future._state())
-        self.tally.run(future._target for future in self.futures if future.running())
+        for _ in range(min(len(self._waiting), LOOKS_MAX)):
+            if not (future := self._waiting.popleft())._is_done():
+                (self._running if future.running() else self._waiting).append(future)
+        self._running = [future for future in self._running if future.running()]
+        self.tally.run(future._target for future in self._running)
