@@ -103,6 +103,7 @@ def up(
     memory_limit
         Bytes of private memory per executor, 128 MiB or more; beyond it, user code gets a ``MemoryError``.
         For each of the ``threads`` after the first, the 40 MiB that NumPy reserves come on top.
+        Where ``/dev/shm`` has no room, large values that it holds or sends count, too.
     seed
         Give each call its own random numbers, for ``random`` and ``numpy.random``, that follow from this
         whole number and from which call it is: the same in each run, with however many executors.

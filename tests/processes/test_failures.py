@@ -23,6 +23,7 @@ from tests.processes.watching import (
     alive,
     directory_of,
     eventually,
+    runtime,
 )
 
 LIMIT = 20.0
@@ -473,3 +474,15 @@ def test_the_memory_limit_is_a_memory_error_and_the_executor_works_on(alone):
         with pytest.raises(MemoryError):
             allocate(2000).get(LIMIT)
         assert allocate(50).get(LIMIT) == (size, pid)
+
+
+def test_values_in_messages_that_go_beyond_the_memory_limit_end_no_executor(alone):
+    """As where /dev/shm is small."""
+    with runtime(executors_min=1, executors_max=1, executor_memory_bytes=128 << 20, arena_bytes_max=0):
+        size = cb.function(lambda array: (array.nbytes >> 20, os.getpid()), name="size", retries=0)
+        make = cb.function(lambda megabytes: np.zeros(megabytes << 20, np.uint8), name="make", retries=0)
+        _, pid = size(make(2)).get(LIMIT)
+        with pytest.raises(MemoryError, match=r"more than this process may have.*memory_limit"):
+            make(36).get(LIMIT)
+        cb.put("large", np.zeros(100 << 20, np.uint8))
+        assert size(cb.ref("large")).get(LIMIT) == (100, pid)

@@ -6,7 +6,9 @@ take stays in a buffer until it does. A frame is four bytes of length, little-en
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
+import mmap
 import socket
 import struct
 import termios
@@ -50,6 +52,17 @@ def unframed(data: bytes) -> list[Any]:
     return messages
 
 
+def _room_for(length: int) -> bytearray | mmap.mmap:
+    """For a message. Beyond an executor's ``memory_limit`` it is shared memory, which does not count, as if
+    its values had found room in an arena: nobody knows yet whose call it is that would have to fail."""
+    try:
+        return bytearray(length)
+    except MemoryError:
+        with contextlib.suppress(OSError):
+            return mmap.mmap(-1, length)
+        raise
+
+
 class Stream(Protocol):
     """What a connection needs of a socket."""
 
@@ -81,7 +94,7 @@ class Connection:
         self.sock = sock
         self.peer = peer
         self.rest = b""
-        self.large: bytearray | None = None
+        self.large: bytearray | mmap.mmap | None = None
         self.filled = 0
         self.out: deque[memoryview] = deque()
         self.writing = False
@@ -178,7 +191,7 @@ class Connection:
         return messages
 
     def _begin_large(self, data: bytes, start: int, length: int) -> None:
-        self.large = bytearray(length)
+        self.large = _room_for(length)
         self.filled = len(data) - start
         self.large[: self.filled] = data[start:]
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import mmap
 import os
+import resource
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -25,6 +26,8 @@ COPIED_BYTES_MIN = 1 << 20
 """What is smaller is copied without a look at how much memory is left."""
 COPIES = 3
 """A value in a message is there so often until it has arrived: here, as it is read, and as it is kept."""
+OWN_COPIES = 2.5
+"""And so often where it is sent: as it was then, and packed, in a buffer that grows by halves."""
 
 
 class _Names(NamedTuple):
@@ -72,6 +75,22 @@ def check(nbytes: int) -> None:
             f"memory, and {left / 1e6:,.0f} MB are left. Delete keys, arrays and futures that are no longer "
             "needed, send less at a time, or have the function read the data itself, from a file"
         )
+    if nbytes >= COPIED_BYTES_MIN and not _is_allowed(int(OWN_COPIES * nbytes)):
+        raise MemoryError(
+            f"{nbytes / 1e6:,.0f} MB are to go to another process, and not by way of shared memory: that "
+            f"takes up to {OWN_COPIES} times as much here, which is more than this process may have. Raise "
+            "its limit (memory_limit), make room in /dev/shm, or send less at a time"
+        )
+
+
+def _is_allowed(nbytes: int) -> bool:
+    """Whether this process may take so much more. To pack a message without it may crash the process."""
+    if resource.getrlimit(resource.RLIMIT_DATA)[0] != resource.RLIM_INFINITY:
+        try:
+            bytes(nbytes)  # what is large is not written to
+        except MemoryError:
+            return False
+    return True
 
 
 def places() -> int:
