@@ -201,3 +201,32 @@ def test_a_supervisor_that_is_told_to_end_amid_a_fork_ends(alone, tmp_path, monk
         eventually(lambda: nothing_left(started.directory))
     finally:
         started.stop()
+
+
+FORKS = """
+import os
+fork, forks = os.fork, iter({forks})
+def refuse():
+    if not next(forks, True):
+        raise BlockingIOError(11, "Resource temporarily unavailable")
+    return fork()
+os.fork = refuse
+"""
+
+
+def test_a_runtime_goes_on_when_no_further_executor_can_be_forked(alone, tmp_path, monkeypatch):
+    """The second call can only end in another executor, and the first two forks of one fail."""
+    (tmp_path / "few_forks.py").write_text(FORKS.format(forks=[True, False, False]))
+    monkeypatch.syspath_prepend(tmp_path)
+    with cb.up(executors=(1, 2), preload=["few_forks"]):
+        cb.function(lambda: time.sleep(600), name="nap")()
+        one = cb.function(lambda: 1, name="one")()
+        assert one.get(LIMIT) == 1
+        assert one.executor == "e4"
+
+
+def test_a_runtime_that_cannot_fork_at_all_says_why(alone, tmp_path, monkeypatch):
+    (tmp_path / "numpy.py").write_text(FORKS.format(forks=[False]))
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(RuntimeUnavailable, match=r"did not start: no process can be started.*ulimit -u"):
+        cb.up(executors=1)

@@ -20,6 +20,7 @@ PR_SET_CHILD_SUBREAPER = 36
 ORPHANS_MAX = 10_000
 EXPENDABLE = 500
 """Thousandths of the memory that an executor seems to have on top, when the system looks for what to end."""
+LIMITS = "the system allows no more processes and threads (ulimit -u, or a container's pids.max)"
 
 
 def adopt_orphans() -> None:
@@ -58,6 +59,11 @@ def describe(status: int) -> str:
     if code == EXIT_MEMORY:
         return "it ran out of the memory that it may have"
     return f"exited with status {code}"
+
+
+def unforked(error: OSError) -> str:
+    """Why a process could not be started, in words."""
+    return f"no process can be started: {LIMITS if isinstance(error, BlockingIOError) else error.strerror}"
 
 
 def is_own_failure(status: int) -> bool:

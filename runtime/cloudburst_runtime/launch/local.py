@@ -136,14 +136,20 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         f"import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
         "from cloudburst_runtime.launch.zygote import main; main()"
     )
-    process = subprocess.Popen(
-        [sys.executable, "-c", code, directory, "detached" if detached else "owned"],
-        stdin=subprocess.DEVNULL if detached else subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        env=environment,
-        start_new_session=True,
-    )
+    try:
+        process = subprocess.Popen(
+            [sys.executable, "-c", code, directory, "detached" if detached else "owned"],
+            stdin=subprocess.DEVNULL if detached else subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env=environment,
+            start_new_session=True,
+        )
+    except BlockingIOError as error:
+        from cloudburst_runtime.launch.children import unforked
+
+        arena_file.remove_runtime(directory)
+        raise RuntimeUnavailable(f"the runtime did not start: {unforked(error)}") from None
     try:
         importlib.import_module(NEXT)
         if config.state_dir:

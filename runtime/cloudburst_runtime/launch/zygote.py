@@ -42,6 +42,7 @@ from cloudburst_runtime.launch.children import (
     is_own_failure,
     kill_group,
     run_child,
+    unforked,
 )
 from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
@@ -159,7 +160,10 @@ class Supervisor:
             os.close(told)
             run_node(self.directory, self.config, listener, theirs, functools.partial(_report, tell))
 
-        self._fork(NODE, node)
+        try:
+            self._fork(NODE, node)
+        except OSError as error:
+            self._refuse(unforked(error))
         theirs.close()
         listener.close()
         os.close(tell)
@@ -278,12 +282,17 @@ class Supervisor:
         return pid
 
     def _spawn(self, message: Spawn) -> None:
+        """One that there is no process for has ended before it was ready: all others go on."""
         name = message.name
-        if is_store(name):
-            self._fork(name, lambda: self._run_store(message))
-        else:
-            self.slates[name] = Slate()
-            self._fork(name, lambda: self._run_executor(name))
+        try:
+            if is_store(name):
+                self._fork(name, lambda: self._run_store(message))
+            else:
+                self.slates[name] = Slate()
+                self._fork(name, lambda: self._run_executor(name))
+        except OSError as error:
+            self.slates.pop(name, None)
+            self.hub.send(NODE, Exited(name, unforked(error), None))
 
     def _let_go(self, state: bool) -> None:
         """In a child: close what is the supervisor's alone; only stores keep the hold on the state."""
