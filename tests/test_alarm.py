@@ -97,3 +97,16 @@ def test_it_waits_in_a_way_that_gevent_replaces(monkeypatch):
     with contextlib.closing(timer):
         timer.wait()
     assert len(waited) == 1
+
+
+def test_it_goes_off_once_there_is_a_thread_again(rung, monkeypatch):
+    def refuse(thread):
+        raise RuntimeError("can't start new thread")
+
+    made, when = rung
+    with monkeypatch.context() as patch:
+        patch.setattr(threading.Thread, "start", refuse)
+        made.try_to_set(now_ms())
+    made.set(now_ms())
+    assert threads()
+    when.get(timeout=PATIENCE)

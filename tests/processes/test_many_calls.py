@@ -313,3 +313,18 @@ def test_timings_say_where_the_time_went():
     assert set(timings) == {"queued", "transfer", "run", "return", "total"}
     assert timings["total"] >= timings["run"] >= 0.1
     assert all(part >= 0 for part in timings.values())
+
+
+def test_calls_wait_for_company_also_where_no_thread_can_be_started(client, monkeypatch):
+    def refuse(alarm, due):
+        refused.append(due)
+        raise RuntimeError("can't start new thread")
+
+    refused = []
+    monkeypatch.setattr("cloudburst_runtime.shell.alarm.Alarm.set", refuse)
+    same = cb.function(lambda x: time.sleep(0.005) or x, name="same")
+    assert same(1).get(20) == 1
+    futures = []
+    while not refused:
+        futures.append(same(len(futures)))
+    assert cb.gather(futures, timeout=20) == list(range(len(futures)))

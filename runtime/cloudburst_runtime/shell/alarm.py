@@ -47,9 +47,15 @@ class Alarm:
     def set(self, due: Millis) -> None:
         """Go off at this time of the monotonic clock, in milliseconds, not at an earlier one set before."""
         if self._timer is None:
-            self._timer = _SystemTimer() if sys.platform == "linux" else _Sleeper()
-            run = partial(self._run, self._timer)
-            threading.Thread(target=run, name="cloudburst-alarm", daemon=True).start()
+            self._timer = timer = _SystemTimer() if sys.platform == "linux" else _Sleeper()
+            try:
+                threading.Thread(
+                    target=partial(self._run, timer), name="cloudburst-alarm", daemon=True
+                ).start()
+            except RuntimeError:  # there may be a thread the next time
+                self._timer = None
+                timer.close()
+                raise
         self._timer.set(due)
 
     def try_to_set(self, due: Millis) -> None:

@@ -524,7 +524,9 @@ class ClientShell:
         if effect.key == dispatch.TIMER:  # it is for what a notebook that computes is not to hold up
             try:
                 self._set_alarm(effect.due)
-            except (OSError, ImportError) as error:  # then the loop's timer has to do, a little later
+            except RuntimeError:  # no thread: then the loop's timer has to do, a little later
+                return
+            except (OSError, ImportError) as error:  # and so without a descriptor
                 if not descriptors.is_shortage(error):
                     raise
 
