@@ -351,6 +351,11 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         that asked for it. What it raises is shown and otherwise ignored. `down` waits up to five seconds for
         those that are due.
 
+        Raises
+        ------
+        RuntimeUnavailable
+            In a child that was forked before there was an outcome: it will have none.
+
         Examples
         --------
         >>> future = square(3)
@@ -362,6 +367,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         loop = self._client._shell.loop
         with loop.lock:
             if self._result is None:
+                if self._client._shell.forked:
+                    self._client._shell.check()
                 if self._callbacks is None:
                     self._callbacks = []
                 self._callbacks.append((contextvars.copy_context(), fn))
@@ -388,6 +395,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     def __await__(self) -> Generator[Any, None, T_co]:
         if self._result is None:
             shell = self._client._shell
+            if shell.forked:  # to look would be to read what comes for the parent
+                shell.check()
             if not shell.loop.watched or not _awaits_many(shell.loop):
                 shell.loop.glance(eager=True)  # a short call is over before the event loop would have turned
             if not self._is_done():

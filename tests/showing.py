@@ -30,6 +30,7 @@ class Shell:
         self.waits: list[float | None] = []
         self.cancelled: list[int] = []
         self.trace: Any = None
+        self.forked = False
 
     def wait(self, done: Callable[[], bool], timeout: float | None = None) -> bool:
         self.waits.append(timeout)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import multiprocessing
 import os
 import shutil
 import signal
@@ -10,6 +11,7 @@ import socket
 import stat
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import psutil
@@ -410,6 +412,30 @@ def test_a_forked_child_of_the_client_has_no_runtime_and_ends_none():
         assert text.count("fork") == 2, text
         assert one().get(LIMIT) == 1
         assert client.get("k", None) is None
+
+
+@pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
+def test_a_forked_child_waits_for_no_lock_and_no_future_of_its_parent():
+    with cb.up(executors=1) as client, ThreadPoolExecutor(1) as other:
+        same = cb.function(lambda x: x, name="same")
+        done, waiting, lock = same(1), same(cb.ref("never")), client._shell.loop.lock
+        assert done.get(LIMIT) == 1
+
+        def in_child():
+            told = []
+            done.add_done_callback(told.append)
+            assert told == [done]
+            for wait in (lambda: waiting.add_done_callback(told.append), waiting.__await__):
+                with pytest.raises(RuntimeUnavailable, match="forked"):
+                    wait()
+
+        child = multiprocessing.get_context("fork").Process(target=in_child)
+        other.submit(lock.acquire).result()
+        child.start()
+        other.submit(lock.release).result()
+        child.join(LIMIT)
+        child.kill()
+        assert child.exitcode == 0
 
 
 @pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")

@@ -131,6 +131,8 @@ class ClientShell:
         self.address = SCHEME + where if isinstance(where, str) else where.address
         self.name = "c" + uuid.uuid4().hex[:12]
         self.closed_because = ""
+        self.forked = False
+        """Whether this is a copy, in a forked child: its calls end in the parent alone."""
         self._turned_at = 0.0
         self._numbers = itertools.count(1)
         self._sinks: dict[int, Sink] = {}
@@ -562,6 +564,8 @@ class ClientShell:
 
     def _disown(self) -> None:
         """In a forked child: the connections are the parent's."""
+        self.forked = True
+        self.loop.disown()
         self.arena.disown()
         self.hub.disown()
         self.closed_because = self.closed_because or (

@@ -549,6 +549,10 @@ class Loop:
 
     # ------------------------------------------------------------ the end
 
+    def disown(self) -> None:
+        """In a forked child: a thread that it does not have may have had the lock."""
+        self.lock = threading.RLock()
+
     def close(self) -> None:
         """Stop reading; threads that wait return."""
         self.closed = True
