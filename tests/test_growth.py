@@ -38,6 +38,7 @@ from cloudburst_runtime.messages import (
     Header,
     Lease,
     Message,
+    Moved,
     Pin,
     Place,
     Placed,
@@ -275,6 +276,20 @@ def test_to_cancel_a_call_compares_it_with_none_of_those_that_wait_for_a_lease()
         for number in range(waiting):
             core.handle(Submit(Compared(number, "function", "f", {})), 0.0)
         costs.append(bytecodes(lambda core=core: [core.handle(CancelCall(n), 0.0) for n in range(ROW)]))
+    assert max(costs) <= costs[0] * EXTRA
+
+
+def test_a_handover_costs_the_client_the_same_behind_hundreds_of_older_calls() -> None:
+    costs = []
+    for older in (10, 900, 1_100):
+        caller = Caller()
+        for _ in range(older + ROW + 2):
+            caller.submit()
+        moves = [Moved(caller.submitted - back, 0, 0, "e2", 1) for back in reversed(range(ROW + 2))]
+        for move in moves[:2]:
+            caller.tell("e1", move)
+        costs.append(bytecodes(lambda c=caller, rest=moves[2:]: [c.tell("e1", move) for move in rest]))
+        assert caller.core.calls[caller.submitted].ahead == moves[0].number
     assert max(costs) <= costs[0] * EXTRA
 
 

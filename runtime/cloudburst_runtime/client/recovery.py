@@ -158,6 +158,8 @@ class Recovery:
         self._resolve = resolve
         self._told: dict[PeerName, ExecutorLost] = {}
         self._moves = 0
+        self._firsts: dict[PeerName, int] = {}
+        """By executor, its first call when a task was last handed over to it: hundreds may be in a row."""
 
     # ------------------------------------------------------------ lost executors
 
@@ -189,6 +191,7 @@ class Recovery:
         name = word.name
         self._dispatcher.silence.forget(name)
         self._leases.lose_executor(name)
+        self._firsts.pop(name, None)
         effects: Effects = []
         for call in self._calls.values():
             if call.senders:
@@ -300,12 +303,16 @@ class Recovery:
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
         if len(header.schedule) == 1:  # else others may have begun what it is a part of
             call.ahead = self._first_at(message.executor)
+            self._firsts[message.executor] = min(call.ahead or call.number, call.number)
         return [Dispatched(call.number, self._dispatcher.move(call, list(nodes), message.executor))]
 
     def _first_at(self, executor: PeerName) -> int:
         """The first call that an executor has; 0 if it has none, or that would take long to find out."""
         if not self._dispatcher.load.get(executor):
             return 0
+        known = self._calls.get(self._firsts.get(executor, 0))
+        if known is not None and known.needs(executor):
+            return known.number
         first = islice(self._calls.values(), AHEAD_MAX)
         return next((call.number for call in first if call.needs(executor)), 0)
 
