@@ -62,6 +62,15 @@ def test_a_group_limits_all_that_is_in_it_and_files_do_not_count(system: System)
     assert (memory.total(), memory.available()) == (6 * MIB, 3 * MIB)
 
 
+def test_each_file_is_read_once_to_say_how_many_processes_there_is_room_for(system, monkeypatch):
+    system.files["/proc/self/cgroup"] = "0::/outer\n"
+    system.group("outer", memory_max=6 * MIB, memory_current=5 * MIB, memory_stat="anon 1")
+    paths = []
+    monkeypatch.setattr(cgroups, "read", lambda path: paths.append(path) or system.read(path))
+    memory.places()
+    assert len(paths) == len(set(paths))
+
+
 def test_from_inside_of_a_container_its_group_is_the_root(system: System) -> None:
     system.files["/proc/self/cgroup"] = "4:memory:/docker/1234\n1:cpu:/docker/1234\n0::/\n"
     stat = f"inactive_file 1\ntotal_inactive_file {MIB}\ntotal_active_file 0"

@@ -41,6 +41,6 @@ def cores() -> int:
 
 def read(path: str) -> str:
     """What stands in a file of the system's; nothing if there is none."""
-    with contextlib.suppress(OSError), open(path) as file:
-        return file.read()
+    with contextlib.suppress(OSError), open(path, "rb", buffering=0) as file:
+        return os.fsdecode(file.read())
     return ""

@@ -11,7 +11,6 @@ from __future__ import annotations
 import mmap
 import os
 import resource
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from cloudburst_runtime.shell import cgroups
@@ -46,19 +45,18 @@ _NAMES = {
 
 def total() -> int:
     """How many bytes all processes of this machine, or of its container, may have together."""
-    machine = _machine("MemTotal")
-    return min([machine, *(_number(group, names.limit) for group, names in _groups())])
+    return _measured()[0]
 
 
 def available() -> int:
     """How many bytes more can be had now."""
-    machine = _machine("MemAvailable") + _machine("SwapFree", 0)
-    return max(0, min([machine, *(_left(group, names) for group, names in _groups())]))
+    return _measured()[1]
 
 
 def spare() -> int:
     """How many bytes large values may take more."""
-    return max(0, available() - min(int(SPARED_SHARE * total()), SPARED_BYTES_MAX))
+    whole, left = _measured()
+    return max(0, left - min(int(SPARED_SHARE * whole), SPARED_BYTES_MAX))
 
 
 def check(nbytes: int) -> None:
@@ -99,30 +97,34 @@ def places() -> int:
     return spare() // (max(1, resident - shared) * mmap.PAGESIZE)
 
 
-def _machine(name: str, unknown: int = UNLIMITED) -> int:
-    kilobytes = _entry(cgroups.read("/proc/meminfo"), f"{name}:")
+def _measured() -> tuple[int, int]:
+    """`total` and `available`, reading each file once: executors with a queue ask ten times a second."""
+    table = cgroups.read("/proc/meminfo")
+    whole, left = (
+        _machine(table, "MemTotal"),
+        _machine(table, "MemAvailable") + _machine(table, "SwapFree", 0),
+    )
+    for group, version in cgroups.directories("memory"):
+        names = _NAMES[version]
+        if (limit := _number(group, names.limit)) < UNLIMITED:
+            whole, left = min(whole, limit), min(left, limit - _taken(group, names))
+    return whole, max(0, left)
+
+
+def _machine(table: str, name: str, unknown: int = UNLIMITED) -> int:
+    kilobytes = _entry(table, f"{name}:")
     return unknown if kilobytes is None else kilobytes * 1024
 
 
-def _left(group: str, names: _Names) -> int:
-    limit = _number(group, names.limit)
-    if limit >= UNLIMITED:
-        return UNLIMITED
+def _taken(group: str, names: _Names) -> int:
     table = cgroups.read(os.path.join(group, "memory.stat"))
-    return limit - _number(group, names.used) + sum(_entry(table, name) or 0 for name in names.files)
+    return _number(group, names.used) - sum(_entry(table, name) or 0 for name in names.files)
 
 
 def _entry(table: str, name: str) -> int | None:
     """The number in the line that begins with this word."""
     _, found, rest = f"\n{table}".partition(f"\n{name} ")
     return int(rest.split(maxsplit=1)[0]) if found else None
-
-
-def _groups() -> Iterator[tuple[str, _Names]]:
-    """The control groups that limit the memory of this process, the innermost first."""
-    for group, version in cgroups.directories("memory"):
-        if os.path.exists(os.path.join(group, _NAMES[version].limit)):
-            yield group, _NAMES[version]
 
 
 def _number(group: str, name: str) -> int:
