@@ -37,6 +37,7 @@ from cloudburst_runtime.messages import (
     FunctionSpec,
     Header,
     Lease,
+    Load,
     Message,
     Moved,
     Pin,
@@ -46,6 +47,7 @@ from cloudburst_runtime.messages import (
     Put,
     Ref,
     Result,
+    Shed,
 )
 from cloudburst_runtime.values import encode
 from tests.scheduling import World, fn
@@ -220,6 +222,34 @@ def test_to_register_a_function_costs_the_same_among_thousands_that_were_called(
         world.lease("c1", "all", kind="dag")
         costs.append(bytecodes(lambda world=world: world.register("c1", *(fn(f"g{n}") for n in range(ROW)))))
     assert max(costs) <= costs[0] * EXTRA
+
+
+def test_to_move_calls_costs_the_scheduler_the_same_among_a_thousand_functions() -> None:
+    costs = []
+    for functions in (10, 1_000):
+        world = World()
+        world.hello("e1", "e2")
+        world.join("c1")
+        world.register("c1", *(fn(f"f{number}") for number in range(functions)))
+        world.say("e1", Load(0, "f0"))
+        costs.append(bytecodes(lambda world=world: world.say("e1", Load(5, "f0", ["f1"], 5))))
+        assert Shed(["e2"]) in sent(world.effects)
+    assert max(costs) <= costs[0] * EXTRA
+
+
+def test_a_lease_that_stays_costs_a_report_of_load_the_same_among_dozens_of_executors() -> None:
+    def cost(executors: int, leases: int) -> int:
+        world = World(executors_min=executors, executors_max=executors)
+        world.hello(*(f"e{number + 1}" for number in range(executors)))
+        world.join("c1")
+        world.say("e1", Load(0, "f0"))
+        for number in range(leases):
+            world.register("c1", fn(f"f{number}"))
+            world.lease("c1", f"f{number}")
+        return bytecodes(lambda: world.say("e1", Load(0, "f0")))
+
+    few, many = (cost(executors, 2 * ROW) - cost(executors, ROW) for executors in (2, 32))
+    assert many <= few * EXTRA
 
 
 def test_to_define_a_dag_costs_the_same_among_thousands_that_were_called() -> None:

@@ -398,8 +398,9 @@ class SchedulerCore:
         self.placing.moved()
         for effect in effects:
             if isinstance(effect, Send) and isinstance(effect.message, Shed):
+                loaded = self.pool.executors[effect.peer]
                 for name in dict.fromkeys(effect.message.to):
-                    pins += self.placing.welcome(self.pool.executors[name])
+                    pins += self.placing.welcome(self.pool.executors[name], [*loaded.waiting, *loaded.along])
         return pins + effects
 
     def _idle(self, peer: PeerName, message: Idle, now: Millis) -> list[Effect]:

@@ -9,7 +9,7 @@ trip and no more.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import product
 
 from cloudburst_runtime.config import Config
@@ -25,6 +25,8 @@ from cloudburst_runtime.scheduler.registry import Planned, Registry
 
 PLANS_NOTED_MAX = 1_000
 PLANS_WELCOME_MAX = 100
+OTHERS = ""
+"""Stands for the functions that neither batch nor were brought anywhere: these are all placed alike."""
 
 Holders = Callable[[str], list[PeerName]]
 """Who has a key cached."""
@@ -42,15 +44,19 @@ class Placing:
         self._holders = holders
         self._uniform = uniform
         self._memory: dict[tuple[str, bool, bool, bool], list[PeerName]] = {}
+        self._brought: set[str] | None = None
+        """The functions that executors which came under load have."""
 
     def moved(self) -> None:
         """The pool or the functions changed."""
         self._memory.clear()
+        self._brought = None
 
     def changed(self, function: str) -> None:
         """One function changed; the others stay where they are."""
-        for gpu, batching, avoiding in product((False, True), repeat=3):
-            self._memory.pop((function, gpu, batching, avoiding), None)
+        either = (False, True)
+        for key in product((function, OTHERS), either, either, either):
+            self._memory.pop(key, None)
 
     # ------------------------------------------------------------ where
 
@@ -62,7 +68,10 @@ class Placing:
         NoResources
             If it needs a GPU and no executor has one.
         """
-        key = (node.function, node.gpu, node.batching, avoiding)
+        if self._brought is None:
+            self._brought = {name for executor in self._pool.ready() for name in executor.functions}
+        is_special = node.batching or node.function in self._brought
+        key = (node.function if is_special else OTHERS, node.gpu, node.batching, avoiding)
         names = self._memory.get(key)
         if names is None:
             seats = self._pool.seats()
@@ -138,9 +147,14 @@ class Placing:
             effects += self._send(self._pool.executors[name], specs, [planned.plan])
         return effects
 
-    def welcome(self, executor: Executor) -> list[Effect]:
-        """Send a new executor the functions that are pinned on it, and the recent plans that run there."""
-        latest = [self._registry.latest(name) for name in self._registry.functions]
+    def welcome(self, executor: Executor, among: Iterable[str] | None = None) -> list[Effect]:
+        """Send an executor the functions that are pinned on it, and the recent plans that run there.
+
+        ``among``: only these matter; None: all that there are.
+        """
+        functions = self._registry.functions
+        names = functions if among is None else filter(functions.__contains__, among)
+        latest = [self._registry.latest(name) for name in names]
         mine = {spec.name: spec for spec in latest if executor.name in self._places(_node_of(spec))}
         plans = self._registry.current(PLANS_WELCOME_MAX)
         return self._send(

@@ -82,6 +82,8 @@ class Registry:
         self._found: dict[str, FunctionSpec] = {}  # from disk, and neither planned nor registered since
         self._batchers: dict[bool, list[str]] = {}
         """What `batchers` has said, until that may have changed."""
+        self._gpu_only: list[str] | None = None
+        """And what `gpu_only` has."""
         self._revisions: dict[str, int] = {}
         self._revision = 0
         self._numbers: dict[tuple[object, ...], int] = {}
@@ -112,6 +114,7 @@ class Registry:
         spec = msgspec.structs.replace(function, version=max(versions, default=0) + (not unchanged))
         if spec.batching or any(earlier.batching for earlier in versions.values()):
             self._batchers.clear()
+        self._gpu_only = None
         versions[spec.version] = spec
         self._set_aside(versions)
         return spec
@@ -137,6 +140,7 @@ class Registry:
         """Take the latest registration of a function back; ``before``: what an earlier runtime had."""
         versions = self.functions[name]
         self._batchers.clear()
+        self._gpu_only = None
         del versions[max(versions)]
         if before is not None:
             versions[before.version] = self._found[name] = before
@@ -180,7 +184,9 @@ class Registry:
 
     def gpu_only(self) -> list[str]:
         """The functions that only run where there is a GPU."""
-        return [name for name, versions in self.functions.items() if versions[max(versions)].gpu]
+        if self._gpu_only is None:
+            self._gpu_only = [name for name, each in self.functions.items() if each[max(each)].gpu]
+        return self._gpu_only
 
     # ------------------------------------------------------------ DAGs
 
