@@ -34,6 +34,7 @@ from cloudburst_runtime.messages import (
     Cancel,
     DagNode,
     DagSpec,
+    Fetch,
     FunctionSpec,
     Header,
     Lease,
@@ -267,6 +268,16 @@ def test_to_define_a_dag_costs_the_same_among_thousands_that_were_called() -> No
             world.lease("c1", f"d{number}", kind="dag")
         costs.append(bytecodes(lambda world=world: define(world, "new")))
     assert max(costs) <= costs[0] * EXTRA
+
+
+def test_calls_that_have_overtaken_their_plans_ask_for_each_once_whatever_comes_first() -> None:
+    runner, numbers = Runner(), range(1, ROW + 1)
+    calls = [Call(Header("c1", number, 0, number, ["e1"]), 0, Args(encode(((), {})))) for number in numbers]
+    effects = [effect for call in calls for effect in runner.tell("c1", call)]
+    for number in range(2 * ROW, 0, -1):
+        effects += runner.tell("node", Pin([FunctionSpec(f"f{number}", 1, b"")], [plan(number)]))
+    assert [each for each in sent(effects) if type(each) is Fetch] == [Fetch([], [n]) for n in numbers]
+    assert len(runner.core.running) + len(runner.core.runner.queue) == ROW
 
 
 def test_an_executor_looks_for_dropped_functions_only_where_there_are_some() -> None:

@@ -66,6 +66,7 @@ SHOWN_BY = {
     "client-overlooks-along": 36,
     "client-reads-the-old": 38,
     "client-snatches": 14,
+    "executor-misfills": 1,
     "executor-withholds": 1,
     "executor-yields": 107,
     "gossip-on-any-base": 341,

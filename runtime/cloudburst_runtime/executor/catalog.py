@@ -1,7 +1,7 @@
 """The plans and functions that this executor was given, and those that it asked the node for.
 
-Law: what is needed and not here is asked for once, and again only when a while has passed or something
-else has come; which tasks wait for it, this file does not know.
+Law: what is needed and not here is asked for once, and again only when a while has passed; which tasks
+wait for it, this file does not know.
 
 The plan of a whole DAG as one task (`dag.fused`) is made here, of the DAG's own plan and its functions.
 """
@@ -151,17 +151,22 @@ class Catalog:
         self._armed = False
         self._asked.clear()
 
-    def learn(self, pin: Pin) -> None:
-        """Keep what the node sent."""
-        self._asked.clear()
+    def learn(self, pin: Pin) -> bool:
+        """Keep what the node sent; whether that answers something. Thousands may come before the answer."""
+        asked = len(self._asked)
+        if pin.missing:
+            self._asked.clear()
         self._ready.clear()
         self._steps.clear()
         for function in pin.functions:
             key = (function.name, function.version)
             self.functions[key] = function
             self._dropped.pop(key, None)
+            self._asked.pop(key, None)
         for plan in pin.plans:
             self.plans[plan.number] = Known.of(plan)
+            self._asked.pop(plan.number, None)
+        return len(self._asked) < asked
 
     def on_unpin(self, message: Unpin, now: Millis) -> list[Any]:
         """Drop functions and plans that nothing new needs."""

@@ -218,13 +218,13 @@ class Waiting:
 
     def on_pin(self, message: Pin, now: Millis) -> Effects:
         """Plans and functions have come, or the word that there are none of that name."""
-        self._catalog.learn(message)
+        is_answer = self._catalog.learn(message)
         effects: Effects = []
         for task in self._waiting() if message.missing else ():
             failure = self._catalog.unknown(task, message.missing)
             if failure is not None:
                 effects += self._fail(task, failure, now)
-        return effects + self._advance_fetching(now)
+        return effects + self._advance_fetching(now) if is_answer else effects
 
     def on_fetch_timer(self, now: Millis) -> Effects:
         """Ask again for what is still missing."""
