@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import multiprocessing
 import os
@@ -546,3 +547,13 @@ def test_the_directory_of_a_runtime_is_locked_against_those_who_clean_up():
                 fcntl.flock(place, fcntl.LOCK_EX | fcntl.LOCK_NB)
         finally:
             os.close(place)
+
+
+def test_a_runtime_is_not_on_a_disk_that_has_become_read_only(monkeypatch, home):
+    def chmod(path, mode):
+        if path == home:
+            raise OSError(errno.EROFS, "Read-only file system")
+
+    monkeypatch.setenv("TMPDIR", "/tmp")
+    monkeypatch.setattr(os, "chmod", chmod)
+    assert local.base_directory() == f"/tmp/cloudburst-nb-{os.getuid()}"

@@ -236,12 +236,12 @@ def base_directory() -> str:
         try:
             os.makedirs(base, mode=0o700, exist_ok=True)
             info = os.lstat(base)
+            if stat.S_ISDIR(info.st_mode) and info.st_uid == os.getuid():
+                os.chmod(base, 0o700)  # which fails where the disk has become read-only
+                return base
         except OSError as error:
             reason = str(error)
             continue
-        if stat.S_ISDIR(info.st_mode) and info.st_uid == os.getuid():
-            os.chmod(base, 0o700)
-            return base
         reason = f"{base} belongs to another user"
     raise RuntimeUnavailable(f"there is no directory for the runtime's sockets: {reason}; set TMPDIR to one")
 
