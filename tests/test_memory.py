@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from cloudburst_nb.asking import executor_range
-from cloudburst_runtime.shell import cgroups, memory
+from cloudburst_runtime.shell import cgroups, heap, memory
 from cloudburst_runtime.shell.arena import copied
 from cloudburst_runtime.values import encode
 
@@ -105,3 +105,24 @@ def test_what_does_not_fit_is_an_error_that_says_what_to_do(monkeypatch: pytest.
     monkeypatch.setattr(memory, "spare", lambda: value.nbytes)
     with pytest.raises(MemoryError, match=r"18 MB are to go to .* 18 MB are left. Delete keys"):
         copied(value)
+
+
+def test_an_executor_at_rest_looks_for_garbage_only_when_it_has_grown(monkeypatch):
+    taken, collected = [20 * MIB], []
+    monkeypatch.setattr(memory, "private", lambda: taken[-1])
+    monkeypatch.setattr(heap.gc, "collect", lambda: collected.append(taken[-1] // MIB))
+    garbage = heap.Garbage()
+    for megabytes in (30, 400, 400, 450, 20, 100):
+        taken.append(megabytes * MIB)
+        garbage.give_back()
+    assert collected == [400, 100]
+
+
+def test_a_store_gives_memory_back_each_time_that_it_holds_much_less(monkeypatch):
+    held, given = [], []
+    monkeypatch.setattr(heap, "give_back", lambda: given.append(held[-1] // MIB))
+    done = heap.when_shrunk(lambda: held[-1])
+    for megabytes in (20, 0, 400, 350, 400, 290, 280, 100, 80, 0, 0):
+        held.append(megabytes * MIB)
+        assert not done()
+    assert given == [290, 100, 0]

@@ -148,6 +148,7 @@ class ExecutorProcess:
         self._numbers = itertools.count(1)
         self.counter = Counter()
         self._rests_at: Millis | None = None
+        self._garbage = heap.Garbage()
         self._shown = ("", "")
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
         self._courtesy = Courtesy()
@@ -333,7 +334,7 @@ class ExecutorProcess:
         """There is no call: see to what has waited for that."""
         if self.counter.due is None:
             self._rests_at = None
-            heap.give_back()
+            self._garbage.give_back()
         self._tell_if_due(now)
 
     def _tell_if_due(self, now: Millis) -> None:

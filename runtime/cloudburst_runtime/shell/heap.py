@@ -9,6 +9,10 @@ anew: for arrays of 8 MB that takes more time than to compute with them.
 
 from __future__ import annotations
 
+import gc
+from collections.abc import Callable
+
+from cloudburst_runtime.shell import memory
 from cloudburst_runtime.shell.libc import LIBC
 
 TRIM_THRESHOLD, MMAP_THRESHOLD = -1, -3
@@ -21,6 +25,8 @@ REST_MS = 1_000.0
 """An executor without calls for so long gives back what is free."""
 MESSAGE_BYTES = 1 << 20
 """What the copies of one message and its answer take together, if their values do not lie in an arena."""
+WORTH_BYTES = 1 << 25
+"""For less, nobody looks through all objects, or all that is free."""
 
 
 def expect_messages() -> None:
@@ -43,3 +49,40 @@ def give_back() -> None:
     """Give back all memory that is free."""
     if hasattr(LIBC, "malloc_trim"):
         LIBC.malloc_trim(0)
+
+
+class Garbage:
+    """What functions have left in cycles. Python looks for it only while further objects are made."""
+
+    def __init__(self) -> None:
+        self._least = memory.private()
+
+    def give_back(self) -> None:
+        """At rest: give back all that is free; garbage too, if the process has grown since the last time."""
+        give_back()
+        taken = memory.private()
+        if taken > self._least + max(WORTH_BYTES, self._least // 4) and gc.isenabled():
+            gc.collect()
+            give_back()
+            self._least = taken = memory.private()
+        self._least = min(self._least, taken)
+
+
+def when_shrunk(held: Callable[[], int]) -> Callable[[], bool]:
+    """What a store waits for, which never comes: it gives back what is free when it holds a quarter less.
+
+    glibc would do so only at the heap's end. This is asked after each batch of events, and wakes nobody.
+    """
+    most = 0
+
+    def never() -> bool:
+        nonlocal most
+        now = held()
+        if now > most:
+            most = now
+        elif most - now > WORTH_BYTES and most - now > most // 4:
+            most = now
+            give_back()
+        return False
+
+    return never

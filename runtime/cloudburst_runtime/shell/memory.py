@@ -93,8 +93,13 @@ def _is_allowed(nbytes: int) -> bool:
 
 def places() -> int:
     """How many more processes such as this one there is memory for."""
+    return spare() // private()
+
+
+def private() -> int:
+    """How many bytes this process takes that are of no file and no shared memory; a page at least."""
     _, resident, shared, *_ = map(int, (cgroups.read("/proc/self/statm") or "1 1 0").split())
-    return spare() // (max(1, resident - shared) * mmap.PAGESIZE)
+    return max(1, resident - shared) * mmap.PAGESIZE
 
 
 def _measured() -> tuple[int, int]:

@@ -24,7 +24,7 @@ from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis
 from cloudburst_runtime.messages import Hello, Papers
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Peek, Peeked, Spawn, Stop
-from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell import arena_file, heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_rest, take_over, within_memory
@@ -154,7 +154,7 @@ def run_node(
     loop.start()
     gc.collect()
     gc.freeze()
-    loop.wait(lambda: False, eager=config.spins_for_work)
+    loop.wait(heap.when_shrunk(lambda: replica.records.warm_bytes), eager=config.spins_for_work)
     os._exit(0)
 
 

@@ -16,6 +16,7 @@ from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import NODE, STORE_ROLE, Millis, PeerName
 from cloudburst_runtime.messages import Hello, Reported, Retire
+from cloudburst_runtime.shell import heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.disks import (
     Disk,
@@ -96,7 +97,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
         hub.send(NODE, Reported(disk.found.said))
     gc.collect()
     gc.freeze()
-    loop.wait(lambda: False, eager=config.spins_for_work)
+    loop.wait(heap.when_shrunk(lambda: replica.records.warm_bytes), eager=config.spins_for_work)
     os._exit(0)
 
 
