@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.shell.clock import HostClock, RuntimeClock, make_clock
+from cloudburst_runtime.shell.clock import UPTIME, HostClock, RuntimeClock, make_clock, wall_us
 
 OFFSETS = st.integers(-(10**15), 10**15)
 EVENTS = st.lists(
@@ -87,23 +87,24 @@ def test_a_stamp_is_the_time_of_day_in_microseconds() -> None:
 def test_of_a_runtime_s_processes_the_later_write_has_the_later_stamp_however_the_wall_clock_is_set(
     events: list[tuple[int, int]],
 ) -> None:
-    us = {time.CLOCK_REALTIME: 10**15, time.CLOCK_MONOTONIC: 10**6}
+    us = {time.CLOCK_REALTIME: 10**15, UPTIME: 10**6}
     with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
         patch.setattr(time, "clock_gettime_ns", lambda which: us[which] * 1000)
         make_clock(directory)
-        old, last = [RuntimeClock(directory), RuntimeClock(directory)], 0
+        old, last = [RuntimeClock(directory), RuntimeClock(directory)], wall_us()
         for writer, step in events:
-            us[time.CLOCK_MONOTONIC] += 5
+            us[UPTIME] += 5
             us[time.CLOCK_REALTIME] += 5 + step
+            old[0].reach(wall_us())
             stamp = [*old, RuntimeClock(directory)][writer].tick(0.0)
             assert stamp == max(last + 5, us[time.CLOCK_REALTIME])
             last = stamp
 
 
 def test_a_runtime_s_clock_goes_on_without_its_file(tmp_path: Path) -> None:
-    assert time.time_ns() // 1000 <= RuntimeClock(str(tmp_path)).tick(0.0) <= time.time_ns() // 1000
+    assert RuntimeClock(str(tmp_path)).tick(0.0) == pytest.approx(wall_us(), abs=60e6)
     make_clock(str(tmp_path))
     clock = RuntimeClock(str(tmp_path))
-    ahead = clock.reach(2 * time.time_ns() // 1000)
+    clock.reach(ahead := 2 * wall_us())
     clock.close()
     assert clock.tick(0.0) >= ahead

@@ -121,8 +121,8 @@ def test_an_executor_at_rest_looks_for_garbage_only_when_it_has_grown(monkeypatc
 def test_a_store_gives_memory_back_each_time_that_it_holds_much_less(monkeypatch):
     held, given = [], []
     monkeypatch.setattr(heap, "give_back", lambda: given.append(held[-1] // MIB))
-    done = heap.when_shrunk(lambda: held[-1])
+    kept = heap.Kept()
     for megabytes in (20, 0, 400, 350, 400, 290, 280, 100, 80, 0, 0):
         held.append(megabytes * MIB)
-        assert not done()
+        kept.note(held[-1])
     assert given == [290, 100, 0]

@@ -25,6 +25,7 @@ from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.launch import local
 from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.disks import open_state, take_over
 from cloudburst_runtime.shell.storage import LOCK_NAME, claim
 from tests.full_disks import no_room_for_bytes
@@ -43,6 +44,7 @@ pytestmark = pytest.mark.usefixtures("alone")
 
 CRASH_SECONDS = float(os.environ.get("CLOUDBURST_NB_CRASH_SECONDS", "5"))
 WRITERS = 4
+HOUR_US = 3_600_000_000
 
 LOAD = """
 import threading
@@ -506,16 +508,25 @@ def test_a_node_without_a_state_dir_imports_nothing_that_reads_one():
 
 
 def test_a_put_stays_though_the_wall_clock_was_set_back_since_another_client_s_and_a_restart(tmp_path):
-    right = time.clock_gettime_ns
     with cb.up(executors=1, state_dir=tmp_path) as first:
-        with pytest.MonkeyPatch.context() as patch:
-            ahead = {time.CLOCK_REALTIME: 3_600 * 10**9}
-            patch.setattr(time, "clock_gettime_ns", lambda which: right(which) + ahead.get(which, 0))
-            first.put("now", "earlier")
-            first.put("next time", "earlier")
+        RuntimeClock(directory_of(first)).reach(wall_us() + HOUR_US)  # as the node does
+        first.put("now", "earlier")
+        first.put("next time", "earlier")
         with cb.connect(first.address) as second:
             second.put("now", "later")
             assert second.get("now") == "later"
     with cb.up(executors=1, state_dir=tmp_path) as again:
         again.put("next time", "later")
         assert again.get("next time") == "later"
+
+
+def test_a_runtime_s_clock_follows_the_wall_clock_of_its_node_and_of_no_client(monkeypatch):
+    client, right = cb.up(executors=1), time.clock_gettime_ns
+    clock = RuntimeClock(directory_of(client))
+    clock._origin[0] -= HOUR_US  # as if the wall clock were set forward
+    client.keys()
+    eventually(lambda: clock.read() > wall_us() - HOUR_US / 2)
+    ahead = {time.CLOCK_REALTIME: HOUR_US * 1000}
+    monkeypatch.setattr(time, "clock_gettime_ns", lambda which: right(which) + ahead.get(which, 0))
+    client.put("k", 1)
+    assert client.history("k")[0].time.timestamp() == pytest.approx(time.time(), abs=1_000)

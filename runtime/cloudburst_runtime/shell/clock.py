@@ -5,12 +5,15 @@ from __future__ import annotations
 import contextlib
 import mmap
 import os
+import struct
 import time
 
 from cloudburst_runtime.ids import HybridClock, Micros, Millis
 from cloudburst_runtime.shell.names import CLOCK_NAME
 
-ORIGIN_BYTES = 8
+ORIGIN = struct.Struct("q")
+UPTIME: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+"""The clock that nobody sets, and that goes on while a laptop sleeps."""
 
 
 def now_ms() -> Millis:
@@ -61,19 +64,20 @@ class HostClock(HybridClock):
         """Hold no file any more."""
 
 
-class RuntimeClock(HostClock):
+class RuntimeClock(HybridClock):
     """The clock of all processes of a runtime's host: it follows the wall clock forward, but not back.
 
     Else a write would lose against an earlier one of another process, for as long as the wall clock was set
-    back. The time is the monotonic one after an origin, which lies in a file in ``directory`` that all have
-    mapped; whoever finds the wall clock further on moves the origin. Without the file it is a process's own.
+    back. The time is that since the host's start, after an origin, which lies in a file in ``directory`` that
+    all have mapped. The node alone moves it (`reach`): users' tests make other processes travel in time.
+    Without the file it is a process's own.
 
     Examples
     --------
     >>> import tempfile
     >>> with tempfile.TemporaryDirectory() as directory:
     ...     make_clock(directory)
-    ...     tomorrow = RuntimeClock(directory).reach(wall_us() + 86_400_000_000)
+    ...     RuntimeClock(directory).reach(tomorrow := wall_us() + 86_400_000_000)
     ...     RuntimeClock(directory).tick(0.0) >= tomorrow
     True
     """
@@ -81,25 +85,26 @@ class RuntimeClock(HostClock):
     __slots__ = ("_origin",)
 
     def __init__(self, directory: str) -> None:
-        super().__init__()
-        self._origin: memoryview | list[Micros] = [0]
+        super().__init__(0)
+        self._origin: memoryview | list[Micros] = [wall_us() - _uptime_us()]
         with (
             contextlib.suppress(OSError, ValueError),
             open(os.path.join(directory, CLOCK_NAME), "r+b") as file,
         ):
-            self._origin = memoryview(mmap.mmap(file.fileno(), ORIGIN_BYTES)).cast("q")
+            self._origin = memoryview(mmap.mmap(file.fileno(), ORIGIN.size)).cast("q")
 
-    def reach(self, stamp: Micros) -> Micros:
-        """Let it be no earlier than this for any process from now on; returns what time it is."""
-        since = time.clock_gettime_ns(time.CLOCK_MONOTONIC) // 1000
-        if (now := self._origin[0] + since) >= stamp:
-            return now
-        self._origin[0] = stamp - since  # of two that do so at once either is right, to a microsecond
-        return stamp
+    def read(self) -> Micros:
+        """What time it is."""
+        return self._origin[0] + _uptime_us()
+
+    def reach(self, stamp: Micros) -> None:
+        """Let it be no earlier than this from now on, for all processes."""
+        if (origin := stamp - _uptime_us()) > self._origin[0]:
+            self._origin[0] = origin
 
     def tick(self, now: Millis) -> Micros:
         """A stamp later than every stamp given out or observed before."""
-        stamp = self.reach(wall_us())
+        stamp = self._origin[0] + time.clock_gettime_ns(UPTIME) // 1000  # `read`, without two calls
         self.last = stamp if stamp > self.last else self.last + 1
         return self.last
 
@@ -111,4 +116,8 @@ class RuntimeClock(HostClock):
 def make_clock(directory: str) -> None:
     """Make the file of a new runtime's `RuntimeClock`; raises `OSError` if there is no room."""
     with open(os.path.join(directory, CLOCK_NAME), "wb") as file:
-        file.write(bytes(ORIGIN_BYTES))
+        file.write(ORIGIN.pack(wall_us() - _uptime_us()))
+
+
+def _uptime_us() -> Micros:
+    return time.clock_gettime_ns(UPTIME) // 1000

@@ -255,11 +255,15 @@ class Gateway:
 
     # ------------------------------------------------------------ events in, effects out
 
+    def _time(self) -> int:
+        """The runtime's, also if the wall clock was set forward and the node has slept since."""
+        return max(self._clock.read(), wall_us())
+
     def _handle(self, event: Any) -> None:
         for effect in self.core.handle(event):
             kind = type(effect)
             if kind is Tell:
-                time_of_day = [b"%d" % self._clock.reach(wall_us())] if effect.frames[0] == WELCOME else []
+                time_of_day = [b"%d" % self._time()] if effect.frames[0] == WELCOME else []
                 self._tell(effect.route, effect.frames + time_of_day)
             elif kind is Pass:
                 self._pass(effect)

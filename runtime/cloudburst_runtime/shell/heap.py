@@ -10,7 +10,6 @@ anew: for arrays of 8 MB that takes more time than to compute with them.
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable
 
 from cloudburst_runtime.shell import memory
 from cloudburst_runtime.shell.libc import LIBC
@@ -68,21 +67,19 @@ class Garbage:
         self._least = min(self._least, taken)
 
 
-def when_shrunk(held: Callable[[], int]) -> Callable[[], bool]:
-    """What a store waits for, which never comes: it gives back what is free when it holds a quarter less.
+class Kept:
+    """How much a store keeps: what is free is given back when that is a quarter less than it was.
 
-    glibc would do so only at the heap's end. This is asked after each batch of events, and wakes nobody.
+    glibc would do so only at the heap's end.
     """
-    most = 0
 
-    def never() -> bool:
-        nonlocal most
-        now = held()
-        if now > most:
-            most = now
-        elif most - now > WORTH_BYTES and most - now > most // 4:
-            most = now
+    def __init__(self) -> None:
+        self._most = 0
+
+    def note(self, nbytes: int) -> None:
+        """It keeps so much now."""
+        if nbytes > self._most:
+            self._most = nbytes
+        elif self._most - nbytes > WORTH_BYTES and self._most - nbytes > self._most // 4:
+            self._most = nbytes
             give_back()
-        return False
-
-    return never

@@ -549,6 +549,10 @@ class Loop:
 
     # ------------------------------------------------------------ the end
 
+    def serve(self, between_events: Callable[[], None], eager: bool) -> None:
+        """Handle events until this is closed, and call that after each batch of them: it wakes nobody."""
+        self.wait(between_events, eager=eager)  # type: ignore[arg-type]  # None is not done
+
     def disown(self) -> None:
         """In a forked child: a thread that it does not have may have had the lock."""
         self.lock = threading.RLock()

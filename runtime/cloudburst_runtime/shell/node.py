@@ -26,7 +26,7 @@ from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file, heap
 from cloudburst_runtime.shell.arena import Heir
-from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
+from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, wall_us
 from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_rest, take_over, within_memory
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
@@ -106,6 +106,7 @@ def run_node(
     as_store()
     heir = Heir(directory, HOLDING.segments)
     HOLDING.on_release = heir.free
+    clock = RuntimeClock(directory)
     try:
         disk = open_state(config, NODE)
         found = None if disk is None else disk.found
@@ -113,7 +114,7 @@ def run_node(
         if disk is not None:
             take_over(config, disk, replica)
             publish_rest(disk, replica)
-            RuntimeClock(directory).reach(replica.records.latest() + 1)
+            clock.reach(replica.records.latest() + 1)
     except StorageError as error:
         report(str(error))
         os._exit(1)
@@ -154,7 +155,13 @@ def run_node(
     loop.start()
     gc.collect()
     gc.freeze()
-    loop.wait(heap.when_shrunk(lambda: replica.records.warm_bytes), eager=config.spins_for_work)
+    kept = heap.Kept()
+
+    def between_events() -> None:
+        clock.reach(wall_us())
+        kept.note(replica.records.warm_bytes)
+
+    loop.serve(between_events, config.spins_for_work)
     os._exit(0)
 
 

@@ -97,7 +97,8 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
         hub.send(NODE, Reported(disk.found.said))
     gc.collect()
     gc.freeze()
-    loop.wait(heap.when_shrunk(lambda: replica.records.warm_bytes), eager=config.spins_for_work)
+    kept = heap.Kept()
+    loop.serve(lambda: kept.note(replica.records.warm_bytes), config.spins_for_work)
     os._exit(0)
 
 
