@@ -224,6 +224,16 @@ class TestFailingStarts:
         assert spawned(world.place("c1", "f")) == ["e7"]
         assert sent(world.hello("e7"), Placed)
 
+    def test_further_ones_that_failed_do_not_keep_the_last_from_being_replaced(self) -> None:
+        world = World(executors_min=1, executors_max=16)
+        world.hello("e1")
+        pool = world.core.pool
+        for _ in range(6):
+            pool.spawn(0.0, regular=False)
+        self.fail(world)
+        assert pool.broken(0.0, further=True)
+        assert spawned(world.exit("e1")) == ["e8"]
+
     def test_a_hello_in_between_starts_the_count_afresh(self) -> None:
         world = World(executors_min=1)
         for number in range(1, 20):

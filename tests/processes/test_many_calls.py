@@ -326,5 +326,6 @@ def test_calls_wait_for_company_also_where_no_thread_can_be_started(client, monk
     assert same(1).get(20) == 1
     futures = []
     while not refused:
+        assert len(futures) < 100_000, "no call has waited for company"
         futures.append(same(len(futures)))
     assert cb.gather(futures, timeout=20) == list(range(len(futures)))

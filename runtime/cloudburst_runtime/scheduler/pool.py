@@ -126,7 +126,8 @@ class Pool:
         self.gone: OrderedDict[PeerName, None] = OrderedDict()
         self.last_reason = ""
         self._count = 0
-        self._failures: list[Millis] = []
+        self._failures: list[tuple[Millis, bool]] = []
+        """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
         self._compute_grown_at: Millis = config.computing_growth_ms
         """When the next executor beyond the cores may be added for calls that compute."""
@@ -152,10 +153,13 @@ class Pool:
             for e in self.ready()
         ]
 
-    def broken(self, now: Millis) -> bool:
-        """Whether starts fail so often that they are not repeated for now."""
-        self._failures = [time for time in self._failures if now - time < WINDOW_MS]
-        return len(self._failures) > RETRIES_MAX
+    def broken(self, now: Millis, further: bool = False) -> bool:
+        """Whether starts fail so often that they are not repeated for now.
+
+        Those beyond the minimum count only for ``further`` ones: one that ends leaves room for another.
+        """
+        self._failures = [each for each in self._failures if now - each[0] < WINDOW_MS]
+        return sum(further or regular for _, regular in self._failures) > RETRIES_MAX
 
     # ------------------------------------------------------------ coming
 
@@ -222,7 +226,7 @@ class Pool:
             self.gone.popitem(last=False)
         if not executor.seen:
             self.last_reason = reason
-            self._failures.append(now)
+            self._failures.append((now, executor.regular))
         self._promote()
         return self.replenish(now)
 
@@ -344,7 +348,7 @@ class Pool:
         return count
 
     def _grow(self, now: Millis, gpu_only: dict[str, None]) -> list[Effect]:
-        if self.broken(now):
+        if self.broken(now, further=True):
             return []
         loaded = [e for e in self.ready() if self.config.gpus or not any(f in gpu_only for f in e.waiting)]
         blocked = self._affordable([e for e in loaded if not e.computing], now)
