@@ -101,18 +101,19 @@ def test_what_had_ended_before_the_wait_says_nothing_of_its_pace() -> None:
     assert watched.tally.line(2.0) == "4/4 done, 2 s, 0.5/s: square"
 
 
-def test_of_many_that_wait_a_part_is_looked_at_each_time_and_all_in_turn(monkeypatch) -> None:
+def test_of_many_that_wait_the_first_are_looked_at_each_time_and_the_others_in_turn(monkeypatch) -> None:
     monkeypatch.setattr(progress, "LOOKS_MAX", 4)
-    made = [future("square") for _ in range(10)]
-    for each in made:
-        each._news = {0: object()}
+    made = [future("square") for _ in range(20)]
+    made[-1]._news = {0: object()}
     watched = progress._Watched(made)
-    assert watched.tally.running == 4
-    end(made[0])()
-    end(made[9])()
-    watched.count()
-    watched.count()
-    assert (watched.tally.over, watched.tally.running) == (2, 8)
+    assert watched.tally.running == 0
+    running = []
+    for each in made[:5]:
+        each._news = {0: object()}
+        watched.count()
+        running.append(watched.tally.running)
+        end(each)()
+    assert running == [1, 1, 2, 2, 2]
 
 
 def test_a_high_rate_is_written_out() -> None:

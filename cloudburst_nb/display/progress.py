@@ -12,7 +12,6 @@ import os
 import shutil
 import sys
 import time
-from collections import deque
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TextIO
 
@@ -26,8 +25,8 @@ if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
 
 PERIOD_S = 0.1
-LOOKS_MAX = 5_000
-"""So many futures are asked in a period whether they have begun to run, in turn."""
+LOOKS_MAX = 2_000
+"""So many of the first that wait are asked in a period whether they run, and as many others in turn."""
 
 
 class View(Protocol):
@@ -180,7 +179,8 @@ class _Watched:
         self.futures = list(dict.fromkeys(futures))
         self.tally = Tally(future._target for future in self.futures)
         self._arrived: list[CloudburstFuture] = []
-        self._waiting = deque(self.futures)
+        self._waiting = list(self.futures)
+        self._turn = 0
         self._running: list[CloudburstFuture] = []
         self._first = 0  # of those that are not done
         for future in self.futures:
@@ -212,8 +212,17 @@ class _Watched:
         """Take note of those that have ended since, and of those that run."""
         for future in self._arrived[self.tally.over :]:
             self.tally.ended(future._target, future._state())
-        for _ in range(min(len(self._waiting), LOOKS_MAX)):
-            if not (future := self._waiting.popleft())._is_done():
-                (self._running if future.running() else self._waiting).append(future)
+        first = self._look(0)
+        self._turn = self._look(self._turn if first <= self._turn < len(self._waiting) else first)
         self._running = [future for future in self._running if future.running()]
         self.tally.run(future._target for future in self._running)
+
+    def _look(self, begin: int) -> int:
+        """Take those that wait no more out of a part of the list; returns where the next part begins."""
+        part = slice(begin, begin + LOOKS_MAX)
+        waiting: list[CloudburstFuture] = []
+        for future in self._waiting[part]:
+            if not future._is_done():
+                (self._running if future.running() else waiting).append(future)
+        self._waiting[part] = waiting
+        return begin + len(waiting)
