@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from itertools import pairwise
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -91,3 +92,24 @@ def test_an_interrupt_of_a_cell_leaves_an_editor_its_run() -> None:
     cb.put("go", -1)
     assert board.editor.runs.last is not None
     assert board.editor.runs.last.future.get(timeout=PATIENCE) == 2
+
+
+def test_an_editor_of_an_earlier_runtime_shows_what_the_next_has_under_its_name(tmp_path: Path) -> None:
+    cb.down()
+    cb.up(executors=1, state_dir=tmp_path)
+    chain("negate")
+    cb.down()
+    cb.up(executors=1)
+    board = shown(chain("more", "negate"))
+    cb.down()
+    runtimes.state.dags.clear()  # as of another notebook's
+    cb.up(executors=1, state_dir=tmp_path)
+    assert shown(cb.get_dag("pipe")) is board
+    assert list(seen(board)) == ["negate"]
+
+
+def test_to_show_a_dag_again_leaves_a_half_done_drawing() -> None:
+    cb.function(lambda x: x, name="loose")
+    board = shown(dag := chain("more", "negate"))
+    do(board, "add", function="loose")
+    assert list(seen(shown(dag))) == ["more", "negate", "loose"]

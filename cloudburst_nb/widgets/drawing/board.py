@@ -123,12 +123,13 @@ class Shown:
 def shown(dag: Dag) -> Shown:
     """The display of a DAG: the same for all handles of its name."""
     client = _living(dag._client) if runtimes.running() else dag._client
-    if dag.functions and dag.name not in client._displays:
-        with contextlib.suppress(CloudburstError):  # its calls are of what has the name now, and so is a run
-            if (now := client.get_dag(dag.name)._spec) != dag._spec:
-                dag._adopt(now)
+    now = None
+    with contextlib.suppress(CloudburstError):  # its calls are of what has the name now, and so is a run
+        now = client.get_dag(dag.name)._spec if dag.functions else None
     found: Shown = client._displays.get(dag.name) or Shown(dag, client)
     found.hold(dag)
+    if now is not None:
+        found.editor.find(now)
     return found
 
 

@@ -142,14 +142,18 @@ class Editor:
             made = placing.apart(made, fresh, views.words(made, self.known))
         self._push(made)
 
+    def _need_runtime(self) -> None:
+        """Without one an edit is refused, before anything has changed."""
+        self._client()
+
     def _push(self, sketch: Sketch) -> None:
-        self._client()  # without a runtime it is refused, before anything has changed
+        self._need_runtime()
         self.history.push(sketch)
         self._define()
         self.publish_graph()
 
     def _step(self, go: Callable[[], bool], word: str) -> None:
-        self._client()  # as in `_push`
+        self._need_runtime()
         if not go():
             raise Refused(f"there is nothing to {word}")
         self._define()
@@ -178,6 +182,13 @@ class Editor:
         """
         self._news.append(spec)
         self._ticker.wake()
+
+    def find(self, spec: DagSpec) -> None:
+        """That is the runtime's definition: news, if it is of an earlier cell, another client or the disk."""
+        with self._lock:
+            self.catch_up()
+            if not self._is_defined(spec):
+                self._adopt(spec)
 
     def catch_up(self) -> None:
         """Take what was noticed: of several definitions the last, which replaced those before it."""
