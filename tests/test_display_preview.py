@@ -106,6 +106,7 @@ def test_a_class_is_not_asked_for_what_its_objects_show() -> None:
 def test_a_dict_is_shown_in_its_own_order() -> None:
     assert read(preview({"b": 1, "a": {3: 1, 2: 2}})) == "{'b': 1, 'a': {3: 1, 2: 2}}"
     assert read(preview(collections.Counter("abb"))) == "Counter({'b': 2, 'a': 1})"
+    assert "Counter({0: None, 1: None" in read(preview(collections.Counter(dict.fromkeys(range(99)))))
 
 
 @pytest.mark.parametrize(

@@ -250,6 +250,7 @@ def test_a_cell_that_shows_very_many_opens_no_widget_for_each(
     shell = SimpleNamespace(user_ns={showing.IN_VSCODE: ""}, execution_count=1)
     monkeypatch.setattr(showing, "kernel_shell", lambda: shell)
     monkeypatch.setattr(showing, "SHOWN_MAX", 2)
+    monkeypatch.setattr(Counter, "ends", True)
     counters = [Counter() for _ in range(4)]
     for each in counters:
         showing.show(each)
@@ -259,6 +260,17 @@ def test_a_cell_that_shows_very_many_opens_no_widget_for_each(
     counters[3].number, counters[3].ended = 7, True
     counters[3].changed()
     eventually(lambda: "number 7" in shown[3].html)
+
+
+def test_what_has_no_end_is_live_however_many_its_cell_has_shown_and_cleared(
+    shown: list[Handle], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shell = SimpleNamespace(user_ns={showing.IN_VSCODE: ""}, execution_count=1)
+    monkeypatch.setattr(showing, "kernel_shell", lambda: shell)
+    monkeypatch.setattr(showing, "SHOWN_MAX", 2)
+    for _ in range(4):
+        showing.show(Counter())
+    assert showing.VIEW in shown[-1].bundles[0]
 
 
 def test_a_button_is_carried_out_in_a_thread_of_its_own(shown: list[Handle]) -> None:

@@ -5,6 +5,7 @@ Law: a preview is bounded in size, and never fails: a value's own ``repr`` is an
 
 from __future__ import annotations
 
+import contextlib
 import io
 import reprlib
 from collections import Counter, OrderedDict, defaultdict
@@ -58,8 +59,9 @@ class _Bounded(reprlib.Repr):
         elif kind in (bytes, bytearray) and len(x) > 2 * self.maxother:
             x = x[: self.maxother] + x[-self.maxother :]  # its middle is cut out in any case
         elif kind in (Counter, OrderedDict, defaultdict) and len(x) > self.maxdict:
-            first = dict(x.most_common(self.maxdict + 1)) if kind is Counter else x
-            return f"{kind.__name__}({self.repr_dict(first, level)})"
+            with contextlib.suppress(TypeError):  # counts that have no order
+                x = dict(x.most_common(self.maxdict + 1)) if kind is Counter else x
+            return f"{kind.__name__}({self.repr_dict(x, level)})"
         return super().repr1(x, level)
 
 

@@ -43,6 +43,8 @@ class Card(Protocol):
 
     period_s: float
     """How often to look while somebody watches."""
+    ends: bool
+    """Whether it will be over by itself, and then says so: it can do without a widget."""
 
     def text(self) -> str:
         """For a terminal."""
@@ -69,6 +71,8 @@ class Card(Protocol):
 class Simple:
     """What most cards have in common: no buttons, and nothing that is urgent."""
 
+    ends = False
+
     def html(self) -> str:
         raise NotImplementedError
 
@@ -89,6 +93,7 @@ class FutureCard(Simple):
     """One call: it ends with the call."""
 
     period_s = 0.25
+    ends = True
 
     def __init__(self, future: CloudburstFuture) -> None:
         self.future = future

@@ -55,8 +55,8 @@ def show(card: Card) -> None:
     if shell is None or os.environ.get(HEADLESS) or card.over():
         raise NotImplementedError("not in a notebook that somebody looks at")
     display = Display(card, IN_VSCODE in shell.user_ns, getattr(shell, "execution_count", None))
-    if displays.is_filled_by(display.cell):  # a widget takes a page a tenth of a second, to be closed at once
-        display.begin_aside()
+    if card.ends and displays.is_filled_by(display.cell):
+        display.begin_aside()  # a widget takes a page a tenth of a second, to be closed at once
     else:
         display.begin()
 
@@ -219,8 +219,8 @@ class Displays:
         self.wake()
 
     def recall(self, display: Display) -> None:
-        """Look once more at one that was set aside."""
-        with self._lock:
+        """Look once more at one that was set aside; if there is no thread now, when there is one."""
+        with self._lock, contextlib.suppress(RuntimeError):
             self._take(display)
 
     def is_filled_by(self, cell: int | None) -> bool:
