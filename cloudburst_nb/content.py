@@ -55,14 +55,10 @@ pack_tree = _encoder.encode
 
 
 class Content(NamedTuple):
-    """A value's content: its tree, and the long data that the tree names by digest.
-
-    ``whole`` is false if there is more to the value than that, so that others may have the same content.
-    """
+    """A value's content: its tree, and the long data that the tree names by digest."""
 
     tree: Tree
     blobs: dict[str, bytes]
-    whole: bool = True
 
     @property
     def digest(self) -> str:
@@ -101,9 +97,9 @@ def content_of(value: object, walk: Walk | None = None) -> Content:
     walk = walk or Walk()
     try:
         tree = walk.tree(value)
-        return Content(tree, walk.blobs, walk.whole)
+        return Content(tree, walk.blobs)
     except _TooManyParts:
-        return Content(["opaque", type_name(value)], {}, whole=False)
+        return Content(["opaque", type_name(value)], {})
 
 
 class _TooManyParts(BaseException):
@@ -115,7 +111,6 @@ class Walk:
 
     def __init__(self) -> None:
         self.blobs: dict[str, bytes] = {}
-        self.whole = True
         self._above: list[int] = []
         self._left = PARTS_MAX
 
@@ -183,7 +178,6 @@ class Walk:
             shown = None
         if shown is None:
             return self._opaque(value)
-        self.whole = False
         return ["object", type_name(value), [[f".{name}", self.tree(part)] for name, part in shown.items()]]
 
     def _array(self, value: Any) -> Tree:
@@ -216,7 +210,6 @@ class Walk:
             return self._opaque(value)
 
     def _opaque(self, value: Any) -> Tree:
-        self.whole = False
         return ["opaque", type_name(value)]
 
     def _parts(

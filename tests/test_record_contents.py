@@ -15,6 +15,7 @@ import types
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -25,9 +26,11 @@ from matplotlib.figure import Figure
 from cloudburst_nb.content import content_of, pack_tree
 from cloudburst_nb.display.preview import preview
 from cloudburst_nb.records.difference import Tolerance, differences
-from cloudburst_nb.records.folder import Log
+from cloudburst_nb.records.folder import Files, Log
+from cloudburst_nb.records.format import Head
 from cloudburst_nb.records.inside import Lasting
 from cloudburst_nb.records.keeping import Keeper
+from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.showing import show
 from cloudburst_runtime.values import decode, encode
 
@@ -224,6 +227,26 @@ def test_each_of_two_values_is_kept_that_differ_in_more_than_their_contents(tmp_
     assert red.digest == blue.digest
     assert red.parts != blue.parts
     assert keeper.value(encode([0.5] * 1000)) is keeper.value(encode([0.5] * 1000))
+
+
+def test_a_dict_is_kept_in_its_own_order_beside_one_in_another(tmp_path: Path) -> None:
+    (tmp_path / "values").mkdir()
+    keeper, record = Keeper(Log(tmp_path)), Record(Files(tmp_path), Head())
+    orders = [list(range(1000)), list(reversed(range(1000)))]
+    kept = [keeper.value(encode(dict.fromkeys(order))) for order in orders]
+    assert kept[0].digest == kept[1].digest
+    assert [list(decode(record.value(each))) for each in kept] == orders
+
+
+def test_a_long_value_that_comes_again_is_not_looked_into_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "values").mkdir()
+    keeper, looked = Keeper(Log(tmp_path)), Mock(wraps=content_of)
+    monkeypatch.setattr("cloudburst_nb.records.keeping.content_of", looked)
+    for _ in range(3):
+        keeper.value(encode([0.5] * 1000))
+    assert looked.call_count == 1
 
 
 def test_what_cannot_be_looked_into_is_opaque_and_no_error() -> None:

@@ -1,8 +1,8 @@
 """From what the protocol says of a call to what a log keeps of it.
 
-Law: each value is looked into once, for its content; equal contents are kept once. A value that cannot be
-decoded here is kept all the same, as bytes. What is kept goes to the `Log` that is given; nothing else is
-touched.
+Law: each long value is looked into once, for its content, and kept once. Values are told apart by their
+bytes: a function sees more than a content, such as the order of a dict. A value that cannot be decoded here
+is kept all the same. What is kept goes to the `Log` that is given; nothing else is touched.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from cloudburst_nb.records.format import (
     KeptLattice,
     KeptSeen,
     KeptStep,
+    Part,
 )
 from cloudburst_nb.records.showing import show
 from cloudburst_runtime.lattices import LWW, AnyLattice
@@ -49,7 +50,7 @@ class Keeper:
 
     def __init__(self, log: Log) -> None:
         self._log = log
-        self._by_content: dict[str, Kept] = {}
+        self._by_parts: dict[tuple[Part, ...], Kept] = {}
         self._by_place: dict[tuple[object, ...], Kept] = {}
 
     # ------------------------------------------------------------ values
@@ -67,22 +68,21 @@ class Keeper:
         return known
 
     def _value(self, value: Value, buffers: list[memoryview]) -> Kept:
-        digest, whole = self._digest(value, buffers)
-        kept = self._by_content.get(digest)
+        parts = (self._log.keep(value.data), *map(self._log.keep, buffers))
+        kept = self._by_parts.get(parts)
         if kept is None:
-            kept = Kept(digest, [self._log.keep(value.data), *map(self._log.keep, buffers)])
-            if whole and any(isinstance(part, str) for part in kept.parts):
-                self._by_content[digest] = kept
+            kept = Kept(self._digest(value, buffers), list(parts))
+            if any(isinstance(part, str) for part in parts):
+                self._by_parts[parts] = kept
         return kept
 
     @staticmethod
-    def _digest(value: Value, buffers: Iterable[memoryview]) -> tuple[str, bool]:
-        """The digest of its content, and whether no other value has that."""
+    def _digest(value: Value, buffers: Iterable[memoryview]) -> str:
+        """The digest of its content."""
         try:
-            content = content_of(decode(value.frozen()))
+            return content_of(decode(value.frozen())).digest
         except Exception:  # it needs something that is not here
-            return "bytes:" + digest_of(b"".join((value.data, *buffers))), True
-        return content.digest, content.whole
+            return "bytes:" + digest_of(b"".join((value.data, *buffers)))
 
     def optional(self, value: Value | None) -> Kept | None:
         """A value, if there is one."""
