@@ -203,7 +203,7 @@ def _most(np: Any, mine: Any, theirs: Any) -> str:
 
 def _number(tree: Tree) -> float | None:
     if isinstance(tree, int | float) and not isinstance(tree, bool):
-        return float(tree)
+        return tree  # as a float, a whole number beyond 2**53 would be its neighbours too
     if isinstance(tree, list) and tree[0] == "float":
         return float(tree[1])
     if isinstance(tree, list) and tree[0] == "scalar" and not isinstance(tree[2], bool):
