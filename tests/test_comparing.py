@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from cloudburst_nb.records.comparing import TAG, compare, first_divergence
+from cloudburst_nb.records.difference import Tolerance
 from cloudburst_nb.records.folder import Files
-from cloudburst_nb.records.format import Called, Cell, Head, KeptFailure, KeptStep, Shown
+from cloudburst_nb.records.format import Called, Cell, Head, Kept, KeptFailure, KeptStep, Shown
 from cloudburst_nb.records.record import Record
+from cloudburst_runtime.values import encode
 
 
 def record(*sources: str) -> Record:
@@ -83,3 +86,24 @@ def test_a_call_of_a_cell_that_may_differ_does_not_explain_a_difference() -> Non
     assert found is not None
     assert (found.call, found.what) == (1, "ValueError: 3 → ValueError: 4")
     assert first_divergence(calls("noon", "3"), calls("midnight", "3")) is None
+
+
+def returning(*values: object) -> Record:
+    """With a call for each of two values, which returns it."""
+    found = calls("", "")
+    found.cells[0].tags = []
+    for call, value in zip(found.calls, map(encode, values), strict=True):
+        parts = [value.data, *map(bytes, value.buffers)]
+        call.value = Kept(str(hash(tuple(parts))), [*parts])
+    return found
+
+
+def test_a_long_array_within_the_tolerance_does_not_explain_a_difference() -> None:
+    then, far = np.zeros(1000), np.zeros(1000)
+    far[700] = 1.0
+    found = first_divergence(returning(then, then), returning(then + 1e-9, far), Tolerance(absolute=1e-6))
+    assert found is not None
+    assert (found.call, found.details) == (
+        1,
+        ("[700]: 0.0 → 1.0 (1 of 1,000 elements differ, by at most 1)",),
+    )

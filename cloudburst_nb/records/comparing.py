@@ -14,7 +14,7 @@ from difflib import SequenceMatcher
 from itertools import islice, zip_longest
 from typing import Any, Literal, TypeAlias
 
-from cloudburst_nb.content import Tree
+from cloudburst_nb.content import Content
 from cloudburst_nb.records.difference import EXACT, Difference, Tolerance, differences
 from cloudburst_nb.records.divergence import Divergence, result_of, where_of
 from cloudburst_nb.records.format import Called, Cell, Kept, KeptFailure, KeptStep, Shown
@@ -262,16 +262,16 @@ def _values(
         return
     if old.digest == new.digest:
         return
-    trees = _tree(then, old), _tree(now, new)
-    found = list(islice(differences(*trees, tolerance), DIFFERENCES_SHOWN_MAX))
-    yield from map(str, found)
+    one, other = _content(then, old), _content(now, new)
+    found = differences(one.tree, other.tree, tolerance, (one.blobs.__getitem__, other.blobs.__getitem__))
+    yield from map(str, islice(found, DIFFERENCES_SHOWN_MAX))
 
 
-def _tree(record: Record, kept: Kept) -> Tree:
+def _content(record: Record, kept: Kept) -> Content:
     try:
-        return record.content(kept).tree
+        return record.content(kept)
     except Exception:  # it needs something that is not here
-        return ["opaque", kept.digest]
+        return Content(["opaque", kept.digest], {})
 
 
 def _told(failure: KeptFailure | None) -> str:
