@@ -248,7 +248,8 @@ def results_of(call: Called) -> dict[int, Kept | None]:
 
 def args_of(call: Called, node: int) -> KeptArgs | None:
     """The fixed arguments that a node of a call was given."""
-    sources = [index for index in range(len(call.nodes)) if index not in {edge[1] for edge in call.edges}]
+    fed = {edge[1] for edge in call.edges}
+    sources = [index for index in range(len(call.nodes)) if index not in fed]
     first = {each[0]: index for index, each in reversed(list(enumerate(call.nodes)))}
     for name, kept in call.args:
         if (sources[0] if name is None else first.get(name)) == node:
