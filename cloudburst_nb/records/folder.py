@@ -18,6 +18,7 @@ import contextlib
 import os
 import shutil
 import zlib
+from collections import OrderedDict
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -41,6 +42,8 @@ HEAD, LOG, VALUES, NOTEBOOK = "record.json", "log", "values", "notebook.ipynb"
 PROBE_BYTES = 65_536
 WORTH_IT = 0.9
 """Data is compressed if its beginning shrinks to less than this."""
+HELD_BYTES_MAX = 256 * 2**20
+"""So much of what was read last stays in memory: many calls are given one model."""
 
 
 class Log:
@@ -244,6 +247,8 @@ class Files:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._place = folder.absolute()  # what is read late is found from wherever this process is then
+        self._held: OrderedDict[str, bytes] = OrderedDict()
+        self._held_bytes = 0
 
     def head(self) -> Head:
         """The head; `RecordError` if there is none, or one of another version."""
@@ -282,6 +287,18 @@ class Files:
         """The bytes of a part."""
         if isinstance(part, bytes):
             return part
+        if part not in self._held:
+            self._hold(part, self._checked(part))
+        self._held.move_to_end(part)
+        return self._held[part]
+
+    def _hold(self, part: str, data: bytes) -> None:
+        self._held_bytes += len(data)
+        while self._held and self._held_bytes > HELD_BYTES_MAX:
+            self._held_bytes -= len(self._held.popitem(last=False)[1])
+        self._held[part] = data
+
+    def _checked(self, part: str) -> bytes:
         try:
             data = loosened(self._read(f"{VALUES}/{part}"))
         except zlib.error:
