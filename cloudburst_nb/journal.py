@@ -23,6 +23,7 @@ from cloudburst_runtime.taking import taken
 from cloudburst_runtime.trails import pack, unpack
 
 TARGETS_MAX = 1_000
+"""Of more, the one is forgotten whose last call is longest ago."""
 RECENT_MAX = 512
 """Of one function or DAG: percentiles are of these."""
 NEW_MAX = 64
@@ -129,6 +130,7 @@ class Journal:
             while len(self._records) >= TARGETS_MAX:
                 self._records.popitem(last=False)
             record = self._records[target] = _Record()
+        self._records.move_to_end(target)
         return record
 
     def of(self, target: str) -> Calls:
@@ -153,8 +155,9 @@ class Journal:
 
     def counts(self) -> dict[str, int]:
         """How many calls of each function and DAG are over."""
-        self.settle()
-        return {target: record.calls for target, record in list(self._records.items())}
+        with self._entering:
+            self.settle()
+            return {target: record.calls for target, record in list(self._records.items())}
 
 
 def _are_bare(steps: list[Step]) -> bool:

@@ -69,6 +69,14 @@ def test_it_is_bounded() -> None:
     assert journal.of("f").calls == 0
 
 
+def test_a_function_that_is_in_use_is_not_forgotten_for_many_that_were_called_once() -> None:
+    journal = Journal()
+    for index in range(TARGETS_MAX + 10):
+        journal.note("f", [], 0.0, 1.0, GOOD)
+        journal.note(f"g{index}", [], 0.0, 1.0, GOOD)
+    assert (journal.of("f").calls, journal.of("g0").calls) == (TARGETS_MAX + 10, 0)
+
+
 def test_nothing_that_a_call_showed_is_kept() -> None:
     journal = Journal()
     for node in range(2):
