@@ -17,6 +17,7 @@ from cloudburst_nb import plots
 from cloudburst_nb.display.chart import Chart
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.plots import common
+from cloudburst_runtime.messages import Step
 from tests.showing import done, future, step
 
 
@@ -119,6 +120,16 @@ def test_a_timeline_has_a_row_for_each_executor_in_natural_order() -> None:
     load = bars[common.COLOURS[0].lower(), None]
     assert (load.get_x(), load.get_width()) == pytest.approx((2, 2))
     assert bars[common.COLOURS[0].lower(), 0.35].get_width() == pytest.approx(1)
+
+
+def test_a_timeline_of_many_calls_has_few_artists_and_their_waiting_stays_pale() -> None:
+    steps = [Step(0, "e1", 1001.0, 1002.0 + index, 1002.5 + index) for index in range(200)]
+    axes = plots.timeline([done(1, "f", [each]) for each in steps]).axes[0]
+    assert len(axes.patches) + len(axes.collections) == 3
+    [waited] = [bar for group in axes.containers for bar in group if bar.get_alpha()]
+    assert (waited.get_x(), waited.get_width()) == pytest.approx((1, 200))
+    ran = [path.get_extents() for path in axes.collections[0].get_paths()]
+    assert [(box.x0, box.width) for box in ran] == [(2 + index, 0.5) for index in range(200)]
 
 
 def test_a_timeline_needs_futures_and_not_too_many_executors() -> None:

@@ -11,6 +11,8 @@ from matplotlib.patches import Patch
 from cloudburst_nb.display.chart import GREY, Chart, quiet
 from cloudburst_nb.past import PastCall
 from cloudburst_nb.plots.common import COLOURS, HATCHES, ROWS_MAX, legend, past_calls
+from cloudburst_nb.plots.over_time import merged
+from cloudburst_runtime.messages import Step
 
 __all__ = ["timeline"]
 
@@ -49,8 +51,7 @@ def timeline(futures: Any) -> Figure:
     rows = _rows(calls)
     chart = Chart(figsize=(8, 1.0 + 0.36 * (len(rows) + 1)))
     axes = chart.add_subplot()
-    for future in calls:
-        axes.barh(0, future.ended - future.submitted, left=future.submitted - zero, height=0.1, color=GREY)
+    _bars(axes, 0, [(call.submitted - zero, call.ended - zero) for call in calls], 0.1, facecolor=GREY)
     looks = _draw_steps(axes, calls, rows, zero)
     axes.set_yticks(range(len(rows) + 1), ["client", *rows])
     axes.invert_yaxis()
@@ -82,16 +83,31 @@ def _draw_steps(
     """The bars; returns the colour and hatch of each function."""
     row_of = {name: index + 1 for index, name in enumerate(rows)}
     looks: dict[str, tuple[str, str]] = {}
-    for future in calls:
-        names = future.names
-        for step in future.steps:
-            number = len(looks)
-            colour, hatch = looks.setdefault(
-                names[step.node],
-                (COLOURS[number % len(COLOURS)], HATCHES[number // len(COLOURS) % len(HATCHES)]),
-            )
-            row = row_of[step.executor]
-            waited, ran = step.started - step.ready, step.ended - step.started
-            axes.barh(row, waited, left=step.ready - zero, height=0.3, color=colour, alpha=0.35, zorder=2)
-            axes.barh(row, ran, left=step.started - zero, height=0.62, color=colour, hatch=hatch, zorder=3)
+    for (name, executor), steps in _by_place(calls).items():
+        number = len(looks)
+        colour, hatch = looks.setdefault(
+            name, (COLOURS[number % len(COLOURS)], HATCHES[number // len(COLOURS) % len(HATCHES)])
+        )
+        waited = [(step.ready - zero, step.started - zero) for step in steps]
+        ran = [(step.started - zero, step.ended - zero) for step in steps]
+        _bars(axes, row_of[executor], waited, 0.3, facecolor=colour, alpha=0.35, zorder=2)
+        _bars(axes, row_of[executor], ran, 0.62, facecolor=colour, hatch=hatch, zorder=3)
     return looks
+
+
+def _by_place(calls: list[PastCall]) -> dict[tuple[str, str], list[Step]]:
+    """The steps of each function on each executor."""
+    found: dict[tuple[str, str], list[Step]] = {}
+    for call in calls:
+        for step in call.steps:
+            found.setdefault((call.names[step.node], step.executor), []).append(step)
+    return found
+
+
+def _bars(axes: Axes, row: int, spans: list[tuple[float, float]], height: float, **look: Any) -> None:
+    """Spans in a row, as one artist, for each costs milliseconds; pale ones that overlap would turn dark."""
+    bars = [(start, end - start) for start, end in merged(spans)]
+    if len(bars) == 1:
+        axes.barh(row, bars[0][1], left=bars[0][0], height=height, **look)
+    else:
+        axes.broken_barh(bars, (row - height / 2, height), **look).sticky_edges.x.append(0)
