@@ -69,6 +69,24 @@ def test_several_functions_are_told_apart_in_the_legend() -> None:
     assert len({(line.get_color(), line.get_linestyle()) for line in curves}) == 8
 
 
+@pytest.mark.parametrize("plot", [plots.latency, plots.over_time, plots.timeline])
+def test_a_long_legend_is_cut_and_takes_no_room_from_the_axes(plot: Callable[[Any], Figure]) -> None:
+    figure = plot([done(1, f"_f{index}") for index in range(30)])
+    figure.draw_without_rendering()
+    assert words(figure)[0].startswith("_f0")
+    assert len(words(figure)) == 25
+    assert words(figure)[-2].endswith(" more")
+    legend = figure.axes[0].get_legend()
+    assert legend is not None
+    assert 0 <= legend.get_window_extent().y0 < legend.get_window_extent().y1 <= figure.bbox.y1
+    assert figure.axes[0].get_window_extent().height / figure.dpi > (0.5 if plot is plots.timeline else 1.5)
+
+
+def test_hundreds_of_times_and_nearly_a_second_are_written_in_digits() -> None:
+    title = plots.compare([timings(0.004)], [timings(0.9998)]).axes[0].get_title()
+    assert title.startswith("p50 4 → 1,000 ms (250 times)")
+
+
 def test_a_latency_of_nothing_stands_on_a_logarithmic_axis() -> None:
     plots.latency([timings(0.0), timings(0.001)]).savefig(io.BytesIO())
 

@@ -6,9 +6,12 @@ black; whatever differs by colour differs by a dash, a hatch or a name as well.
 
 from __future__ import annotations
 
+import math
+from collections.abc import Sequence
 from typing import Any, Literal
 
 from matplotlib.axes import Axes
+from matplotlib.patches import Patch
 from matplotlib.ticker import EngFormatter, FuncFormatter, MaxNLocator, NullLocator
 
 from cloudburst_nb.display.chart import GREY
@@ -23,6 +26,9 @@ DASHES = ("-", "--", ":", "-.")
 HATCHES = ("", "//", "..", "xx")
 STAGE_COLOURS = dict(zip(STAGES, (QUEUED, TRANSFER, RUN), strict=True))
 ROWS_MAX = 40
+NAMES_MAX = 24
+"""Of a legend: so many curves differ in colour and dashes."""
+ROW_INCHES = 0.2
 FLOOR_MS = 1e-4
 """What a logarithmic axis shows a time of 0 as."""
 NARROW = 5
@@ -49,9 +55,17 @@ def by_target(calls: list[Measured]) -> dict[str, list[Measured]]:
     return groups
 
 
-def legend(axes: Axes, **options: Any) -> None:
-    """A legend without a frame."""
-    axes.legend(frameon=False, labelcolor=GREY, fontsize=9, **options)
+def legend(axes: Axes, handles: Sequence[Any], ncols: int = 1, **options: Any) -> None:
+    """A legend without a frame, of a bounded length; the figure grows by its rows beyond the first two."""
+    if len(handles) > NAMES_MAX + 1:
+        more = Patch(alpha=0, label=f"… {len(handles) - NAMES_MAX:,} more")
+        handles = [*handles[: NAMES_MAX - 1], more, handles[-1]]
+    labels = [""] * len(handles)  # set afterwards: matplotlib leaves out names that begin with an underscore
+    made = axes.legend(handles, labels, frameon=False, labelcolor=GREY, fontsize=9, ncols=ncols, **options)
+    for text, handle in zip(made.get_texts(), handles, strict=True):
+        text.set(text=handle.get_label(), parse_math=False)
+    figure: Any = axes.figure
+    figure.set_figheight(figure.get_figheight() + ROW_INCHES * max(0, math.ceil(len(handles) / ncols) - 2))
 
 
 def plain(value: float, _: object = None) -> str:
@@ -62,7 +76,7 @@ def plain(value: float, _: object = None) -> str:
     >>> plain(0.1234), plain(12345)
     ('0.123', '12,345')
     """
-    return f"{value:.3g}" if value < 1000 else f"{value:,.0f}"
+    return f"{value:.3g}" if value < 100 else f"{value:,.0f}"
 
 
 def number_logarithmic(axes: Axes, side: Literal["x", "y"]) -> None:

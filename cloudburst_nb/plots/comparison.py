@@ -60,7 +60,7 @@ def _difference(totals: list[list[float]]) -> str:
     told = []
     for percent in (50, 99):
         one, two = (percentile(values, percent) for values in totals)
-        ratio = f" ({two / one:.2g} times)" if one else ""
+        ratio = f" ({plain(float(f'{two / one:.2g}'))} times)" if one else ""
         told.append(f"p{percent} {plain(one)} → {plain(two)} ms{ratio}")
     return ", ".join(told)
 
@@ -78,4 +78,4 @@ def _stages(axes: Axes, names: tuple[str, str], both: list[list[Measured]]) -> N
     axes.invert_yaxis()
     axes.margins(x=0.18)
     axes.set_xlabel("median, milliseconds")
-    legend(axes, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=2)
+    legend(axes, axes.containers, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=2)

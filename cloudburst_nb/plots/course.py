@@ -61,7 +61,7 @@ def timeline(futures: Any) -> Figure:
     quiet(axes)
     handles = [Patch(facecolor=colour, hatch=hatch, label=name) for name, (colour, hatch) in looks.items()]
     handles.append(Patch(facecolor=GREY, alpha=0.35, label="queued"))
-    legend(axes, handles=handles, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=min(len(handles), 6))
+    legend(axes, handles, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=min(len(handles), 6))
     return chart
 
 

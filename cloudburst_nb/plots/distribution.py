@@ -8,6 +8,7 @@ from typing import Any
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter
 
 from cloudburst_nb.display.chart import GREY, Chart, quiet
@@ -55,20 +56,21 @@ def latency(calls: Iterable[Any]) -> Figure:
 def curves(axes: Axes, groups: dict[str, list[float]]) -> None:
     """A step curve for each group of sorted milliseconds, on a logarithmic axis."""
     axes.set_xscale("log")
+    drawn = []
     for index, (target, values) in enumerate(groups.items()):
         shown = [max(value, FLOOR_MS) for value in values]
-        _distribution(axes, target, shown, index, alone=len(groups) == 1)
+        drawn.append(_distribution(axes, target, shown, index, alone=len(groups) == 1))
     axes.set(xlabel="latency, milliseconds", ylabel="share of the calls", ylim=(0, 1.03))
     number_logarithmic(axes, "x")
     axes.yaxis.set_major_formatter(FuncFormatter(lambda share, _: f"{share:.0%}"))
     axes.grid(which="major", color=GREY, alpha=0.25, linewidth=0.6)
     if len(groups) == 1:
-        legend(axes, loc="lower right")
+        legend(axes, drawn, loc="lower right")
     else:  # below, for curves may be anywhere
-        legend(axes, loc="upper center", bbox_to_anchor=(0.5, -0.18))
+        legend(axes, drawn, loc="upper center", bbox_to_anchor=(0.5, 0), borderaxespad=4)
 
 
-def _distribution(axes: Axes, target: str, values: list[float], index: int, alone: bool) -> None:
+def _distribution(axes: Axes, target: str, values: list[float], index: int, alone: bool) -> Line2D:
     """One step curve; the percentiles are named beside it if it is alone, else in the legend."""
     colour = COLOURS[index % len(COLOURS)]
     dashes = DASHES[index // len(COLOURS) % len(DASHES)]
@@ -80,6 +82,7 @@ def _distribution(axes: Axes, target: str, values: list[float], index: int, alon
             _name_mark(axes, value, percent)
     words = ", ".join(f"p{percent} {plain(value)}" for value, percent in marks)
     steps.set_label(f"{target} ({len(values):,})" if alone else f"{target} ({len(values):,}): {words} ms")
+    return steps
 
 
 def _name_mark(axes: Axes, value: float, percent: int) -> None:

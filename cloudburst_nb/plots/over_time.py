@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter
 
 from cloudburst_nb.display.chart import GREY, Chart, quiet
@@ -63,30 +64,32 @@ def over_time(futures: Any) -> Figure:
     groups: dict[str, list[PastCall]] = {}
     for call in calls:
         groups.setdefault(call.target, []).append(call)
+    drawn = []
     for index, (target, group) in enumerate(groups.items()):
         seconds = np.array([(call.submitted - zero) / 1000 for call in group])
         latencies = np.array([max(call.ended - call.submitted, FLOOR_MS) for call in group])
-        _course(axes, f"{target} ({len(group):,})", seconds, latencies, index)
+        drawn.append(_course(axes, f"{target} ({len(group):,})", seconds, latencies, index))
     axes.set_yscale("log")
     axes.set_ylabel("latency, milliseconds")
     number_logarithmic(axes, "y")
     number_time(axes)
     axes.grid(which="major", axis="y", color=GREY, alpha=0.25, linewidth=0.6)
     quiet(axes)
-    legend(axes, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=min(len(groups), 3))
+    legend(axes, drawn, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=min(len(groups), 3))
     return chart
 
 
-def _course(axes: Axes, name: str, seconds: Any, latencies: Any, index: int) -> None:
+def _course(axes: Axes, name: str, seconds: Any, latencies: Any, index: int) -> Line2D:
     colour = COLOURS[index % len(COLOURS)]
     marker = MARKERS[index % len(MARKERS)]
     shade = 0.6 if len(seconds) < 300 else 0.25
     dots: dict[str, Any] = {"color": colour, "markersize": 4, "markeredgewidth": 0}
     axes.plot(seconds, latencies, marker, alpha=shade, **dots)
-    axes.plot([], [], marker, label=name, **dots)  # in the legend, as dark as where many lie
+    [named] = axes.plot([], [], marker, label=name, **dots)  # in the legend, as dark as where many lie
     middles, medians = running_median(seconds, latencies)
     if len(middles) > 2:
         axes.plot(middles, medians, color=colour, linewidth=1.8)
+    return named
 
 
 def running_median(seconds: Any, values: Any) -> tuple[list[float], list[float]]:

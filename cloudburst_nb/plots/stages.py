@@ -55,7 +55,7 @@ def breakdown(calls: Iterable[Any]) -> Figure:
     axes.margins(x=0.1)
     axes.set_xlabel("mean per call, milliseconds")
     quiet(axes)
-    legend(axes, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=len(STAGES))
+    legend(axes, axes.containers, loc="lower center", bbox_to_anchor=(0.5, 1.0), ncols=len(STAGES))
     return chart
 
 
