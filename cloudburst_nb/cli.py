@@ -20,7 +20,7 @@ from typing import Any, NoReturn
 from cloudburst_nb import options
 
 PROGRAM = "cloudburst-nb"
-FAILED, USAGE, INTERRUPTED = 1, 2, 130
+FAILED, USAGE, TIMED_OUT, INTERRUPTED = 1, 2, 3, 130
 CHECKERS = (
     "isoduration",
     "rfc3339_validator",
@@ -89,7 +89,7 @@ def _run_command(argv: Sequence[str] | None) -> int:
         if argv is None:  # the process is ours, and short: what garbage there is may stay
             gc.set_threshold(100_000)
     from cloudburst_nb.headless.errors import UsageError
-    from cloudburst_runtime.errors import CloudburstError
+    from cloudburst_runtime.errors import CallTimeout, CloudburstError
 
     try:
         command: Callable[[argparse.Namespace], int] = arguments.command
@@ -100,7 +100,7 @@ def _run_command(argv: Sequence[str] | None) -> int:
         return _complain(str(error), error.detail, USAGE)
     except CloudburstError as error:
         first, _, detail = str(error).partition("\n")
-        return _complain(first, detail, FAILED)
+        return _complain(first, detail, TIMED_OUT if isinstance(error, CallTimeout) else FAILED)
     except BrokenPipeError:
         _write_nothing_more()
         return FAILED

@@ -25,7 +25,7 @@ from typing import Any
 import cloudburst_nb
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.headless.parameters import parse_value
-from cloudburst_runtime.errors import CloudburstError, LatticeMismatch, RuntimeUnavailable
+from cloudburst_runtime.errors import CallTimeout, CloudburstError, LatticeMismatch, RuntimeUnavailable
 from cloudburst_runtime.shell.names import SCHEME
 
 ADDRESS_VARIABLE = "CLOUDBURST_ADDRESS"
@@ -119,9 +119,11 @@ def call(arguments: argparse.Namespace) -> int:
             target = client.get_function(arguments.name)
         try:
             value = target(*given, **named).get(timeout=arguments.timeout)
+        except CallTimeout as error:  # calls end with their client
+            raise CallTimeout(str(error).replace("; it goes on", ", and is given up")) from None
         except CloudburstError:
             raise
-        except Exception as error:
+        except (Exception, SystemExit) as error:  # the function's exit is not this program's
             told = "".join(traceback.format_exception(error.__cause__ or error))
             raise CloudburstError(f"{arguments.name}: {type(error).__name__}: {error}\n{told}") from None
     print(_shown(value))

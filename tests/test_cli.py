@@ -14,12 +14,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest.mock import MagicMock
 
 import pytest
 
 from cloudburst_nb import cli, commands, options
 from cloudburst_nb.headless.errors import UsageError
-from cloudburst_runtime.errors import KeyNotFound, RuntimeUnavailable
+from cloudburst_runtime.errors import CallTimeout, KeyNotFound, RuntimeUnavailable
 from cloudburst_runtime.launch import local
 from cloudburst_runtime.shell.reaching import OtherVersion
 from tests.notebooks_at_hand import environment
@@ -179,6 +180,26 @@ def test_an_address_in_a_folder_open_to_others_is_not_used(tmp_path: Path) -> No
     next(tmp_path.iterdir()).chmod(0o755)
     with pytest.raises(UsageError, match="others can enter it"):
         commands.recall()
+
+
+@pytest.mark.parametrize(
+    ("error", "told"),
+    [
+        (SystemExit(0), "f: SystemExit: 0"),
+        (
+            CallTimeout("'f' gave no result within 1 s; it goes on"),
+            "'f' gave no result within 1 s, and is given up",
+        ),
+    ],
+)
+def test_a_call_without_a_result_says_so_and_fails(
+    error: BaseException, told: str, capsys: Captured, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client = MagicMock()
+    client.__enter__().get_function()().get.side_effect = error
+    monkeypatch.setattr(commands, "connect", lambda _: client)
+    assert cli.main(["call", "f", "--timeout", "1"]) == (3 if isinstance(error, CallTimeout) else 1)
+    assert capsys.readouterr().err.startswith(f"cloudburst-nb: {told}\n")
 
 
 def test_kv_reads_literals_and_writes_them(fake: FakeModule, capsys: Captured) -> None:
