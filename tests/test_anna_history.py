@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from cloudburst_runtime.anna import durable
 from cloudburst_runtime.anna.durable import version_place
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.past import BESIDE, origin
@@ -13,6 +14,7 @@ from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore
+from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.errors import StorageFull
@@ -346,3 +348,12 @@ def test_no_more_are_taken_than_are_kept(history_max: int) -> None:
     earlier = [Earlier(0, LWW(5, "c1", encode("old")), 5, "c1")]
     other.tell("node", Wanted(1, PART, [], [], earlier={"k": earlier}))
     assert other.stamps == [30, 20][:history_max]
+
+
+def test_what_a_store_has_begun_with_is_held_by_the_store_alone_and_its_writer_s_name_once() -> None:
+    version = Stored(LWW(7, "c12", encode(1)), 0, 1, stamp=7, writer="c12")
+    found = recover([(place := version_place(key, 1), durable.pack(place, version)) for key in "ab"])
+    live = ReplicaCore(CONFIG, "node", found).records.live
+    assert not found.versions, "else neither a deletion nor store_memory would free a value"
+    assert live["a"].lattice == version.lattice
+    assert live["a"].lattice.writer is live["b"].lattice.writer is live["b"].writer

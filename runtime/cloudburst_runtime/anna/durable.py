@@ -23,13 +23,14 @@ read when it is asked for.
 from __future__ import annotations
 
 import struct
+import sys
 import zlib
 from typing import Any, TypeAlias
 
 import msgspec
 
 from cloudburst_runtime.anna.past import BESIDE
-from cloudburst_runtime.anna.stored import Cold, Stored, type_of
+from cloudburst_runtime.anna.stored import Cold, Stored, compact, type_of
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.layers import encodable
@@ -267,15 +268,16 @@ def unpack(place: bytes, data: memoryview | bytes, warm_bytes_max: int | None = 
             return _plain[place[:1]].decode(bytes(body))  # type: ignore[no-any-return]
         fields = _head.decode(head)
         (seq,) = _seq.unpack(place[-8:])
+        writer = sys.intern(fields.writer)
         lattice: AnyLattice | Cold | None = None
         if fields.log or (warm_bytes_max is not None and len(body) > warm_bytes_max):
             lattice = Cold(fields.kind, fields.log)
         elif fields.kind:
             _check(body, total)
-            lattice = _lattice.decode(bytes(body))
+            lattice = compact(_lattice.decode(bytes(body)), writer)
     except (struct.error, msgspec.MsgspecError, KeyError, UnicodeDecodeError) as error:
         raise Damaged(str(error)) from None
-    generation, others, stamp, writer = fields.generation, fields.others, fields.stamp, fields.writer
+    generation, others, stamp = fields.generation, fields.others, fields.stamp
     return Stored(lattice, generation, seq, others, stamp, writer, fields.nbytes, fields.deps, fields.met)
 
 

@@ -80,7 +80,7 @@ class Keeper:
     # ------------------------------------------------------------ the beginning
 
     def recover(self, found: Recovered) -> None:
-        """Take over what was on disk when this store began."""
+        """Take over what was on disk when this store began; ``found`` has no versions afterwards."""
         records = self._records
         self._life = found.life
         if found.here is not None:
@@ -101,6 +101,7 @@ class Keeper:
         self.unreadable = {key: f"key {key!r} is damaged on disk" for key in found.damaged}
         for key in found.versions:
             self.unreadable.pop(key, None)
+        found.versions, found.pieces = {}, {}  # shells keep the rest, and would keep each value in memory
 
     def begin(self) -> list[Persist]:
         """What is written first: whose store this is."""

@@ -101,14 +101,22 @@ def recover(
     ["key 'k', change 7: it is cut off"]
     """
     recovered = Recovered()
+    keys: list[str] = []
+    versions: list[Stored] = []
     for place, data in found:
         try:
             if is_piece(place):
                 _note_piece(recovered, place, data)
+            elif isinstance(record := unpack(place, data, warm_bytes_max), Stored):
+                keys.append(key_of(place))
+                versions.append(record)
             else:
-                _take(recovered, place, unpack(place, data, warm_bytes_max))
+                _take(recovered, record)
         except Damaged as damage:
             _say(recovered, place, str(damage))
+    # Last of all: these tables are dropped again, and amid what stays their memory could not be given back.
+    for key, version in zip(keys, versions, strict=True):
+        recovered.versions.setdefault(key, {})[version.seq] = version
     return recovered
 
 
@@ -119,10 +127,8 @@ def _note_piece(recovered: Recovered, place: bytes, data: memoryview | bytes) ->
     check_head(place, data)
 
 
-def _take(recovered: Recovered, place: bytes, record: Kept) -> None:
-    if isinstance(record, Stored):
-        recovered.versions.setdefault(key_of(place), {})[record.seq] = record
-    elif isinstance(record, FunctionSpec):
+def _take(recovered: Recovered, record: Kept) -> None:
+    if isinstance(record, FunctionSpec):
         recovered.functions[record.name] = record
     elif isinstance(record, DagSpec):
         recovered.dags[record.name] = record
