@@ -14,7 +14,7 @@ from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore
-from cloudburst_runtime.anna.stored import Stored
+from cloudburst_runtime.anna.stored import Cold, Stored
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.errors import StorageFull
@@ -357,3 +357,14 @@ def test_what_a_store_has_begun_with_is_held_by_the_store_alone_and_its_writer_s
     assert not found.versions, "else neither a deletion nor store_memory would free a value"
     assert live["a"].lattice == version.lattice
     assert live["a"].lattice.writer is live["b"].lattice.writer is live["b"].writer
+
+
+def test_no_more_is_read_at_the_beginning_than_there_is_memory_for() -> None:
+    config = Config(memory_bytes_max=50_000)
+    sizes = {**dict.fromkeys("abcdef", 20_000), "small": 1}
+    records = []
+    for key, size in sizes.items():
+        version = Stored(LWW(7, "c1", encode(bytes(size))), 0, 1, nbytes=size)
+        records.append((place := version_place(key, 1), durable.pack(place, version)))
+    found = recover(records, config=config).versions
+    assert [key for key in sizes if type(found[key][1].lattice) is Cold] == ["d", "e", "f"]

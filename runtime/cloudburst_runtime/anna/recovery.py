@@ -6,6 +6,7 @@ A node without a ``state_dir`` does not import this.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from cloudburst_runtime.anna.durable import (
@@ -23,7 +24,8 @@ from cloudburst_runtime.anna.durable import (
     piece_of,
     unpack,
 )
-from cloudburst_runtime.anna.stored import Stored
+from cloudburst_runtime.anna.stored import Cold, Stored
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec
 
 WARM_BYTES_MAX = 65_536
@@ -86,9 +88,13 @@ KINDS = {
 
 
 def recover(
-    found: Iterable[tuple[bytes, memoryview | bytes]], warm_bytes_max: int = WARM_BYTES_MAX
+    found: Iterable[tuple[bytes, memoryview | bytes]],
+    warm_bytes_max: int = WARM_BYTES_MAX,
+    config: Config | None = None,
 ) -> Recovered:
     """Read everything that lies on disk; what is damaged is left out, and said.
+
+    Once the values read fill the memory that ``config`` allows, all that may leave it stay on disk.
 
     Examples
     --------
@@ -101,6 +107,7 @@ def recover(
     ["key 'k', change 7: it is cut off"]
     """
     recovered = Recovered()
+    room = math.inf if config is None or config.memory_bytes_max is None else config.memory_bytes_max
     keys: list[str] = []
     versions: list[Stored] = []
     for place, data in found:
@@ -110,6 +117,9 @@ def recover(
             elif isinstance(record := unpack(place, data, warm_bytes_max), Stored):
                 keys.append(key_of(place))
                 versions.append(record)
+                room -= 0 if type(record.lattice) is Cold else record.nbytes
+                if room < 0 and config is not None:
+                    warm_bytes_max = min(warm_bytes_max, config.cold_bytes_min)
             else:
                 _take(recovered, record)
         except Damaged as damage:

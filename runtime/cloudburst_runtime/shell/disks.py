@@ -68,7 +68,7 @@ def open_state(config: Config, name: PeerName, anew: bool = True) -> Disk | None
     directory = os.path.join(config.state_dir, name)
     _check_place(config.state_dir, name)
     storage = LmdbStorage(directory, config.disk_bytes_max, is_whole=is_whole)
-    found = recover(storage.records())
+    found = recover(storage.records(), config=within_memory(config))
     if found.here is not None and found.here.format > FORMAT:
         raise StorageError(
             f"the store in {directory} has format {found.here.format}, and this version of cloudburst-nb "
