@@ -14,6 +14,7 @@ from typing import Any
 
 from cloudburst_nb import overrides, runtimes
 from cloudburst_nb.future import CloudburstFuture, give_up
+from cloudburst_runtime.shell.interrupts import put_off
 
 FIGURE = "matplotlib.figure.Figure"
 
@@ -62,7 +63,8 @@ class Cells:
 
     def begin(self, info: object = None) -> None:
         """A cell begins."""
-        self._client, calls = _unfinished()
+        with put_off():  # from now on, in front of the handler that Jupyter has installed for this cell
+            self._client, calls = _unfinished()
         self._last = max(calls, default=0)  # later calls have higher numbers
 
     def end(self, result: Any = None) -> None:

@@ -196,3 +196,28 @@ def test_get_with_a_timeout_of_nothing_looks_and_goes(client):
         future.get(timeout=0)
     cb.put("failures/held", 1)
     assert future.get(LIMIT) == 1
+
+
+@pytest.mark.parametrize("many", [False, True], ids=["one", "map"])
+def test_the_first_call_of_a_cell_is_not_cut_in_two(alone, many):
+    """Jupyter installs its own handler for each cell."""
+    client = cb.up(executors=1)
+    double = cb.function(lambda x: 2 * x, name="double")
+    cut = []
+
+    def interrupt(number, frame):
+        cut.append(client._shell.loop.amid())
+        raise KeyboardInterrupt
+
+    def cell():
+        return double.map([1, 2]) if many else double(1)
+
+    assert double(0).get(LIMIT) == 0
+    before = signal.signal(signal.SIGINT, interrupt)
+    try:
+        for _ in at_each_point(cell):
+            assert not any(cut)
+            assert double(2).get(LIMIT) == 4
+            signal.signal(signal.SIGINT, interrupt)
+    finally:
+        signal.signal(signal.SIGINT, before)

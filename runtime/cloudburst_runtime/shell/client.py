@@ -202,6 +202,7 @@ class ClientShell:
         If its functions took no time the last time, an answer may have been late only as processors slept:
         that is no reason yet to stop looking, which would keep them asleep.
         """
+        self._interrupts.prepare()  # it may be the first thing that a cell does
         number, spin = self.new_number(), self.hub.spin
         if spin is None or self._sinks:
             return number
@@ -280,6 +281,7 @@ class ClientShell:
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
         """Start calls that may go together (`SubmitAll`)."""
         self.check()
+        self._interrupts.prepare()  # as in `begin`
         if self._seen_here is not None:
             self._hear_executor()
         if self._company.calls:

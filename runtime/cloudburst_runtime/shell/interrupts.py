@@ -100,8 +100,8 @@ class Interrupts:
         self._main = threading.main_thread().ident
         _all = (*_all, self)
 
-    def guard(self) -> bool:
-        """Begin a section, with a handler of ours in front of the one in force.
+    def prepare(self) -> bool:
+        """Have a handler of ours in front of the one in force, if this is the main thread; whether it is.
 
         Jupyter installs its own handler for each cell, so this is looked at each time; it costs a look-up.
         """
@@ -112,6 +112,12 @@ class Interrupts:
         alarm = _getsignal(ALARM)
         if type(alarm) is not _Handler and callable(alarm):  # mostly there is none
             _stand_before(ALARM)
+        return True
+
+    def guard(self) -> bool:
+        """Begin a section, if this is the main thread; whether it is."""
+        if not self.prepare():
+            return False
         self._depth += 1
         return True
 
