@@ -118,7 +118,7 @@ def travelled(value: Any) -> Any:
 
 
 def made_of(text: str, kept: dict[str, object]) -> dict[str, Any]:
-    names: dict[str, Any] = {"__name__": "exported", LOADER: kept.__getitem__}
+    names: dict[str, Any] = {"__name__": __name__, LOADER: kept.__getitem__}  # an imported one, as there
     exec(compile(text, "<exported>", "exec", dont_inherit=True), names)
     return names
 

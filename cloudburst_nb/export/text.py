@@ -225,7 +225,8 @@ def _is_literal(value: object) -> bool:
 
 def _differs(text: str, writer: _Writer) -> str | None:
     """Why the text does not define what it should; None if it does."""
-    namespace: dict[str, Any] = {"__name__": "exported", LOADER: writer.kept.__getitem__}
+    namespace: dict[str, Any] = {LOADER: writer.kept.__getitem__}
+    namespace["__name__"] = "__main__"  # a dataclass looks its module up, if annotations are text
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             exec(compile(text, "<exported>", "exec", dont_inherit=True), namespace)

@@ -3,7 +3,8 @@
 Law: what is imported there goes by its name, all else by what it is made of, and no cache goes along.
 
 pickle knows a function under ``lru_cache`` by its name alone, cloudpickle takes one under ``singledispatch``
-for a closure, whose cache has weak references in it, and a ``cached_property`` has a lock in Python 3.11.
+for a closure, whose cache has weak references in it, a ``cached_property`` has a lock in Python 3.11, and
+the ``__new__`` of a ``partialmethod`` wants arguments in 3.14.
 """
 
 from __future__ import annotations
@@ -50,5 +51,13 @@ def _property(member: functools.cached_property[Any]) -> Any:
     return functools.cached_property, (member.func,), {"attrname": member.attrname}
 
 
-REDUCERS: dict[type, Any] = {functools._lru_cache_wrapper: _cached, functools.cached_property: _property}
+def _partial_method(member: functools.partialmethod[Any]) -> Any:
+    return object.__new__, (functools.partialmethod,), vars(member)
+
+
+REDUCERS: dict[type, Any] = {
+    functools._lru_cache_wrapper: _cached,
+    functools.cached_property: _property,
+    functools.partialmethod: _partial_method,
+}
 """For a pickler's ``dispatch_table``."""
