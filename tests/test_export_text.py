@@ -11,7 +11,7 @@ import types
 import xml.etree.ElementTree
 from collections import Counter
 from collections.abc import Callable
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 import pytest
@@ -236,3 +236,18 @@ def test_a_text_that_says_something_else_is_not_believed(cell: dict[str, Any]) -
     module = module_of(travelled(cell["helper"]), "def helper(x):\n    return factor + x\n")
     assert module.reason == "helper has been made otherwise than its text says"
     assert isinstance(module.kept["helper"], types.FunctionType)
+
+
+def test_a_class_variable_does_not_become_a_field(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("__main__.ClassVar", ClassVar, raising=False)  # which the text does not have
+    text = (
+        "from dataclasses import dataclass\nfrom typing import ClassVar\n"
+        "@dataclass\nclass Size:\n    unit: ClassVar[int] = 10\n    x: int = 0\n"
+        "    def whole(self): return self.x * self.unit\n"
+        "def f(x): return Size(x).whole()\n"
+    )
+    linecache.cache["<sizes>"] = (len(text), None, text.splitlines(keepends=True), "<sizes>")
+    names: dict[str, Any] = {"__name__": "__main__"}
+    exec(compile(text, "<sizes>", "exec", dont_inherit=True), names)
+    module, function = exported(names["f"])
+    assert (function(3), module.reason) == (30, "Size has been made otherwise than its text says")

@@ -18,6 +18,7 @@ import dataclasses
 import dis
 import io
 import keyword
+import sys
 import textwrap
 import types
 from collections.abc import Callable
@@ -225,13 +226,17 @@ def _is_literal(value: object) -> bool:
 
 def _differs(text: str, writer: _Writer) -> str | None:
     """Why the text does not define what it should; None if it does."""
-    namespace: dict[str, Any] = {LOADER: writer.kept.__getitem__}
-    namespace["__name__"] = "__main__"  # a dataclass looks its module up, if annotations are text
+    module = types.ModuleType(f"exported_{id(writer)}")
+    namespace = vars(module)
+    namespace[LOADER] = writer.kept.__getitem__
+    sys.modules[module.__name__] = module  # a dataclass looks there, if annotations are text
     try:
         with contextlib.redirect_stdout(io.StringIO()):
             exec(compile(text, "<exported>", "exec", dont_inherit=True), namespace)
     except Exception as error:
         return f"its text alone does not run: {type(error).__name__}: {error}"
+    finally:
+        del sys.modules[module.__name__]
     for name, value in writer.bound.items():
         if isinstance(value, types.FunctionType | type) and not by_reference(value):
             made = namespace.get(name)
