@@ -368,3 +368,6 @@ def test_no_more_is_read_at_the_beginning_than_there_is_memory_for() -> None:
         records.append((place := version_place(key, 1), durable.pack(place, version)))
     found = recover(records, config=config).versions
     assert [key for key in sizes if type(found[key][1].lattice) is Cold] == ["d", "e", "f"]
+    place, data = records[5]
+    records[5] = place, bytes(data[:-9]) + b"\xff" * 9
+    assert list(recover(records, config=config).damaged) == ["f"], "or a key of a dead store would be lost"

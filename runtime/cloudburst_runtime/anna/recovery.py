@@ -24,7 +24,7 @@ from cloudburst_runtime.anna.durable import (
     piece_of,
     unpack,
 )
-from cloudburst_runtime.anna.stored import Cold, Stored
+from cloudburst_runtime.anna.stored import Cold, Stored, type_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec
 
@@ -117,9 +117,12 @@ def recover(
             elif isinstance(record := unpack(place, data, warm_bytes_max), Stored):
                 keys.append(key_of(place))
                 versions.append(record)
-                room -= 0 if type(record.lattice) is Cold else record.nbytes
-                if room < 0 and config is not None:
-                    warm_bytes_max = min(warm_bytes_max, config.cold_bytes_min)
+                if record.lattice is None or type(record.lattice) is Cold:
+                    continue
+                if room < 0 and config is not None and record.nbytes >= config.cold_bytes_min:
+                    record.lattice = Cold(type_of(record.lattice))  # only now: it was to be checked
+                else:
+                    room -= record.nbytes
             else:
                 _take(recovered, record)
         except Damaged as damage:
