@@ -521,12 +521,13 @@ def test_a_put_stays_though_the_wall_clock_was_set_back_since_another_client_s_a
 
 
 def test_a_runtime_s_clock_follows_the_wall_clock_of_its_node_and_of_no_client(monkeypatch):
-    client, right = cb.up(executors=1), time.clock_gettime_ns
+    right, ahead = time.clock_gettime_ns, {time.CLOCK_REALTIME: HOUR_US * 1000}
+    monkeypatch.setattr(time, "clock_gettime_ns", lambda which: right(which) + ahead.get(which, 0))
+    client = cb.up(executors=1)
+    client.put("k", 1)
+    assert client.history("k")[0].time.timestamp() == pytest.approx(time.time(), abs=1_000)
+    ahead.clear()
     clock = RuntimeClock(directory_of(client))
     clock._origin[0] -= HOUR_US  # as if the wall clock were set forward
     client.keys()
     eventually(lambda: clock.read() > wall_us() - HOUR_US / 2)
-    ahead = {time.CLOCK_REALTIME: HOUR_US * 1000}
-    monkeypatch.setattr(time, "clock_gettime_ns", lambda which: right(which) + ahead.get(which, 0))
-    client.put("k", 1)
-    assert client.history("k")[0].time.timestamp() == pytest.approx(time.time(), abs=1_000)

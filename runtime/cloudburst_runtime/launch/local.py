@@ -25,7 +25,6 @@ import msgspec
 from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import arena_file
-from cloudburst_runtime.shell.clock import make_clock
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
 
 START_SECONDS_MAX = 30.0
@@ -120,7 +119,6 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         os.mkdir(directory, 0o700)
         with open(os.path.join(directory, CONFIG_NAME), "wb") as file:
             file.write(msgspec.json.encode(config, enc_hook=operator.index))  # of NumPy's numbers
-        make_clock(directory)
     except OSError as error:
         arena_file.remove_runtime(directory)
         raise RuntimeUnavailable(

@@ -46,6 +46,7 @@ from cloudburst_runtime.launch.children import (
 )
 from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell.clock import make_clock
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
 from cloudburst_runtime.shell.node import run_node
@@ -100,6 +101,7 @@ class Supervisor:
         fcntl.flock(self.lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         self.lock.write(str(os.getpid()))
         self.lock.flush()
+        make_clock(directory)  # here, where no test of a user's has set the clock
         self.place = os.open(directory, os.O_RDONLY)
         fcntl.flock(self.place, fcntl.LOCK_SH)  # systemd-tmpfiles cleans no directory up that is locked
         self.state_lock: io.FileIO | None = None
