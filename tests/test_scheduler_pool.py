@@ -234,6 +234,15 @@ class TestFailingStarts:
         assert pool.broken(0.0, further=True)
         assert spawned(world.exit("e1")) == ["e8"]
 
+    def test_nor_do_those_that_fail_after_its_end(self) -> None:
+        world = World(executors_min=1, executors_max=16)
+        world.hello("e1")
+        for _ in range(6):
+            world.core.pool.spawn(0.0, regular=False)
+        for number in range(1, 8):
+            world.exit(f"e{number}")
+        assert list(world.core.pool.executors) == ["e8"]
+
     def test_a_hello_in_between_starts_the_count_afresh(self) -> None:
         world = World(executors_min=1)
         for number in range(1, 20):

@@ -104,6 +104,8 @@ class Executor:
     doubt: str = ""
     seen: bool = False
     """It was ready once."""
+    further: bool = False
+    """It was started beyond the minimum, whichever place it has taken since."""
     own: bool = True
     """This scheduler started it."""
     retiring: bool = False
@@ -178,7 +180,7 @@ class Pool:
         """Start one executor."""
         self._count += 1
         name = f"e{self._count}{self._suffix}"
-        self.executors[name] = Executor(name, regular, began=now)
+        self.executors[name] = Executor(name, regular, began=now, further=not regular)
         return [Spawn(name), SetTimer(f"start {name}", now + START_MS)]
 
     def hello(self, message: Hello) -> Executor | None:
@@ -226,7 +228,7 @@ class Pool:
             self.gone.popitem(last=False)
         if not executor.seen:
             self.last_reason = reason
-            self._failures.append((now, executor.regular))
+            self._failures.append((now, not executor.further))
         self._promote()
         return self.replenish(now)
 
