@@ -65,7 +65,7 @@ class Cells:
         """A cell begins."""
         with put_off():  # from now on, in front of the handler that Jupyter has installed for this cell
             self._client, calls = _unfinished()
-        self._last = max(calls, default=0)  # later calls have higher numbers
+            self._last = max(calls, default=0)  # later calls have higher numbers
 
     def end(self, result: Any = None) -> None:
         """The cell has ended; there is no result if it was interrupted while it awaited something."""

@@ -219,10 +219,11 @@ class _Watched:
 
     def _look(self, begin: int) -> int:
         """Take those that wait no more out of a part of the list; returns where the next part begins."""
-        part = slice(begin, begin + LOOKS_MAX)
+        end = begin
         waiting: list[CloudburstFuture] = []
-        for future in self._waiting[part]:
-            if not future._is_done():
+        while end < len(self._waiting) and len(waiting) < LOOKS_MAX:  # the others are looked at once
+            if not (future := self._waiting[end])._is_done():
                 (self._running if future.running() else waiting).append(future)
-        self._waiting[part] = waiting
+            end += 1
+        self._waiting[begin:end] = waiting
         return begin + len(waiting)

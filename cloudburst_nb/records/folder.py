@@ -287,16 +287,17 @@ class Files:
         """The bytes of a part."""
         if isinstance(part, bytes):
             return part
-        if part not in self._held:
-            self._hold(part, self._checked(part))
-        self._held.move_to_end(part)
-        return self._held[part]
+        data = self._held.pop(part, None)
+        if data is None:
+            data = self._checked(part)
+            self._make_room(len(data))
+        self._held[part] = data
+        return data
 
-    def _hold(self, part: str, data: bytes) -> None:
-        self._held_bytes += len(data)
+    def _make_room(self, nbytes: int) -> None:
+        self._held_bytes += nbytes
         while self._held and self._held_bytes > HELD_BYTES_MAX:
             self._held_bytes -= len(self._held.popitem(last=False)[1])
-        self._held[part] = data
 
     def _checked(self, part: str) -> bytes:
         try:

@@ -79,6 +79,8 @@ def test_a_handle_whose_dag_was_replaced_shows_what_its_calls_run() -> None:
     old = chain("more", "negate")
     chain("negate")
     assert list(seen(shown(old))) == ["negate"]
+    do(shown(old), "undo")
+    assert cb.get_dag("pipe").functions == old.functions == ["negate"]
     cb.delete_dag((gone := cb.dag("gone", functions=["more"], edges=[])).name)
     assert list(seen(shown(gone))) == ["more"]
 

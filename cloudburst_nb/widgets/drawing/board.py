@@ -126,6 +126,8 @@ def shown(dag: Dag) -> Shown:
     now = None
     with contextlib.suppress(CloudburstError):  # its calls are of what has the name now, and so is a run
         now = client.get_dag(dag.name)._spec if dag.functions else None
+    if now is not None and now != dag._spec:
+        dag._adopt(now)
     found: Shown = client._displays.get(dag.name) or Shown(dag, client)
     found.hold(dag)
     if now is not None:
