@@ -21,8 +21,10 @@ CELLS = (
     "both(10).get(timeout=60)",
     "import cloudburst_nb as cb\ncb.put('k', {1, 2})\nsorted(cb.get('k'))",
 )
-OUTPUT = ("-m", "nbconvert", "--to", "notebook", "--execute", "nb.ipynb", "--output", "out.ipynb")
-PAGE = ("-m", "nbconvert", "--to", "html", "--execute", "nb.ipynb", "--output", "out.html")
+SOCKETS = ("--KernelManager.transport=ipc", "--KernelManager.ip=kernel")
+"""Jupyter lets go of the TCP ports that it has chosen, and another test may take one before the kernel."""
+OUTPUT = ("-m", "nbconvert", "--to", "notebook", "--execute", "nb.ipynb", "--output", "out.ipynb", *SOCKETS)
+PAGE = ("-m", "nbconvert", "--to", "html", "--execute", "nb.ipynb", "--output", "out.html", *SOCKETS)
 
 
 def execute(folder: Path, *arguments: str) -> None:
