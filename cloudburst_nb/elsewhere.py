@@ -53,7 +53,6 @@ CLIENT = {
     "scatter": _KEPT,
     "persist": _KEPT,
     "compute": "future.get(), or cb.gather(futures)",
-    "cancel": "future.cancel()",
     "close": _DOWN,
 }
 PACKAGE = CLIENT | {
@@ -96,6 +95,9 @@ ARGUMENTS = {
         "chunksize": "leave it out: short calls travel together by themselves",
     },
     "wait": {"num_returns": "say return_when='FIRST_COMPLETED'"},
+    "cancel": dict.fromkeys(
+        ("force", "recursive"), "leave it out: what runs is interrupted, and the calls that it has made too"
+    ),
     "gather": {"return_exceptions": _EACH, "errors": _EACH},
     "as_completed": {"with_results": "future.get() gives the result of each"},
     "__init__": dict.fromkeys(

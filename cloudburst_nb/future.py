@@ -599,9 +599,14 @@ def _named(traceback: str) -> str:
 
 def give_up(futures: Iterable[CloudburstFuture]) -> None:
     """Whoever wanted them was interrupted: cancel those that are not detached."""
+    cancel_all(future for future in futures if not future._detached)
+
+
+def cancel_all(futures: Iterable[CloudburstFuture]) -> None:
+    """Cancel them in one piece for each client, so that none is begun for the place that another leaves."""
     numbers: dict[Any, list[int]] = {}
     for future in futures:
-        if not (future._detached or future._is_done()):
+        if not future._is_done():
             numbers.setdefault(future._client._shell, []).append(future._number)
     for shell, given_up in numbers.items():
         shell.cancel_all(given_up)

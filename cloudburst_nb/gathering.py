@@ -1,4 +1,4 @@
-"""Waiting for the futures of many calls together.
+"""Waiting for the futures of many calls together, and cancelling them.
 
 Law: an interrupt of the wait gives up all calls that were waited for, a time-out none of them.
 """
@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, overload
 
 from cloudburst_nb.calling import Caller
 from cloudburst_nb.errors import CallTimeout
-from cloudburst_nb.future import CloudburstFuture, give_up
+from cloudburst_nb.future import CloudburstFuture, cancel_all, give_up
 from cloudburst_nb.typed import R
 from cloudburst_runtime.seconds import to_wait
 
@@ -223,6 +223,33 @@ class Futures(Caller):
                 raise
         done = {future for future in wanted if future._is_done()}
         return DoneAndNotDone(done, set(wanted) - done)
+
+    def cancel(self, *futures: Any) -> int:
+        """Give up futures (or iterables of futures), as `CloudburstFuture.cancel` does each.
+
+        Executors hear of all at once. In a loop it takes longer, and an executor whose call is interrupted
+        begins the next one, though that is about to be cancelled too.
+
+        Returns
+        -------
+        int
+            How many of them are cancelled, now or before; the others had an outcome already.
+
+        Raises
+        ------
+        TypeError
+            If something else is among them; none is cancelled then.
+
+        Examples
+        --------
+        >>> import time
+        >>> nap = cb.function(lambda seconds: time.sleep(seconds), name="nap")
+        >>> cb.cancel(nap.map([60] * 100))
+        100
+        """
+        wanted = dict.fromkeys(_flat(futures))
+        cancel_all(wanted)
+        return sum(future.cancelled() for future in wanted)
 
 
 @contextlib.contextmanager

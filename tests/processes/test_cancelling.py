@@ -186,3 +186,35 @@ def test_libraries_that_count_processors_find_one_in_each_executor():
         return joblib.cpu_count(), joblib.cpu_count(only_physical_cores=True)
 
     assert processors().get(LIMIT) == (1, 1)
+
+
+def test_many_calls_are_cancelled_at_once_and_those_with_an_outcome_keep_it(tmp_path):
+    @cb.function
+    def nap(seconds, mark):
+        mark.touch()
+        time.sleep(seconds)
+        return seconds
+
+    done = nap(0, tmp_path / "done")
+    done.get(LIMIT)
+    futures = [nap(600, tmp_path / f"nap-{number}") for number in range(500)]
+    detached = nap(600, tmp_path / "detached").detach()
+    following = nap(futures[-1], tmp_path / "following")
+    eventually(lambda: any(tmp_path.glob("nap-*")))
+    futures[3].cancel()
+
+    assert cb.cancel(done, iter(futures), [detached, following, futures[0]]) == 502
+    assert all(future.cancelled() for future in [*futures, detached, following])
+    assert done.get() == 0
+    assert cb.gather(nap.map([0] * 20, [tmp_path / "after"] * 20), timeout=LIMIT) == [0] * 20
+    assert not (tmp_path / "following").exists()
+
+
+def test_no_call_is_cancelled_if_something_else_is_among_the_futures():
+    future = cb.function(lambda: time.sleep(600), name="long_nap")()
+    with pytest.raises(TypeError, match="expected futures, or iterables of futures, not str"):
+        cb.cancel(future, future.key)
+    with pytest.raises(TypeError, match="leave it out"):
+        cb.cancel(future, force=True)  # type: ignore[call-arg]
+    assert not future.done()
+    assert (cb.cancel([]), cb.cancel(future)) == (0, 1)
