@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.shell.clock import UPTIME, HostClock, RuntimeClock, make_clock, wall_us
+from cloudburst_runtime.shell.clock import UPTIME, HostClock, RemoteClock, RuntimeClock, make_clock, wall_us
 
 OFFSETS = st.integers(-(10**15), 10**15)
 EVENTS = st.lists(
@@ -60,18 +61,24 @@ def test_of_two_processes_the_later_write_has_the_later_stamp_after_the_machine_
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Meanwhile the wall clock goes on, and the monotonic one does not."""
-    walls = iter([10**9, 3_600 * 10**9, 3_601 * 10**9])
-    monkeypatch.setattr(time, "clock_gettime_ns", lambda which: next(walls))
+    ns = {time.CLOCK_REALTIME: 10**18, UPTIME: 10**9}
+
+    def after(seconds: int, clock: Callable[[], HostClock], now: float) -> int:
+        ns.update({which: then + seconds * 10**9 for which, then in ns.items()})
+        return clock().tick(now)
+
+    monkeypatch.setattr(time, "clock_gettime_ns", lambda which: ns[which])
     old = HostClock()
-    assert old.tick(1.0) < HostClock().tick(2.0) < old.tick(3.0)
+    assert after(1, lambda: old, 1.0) < after(3_600, HostClock, 2.0) < after(1, lambda: old, 3.0)
 
 
 @given(st.lists(st.tuples(st.integers(0, 10**18), OFFSETS), max_size=20))
-def test_however_the_wall_clock_is_set_a_host_s_stamps_are_those_of_any_hybrid_clock(
+def test_whatever_its_clocks_show_a_host_s_stamps_are_those_of_any_hybrid_clock(
     events: list[tuple[int, int]],
 ) -> None:
-    host, last = HostClock(), 0
     with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(time, "clock_gettime_ns", lambda which: 0)
+        host, last = HostClock(), 0
         for wall_ns, observed in events:
             patch.setattr(time, "clock_gettime_ns", lambda which, wall_ns=wall_ns: wall_ns)
             host.observe(observed)
@@ -99,6 +106,28 @@ def test_of_a_runtime_s_processes_the_later_write_has_the_later_stamp_however_th
             stamp = [*old, RuntimeClock(directory)][writer].tick(0.0)
             assert stamp == max(last + 5, us[time.CLOCK_REALTIME])
             last = stamp
+
+
+DELAYS = st.integers(0, 10**7)
+
+
+@given(st.lists(st.tuples(st.just(0) | st.integers(-(10**12), 10**12), DELAYS, DELAYS), min_size=1))
+def test_another_host_is_off_by_no_more_than_a_message_s_way_and_no_later_answer_makes_that_worse(
+    asks: list[tuple[int, int, int]],
+) -> None:
+    us, origin = {time.CLOCK_REALTIME: 10**15, UPTIME: 10**6}, 10**15 - 10**6
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(time, "clock_gettime_ns", lambda which: us[which] * 1000)
+        clock = RemoteClock()
+        for number, (step, there, back) in enumerate(asks):
+            origin += step
+            asked, before = us[UPTIME], clock.read() - us[UPTIME] - origin
+            us[UPTIME] += there + back
+            us[time.CLOCK_REALTIME] -= step
+            (clock.follow if number else clock.begin)(origin + asked + there, asked)
+            off = clock.read() - us[UPTIME] - origin
+            assert -back <= off <= there
+            assert abs(off) <= abs(before) or (number, off) == (0, -back)
 
 
 def test_a_runtime_s_clock_goes_on_without_its_file(tmp_path: Path) -> None:

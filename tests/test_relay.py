@@ -21,6 +21,7 @@ from cloudburst_runtime.shell.relay import (
     REFUSED,
     SERVE,
     SHUT,
+    TIME,
     WELCOME,
     Accept,
     Arrived,
@@ -215,6 +216,11 @@ def test_echoes_are_for_those_who_were_let_in(core):
     assert say(core, ECHO, route=b"r2")[0].frames[0] == REFUSED
     say(core, SERVE, b"s2")
     assert say(core, ECHOED) == [Echoed(ROUTE)]
+
+
+def test_the_time_is_for_those_who_were_let_in(core):
+    assert say(core, TIME, b"17") == [Tell(ROUTE, [TIME, b"17"])]
+    assert say(core, TIME, b"17", route=b"r2")[0].frames[0] == REFUSED
 
 
 def test_all_others_know_that_a_store_lags_until_it_does_not_or_is_gone(core):

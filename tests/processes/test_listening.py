@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import signal
 import socket
@@ -18,6 +19,7 @@ import cloudburst_nb as cb
 from cloudburst_nb.errors import (
     RuntimeUnavailable,
 )
+from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.ticket import TICKET_NAME
 from tests.processes.watching import (
@@ -68,6 +70,19 @@ def test_the_command_line_prints_how_to_connect(alone):
     assert command("kv", "get", "--address", address, "k") == "7\n"
     command("down", key_file)
     eventually(lambda: nothing_left(address.removeprefix("unix:")), DEADLINE)
+
+
+def test_a_client_on_another_host_follows_when_the_runtime_s_clock_is_set_forward(alone):
+    keys = map(str, itertools.count())
+    with cb.up(executors=1, listen=ANYWHERE) as owner, cb.connect(owner.key_file) as far:
+        RuntimeClock(directory_of(owner)).reach(wall_us() + 600 * 10**6)
+
+        def later_put_stays():
+            owner.put(key := next(keys), "here")
+            far.put(key, "there")
+            return owner.get(key) == "there"
+
+        eventually(later_put_stays)
 
 
 # ---------------------------------------------------------------- ends

@@ -441,6 +441,26 @@ def test_a_shell_takes_a_connection_file(owner):
     client.down()
 
 
+@pytest.mark.parametrize("step_s", [600, -600])
+def test_of_two_puts_the_later_one_stays_though_the_clock_of_a_connected_host_is_set(owner, step_s):
+    text = f"""
+        import time
+        import cloudburst_nb as cb
+        cb.connect({owner.key_file!r})
+        right, steps = time.clock_gettime_ns, {{time.CLOCK_REALTIME: {step_s} * 10**9}}
+        time.clock_gettime_ns = lambda which: right(which) + steps.get(which, 0)
+        cb.put("steps/{step_s}/first", "there")
+        cb.put("steps/{step_s}/second", "there")
+        print("put")
+        """
+    owner.put(f"steps/{step_s}/first", "here")
+    with Script(text) as script:
+        assert script.line() == "put"
+        script.end()
+    owner.put(f"steps/{step_s}/second", "here")
+    assert [owner.get(f"steps/{step_s}/{name}") for name in ("first", "second")] == ["there", "here"]
+
+
 @pytest.mark.parametrize("ahead_s", [600, -600])
 def test_of_two_puts_the_later_one_stays_though_the_clock_of_a_host_is_wrong(owner, ahead_s):
     text = f"""

@@ -51,7 +51,7 @@ from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding
 from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
-from cloudburst_runtime.shell.clock import HostClock, RuntimeClock, now_ms
+from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
@@ -150,7 +150,7 @@ class ClientShell:
             importlib.import_module("cloudburst_runtime.anna.ring")
         self.hub.tells_unreached = True
         uniform, known = random.Random().random, (self.hub.has_read, self.hub.is_amid, descriptors.shortage)
-        self._clock = clock = RuntimeClock(where) if isinstance(where, str) else HostClock(self.hub.lead_us)
+        self._clock = clock = self.hub.clock or RuntimeClock(self.hub.directory)
         self.core = ClientCore(config, self.name, clock, uniform, self.address, *known, self.passed_on)
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,

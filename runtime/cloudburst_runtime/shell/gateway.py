@@ -46,6 +46,7 @@ from cloudburst_runtime.shell.relay import (
     READ,
     REFUSED,
     RUNTIME_ENDED,
+    TIME,
     WELCOME,
     Accept,
     Arrived,
@@ -263,7 +264,7 @@ class Gateway:
         for effect in self.core.handle(event):
             kind = type(effect)
             if kind is Tell:
-                time_of_day = [b"%d" % self._time()] if effect.frames[0] == WELCOME else []
+                time_of_day = [b"%d" % self._time()] if effect.frames[0] in (WELCOME, TIME) else []
                 self._tell(effect.route, effect.frames + time_of_day)
             elif kind is Pass:
                 self._pass(effect)

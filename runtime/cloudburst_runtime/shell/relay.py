@@ -20,6 +20,7 @@ the store itself believes, nobody hears of it any more, and no new owner of its 
     SHUT, channel                                  LOST, channel, reason
     ASK, channel, number                           READ, channel, number, whether its peer has read all
     SERVE, name of a store                         CALLED, channel: a peer has opened it
+    TIME, its uptime                               TIME, that uptime, its time
     ECHO                                           ECHOED, at once (`lag`)
     ECHOED, at once                                ECHO, to a store
                                                    LAGGING, name of a store, whether its link lags
@@ -42,7 +43,7 @@ PROTOCOL = b"%d" % cloudburst_runtime.config.PROTOCOL
 HELLO, WELCOME, REFUSED = b"H", b"W", b"R"
 OPEN, DATA, SHUT, LOST, NOTHING = b"O", b"D", b"X", b"L", b""
 SERVE, CALLED = b"S", b"C"
-ASK, READ = b"A", b"E"
+ASK, READ, TIME = b"A", b"E", b"T"
 ECHO, ECHOED, LAGGING = b"P", b"Q", b"B"
 RUNTIME_ENDED = "the runtime has ended"
 """What a store on another host is refused with when that is so."""
@@ -276,6 +277,8 @@ class RelayCore:
             case [kind, channel, number] if kind == ASK:
                 known = channel in self.clients.get(route, {})
                 return [Watch(route, channel, number)] if known else []
+            case [kind, _] if kind == TIME and route in self.clients:
+                return [Tell(route, frames)]
             case [kind] if kind == ECHO and route in self.clients:
                 return [Tell(route, [ECHOED])]
             case [kind] if kind == ECHOED and route in self.serving:

@@ -28,7 +28,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import relay, zeromq
-from cloudburst_runtime.shell.clock import lead_of, wall_us
+from cloudburst_runtime.shell.clock import RemoteClock, uptime_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.relay import (
@@ -46,6 +46,7 @@ from cloudburst_runtime.shell.relay import (
     REFUSED,
     SERVE,
     SHUT,
+    TIME,
     WELCOME,
 )
 from cloudburst_runtime.shell.ticket import Ticket, split_address
@@ -55,6 +56,9 @@ CONNECT_SECONDS_MAX = 5.0
 HEARTBEAT_MS = 5_000
 HEARTBEAT_TIMEOUT_MS = 15_000
 """Silence after which a runtime whose machine vanished is given up."""
+
+TIME_MS = 1_000
+"""How often the runtime is asked for the time while anything passes; clocks drift some 20 µs in it."""
 
 LINGER_MS = 500
 RECONNECT_MS = 1_000_000_000
@@ -130,6 +134,8 @@ class RemoteHub(Hub):
     ----------
     config : Config
         The runtime's configuration, as it says.
+    clock : RemoteClock
+        The runtime's clock, by what it says of it.
 
     Raises
     ------
@@ -144,6 +150,8 @@ class RemoteHub(Hub):
         super().__init__("", hello)
         self.ticket = ticket
         self.broken = ""
+        self.clock: RemoteClock = RemoteClock()
+        self._time_due = 0.0
         self._numbers = itertools.count(1)
         self._doubted: dict[Channel, None] = {}
         self._lagging: set[PeerName] = set()  # stores on other hosts, as the gateway says
@@ -162,14 +170,14 @@ class RemoteHub(Hub):
 
     def _greet(self) -> Config:
         """Introduce this client; wait for the configuration, or for the reason why there is none."""
-        asked = wall_us()
+        asked = uptime_us()
         zeromq.send(self._socket, [relay.HELLO, PROTOCOL, PYTHON.encode()])  # or the monitor says why not
         deadline = time.monotonic() + CONNECT_SECONDS_MAX
         while True:
             why = self._monitored()
             frames = zeromq.receive(self._socket)
             if frames is not None and frames[0] == WELCOME:
-                self.lead_us = lead_of(int(frames[2]), asked, wall_us())
+                self.clock.begin(int(frames[2]), asked)
                 return msgspec.json.decode(frames[1], type=Config)
             if frames is not None and frames[0] == REFUSED:
                 raise RuntimeUnavailable(f"{self._there()} refuses: {frames[1].decode()}")
@@ -251,8 +259,12 @@ class RemoteHub(Hub):
 
     def passed(self, nbytes: int) -> None:
         """So much of some channel was sent or received."""
-        if self._lag.passed(nbytes, time.monotonic() * 1000):
+        now = time.monotonic() * 1000
+        if self._lag.passed(nbytes, now):
             self._send([ECHO])
+        if now >= self._time_due:
+            self._time_due = now + TIME_MS
+            self._send([TIME, b"%d" % uptime_us()])
 
     def send(self, peer: PeerName, message: Any) -> None:
         super().send(peer, message)
@@ -338,6 +350,8 @@ class RemoteHub(Hub):
         elif kind == CALLED:
             number = int(frames[1])
             self.connections[number] = Connection(Channel(self, number))
+        elif kind == TIME:
+            self.clock.follow(int(frames[2]), asked=int(frames[1]))
         elif kind == ECHO:
             self._send([ECHOED])
         elif kind == ECHOED and self._lag.echoed(time.monotonic() * 1000):

@@ -29,6 +29,7 @@ from cloudburst_runtime.messages import Hello, Update
 from cloudburst_runtime.shell import descriptors, lines
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
+from cloudburst_runtime.shell.clock import HostClock
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.names import LAGGING_SUFFIX
 from cloudburst_runtime.shell.poller import Poller
@@ -84,8 +85,8 @@ class Hub:
         """What looks in eager waits, if anything does."""
         self.shares = True
         """Whether this process sees the memory that others of the runtime share."""
-        self.lead_us = 0
-        """How far the runtime's clock is ahead of this host's wall clock, if that is another host."""
+        self.clock: HostClock | None = None
+        """The runtime's clock, if that is on another host."""
         self.entrusted: Collection[PeerName] = ()
         """Peers that leave writes for this process: they are taken before whatever else has come."""
         self.lasting: Callable[[list[Any]], list[Any]] = list
