@@ -87,6 +87,24 @@ KINDS = {
 }
 
 
+class _Room:
+    """The memory that is left for values."""
+
+    def __init__(self, config: Config | None) -> None:
+        self._left_bytes, self._cold_bytes_min = math.inf, 0
+        if config is not None and config.memory_bytes_max is not None:
+            self._left_bytes, self._cold_bytes_min = config.memory_bytes_max, config.cold_bytes_min
+
+    def admit(self, version: Stored) -> None:
+        """Count a value that was read and checked, or leave it on disk after all."""
+        if version.lattice is None or type(version.lattice) is Cold:
+            return
+        if self._left_bytes < 0 and version.nbytes >= self._cold_bytes_min:
+            version.lattice = Cold(type_of(version.lattice))
+        else:
+            self._left_bytes -= version.nbytes
+
+
 def recover(
     found: Iterable[tuple[bytes, memoryview | bytes]],
     warm_bytes_max: int = WARM_BYTES_MAX,
@@ -107,7 +125,7 @@ def recover(
     ["key 'k', change 7: it is cut off"]
     """
     recovered = Recovered()
-    room = math.inf if config is None or config.memory_bytes_max is None else config.memory_bytes_max
+    room = _Room(config)
     keys: list[str] = []
     versions: list[Stored] = []
     for place, data in found:
@@ -117,12 +135,7 @@ def recover(
             elif isinstance(record := unpack(place, data, warm_bytes_max), Stored):
                 keys.append(key_of(place))
                 versions.append(record)
-                if record.lattice is None or type(record.lattice) is Cold:
-                    continue
-                if room < 0 and config is not None and record.nbytes >= config.cold_bytes_min:
-                    record.lattice = Cold(type_of(record.lattice))  # only now: it was to be checked
-                else:
-                    room -= record.nbytes
+                room.admit(record)
             else:
                 _take(recovered, record)
         except Damaged as damage:

@@ -16,6 +16,7 @@ from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.compound import called
 from cloudburst_runtime.messages import Met
+from cloudburst_runtime.values import NO_BUFFERS
 from cloudburst_runtime.vectors import Vector
 
 
@@ -84,10 +85,6 @@ class Change(msgspec.Struct, gc=False, frozen=True):
 def changes_in(persists: Iterable[Persist]) -> list[Change]:
     """The changes that are taken back if these cannot be written."""
     return [each for persist in persists for each in persist.undo or () if type(each) is Change]
-
-
-NO_BUFFERS: list[memoryview] = []
-"""The buffers of all values that have none."""
 
 
 def compact(lattice: AnyLattice, writer: PeerName) -> AnyLattice:
