@@ -230,3 +230,34 @@ def test_a_runtime_that_cannot_fork_at_all_says_why(alone, tmp_path, monkeypatch
     monkeypatch.syspath_prepend(tmp_path)
     with pytest.raises(RuntimeUnavailable, match=r"did not start: no process can be started.*ulimit -u"):
         cb.up(executors=1)
+
+
+NO_THREAD = r"no thread can be started: .*ulimit -u"
+
+
+@pytest.mark.parametrize("name", ["cloudburst-executor", "cloudburst-sentry"])
+def test_an_executor_for_whose_threads_there_is_no_room_says_so(name, alone, tmp_path, monkeypatch):
+    (tmp_path / "few_threads.py").write_text(
+        "import threading\n"
+        "def start(thread, start=threading.Thread.start):\n"
+        f"    if thread.name == {name!r}:\n"
+        '        raise RuntimeError("can\'t start new thread")\n'
+        "    start(thread)\n"
+        "threading.Thread.start = start\n"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    with cb.up(executors=1, preload=["few_threads"]), pytest.raises(RuntimeUnavailable, match=NO_THREAD):
+        cb.function(os.getpid)().get(LIMIT)
+
+
+def test_a_client_for_whose_thread_there_is_no_room_says_so_and_leaves_nothing_open(alone, monkeypatch):
+    def refuse(thread):
+        raise RuntimeError("can't start new thread")
+
+    with cb.up(executors=1) as client, monkeypatch.context() as patch:
+        assert cb.function(abs)(-1).get(LIMIT) == 1
+        patch.setattr("threading.Thread.start", refuse)
+        before = set(os.listdir("/proc/self/fd"))
+        with pytest.raises(RuntimeUnavailable, match=NO_THREAD):
+            ClientShell(directory_of(client))
+        assert set(os.listdir("/proc/self/fd")) <= before

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from cloudburst_runtime.shell.libc import LIBC
+from cloudburst_runtime.shell.threads import LIMITS
 
 EXIT_ERROR, EXIT_MEMORY = 70, 71
 PR_SET_PDEATHSIG = 1
@@ -20,7 +21,6 @@ PR_SET_CHILD_SUBREAPER = 36
 ORPHANS_MAX = 10_000
 EXPENDABLE = 500
 """Thousandths of the memory that an executor seems to have on top, when the system looks for what to end."""
-LIMITS = "the system allows no more processes and threads (ulimit -u, or a container's pids.max)"
 
 
 def adopt_orphans() -> None:

@@ -51,6 +51,7 @@ from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
+from cloudburst_runtime.shell.threads import NoThread
 from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
 
@@ -320,7 +321,11 @@ class Supervisor:
             further = min(self.config.threads, os.cpu_count() or 1) - 1
             limit = self.config.executor_memory_bytes + further * THREAD_BYTES
             resource.setrlimit(getattr(resource, "RLIMIT_DATA", resource.RLIMIT_AS), (limit, limit))
-        ExecutorProcess(self.directory, name, self.config, self.slates[name]).run()
+        try:
+            ExecutorProcess(self.directory, name, self.config, self.slates[name]).run()
+        except NoThread as error:
+            self.slates[name].give_up(str(error))
+            raise
 
     def _reap(self) -> None:
         """Report the children that have ended, and end what they left running."""
@@ -344,6 +349,8 @@ class Supervisor:
             if name != NODE:
                 reason = self.reasons.pop(name, "") or describe(status)
                 slate = self.slates.pop(name, None)
+                if slate is not None and (words := slate.last_words()):
+                    reason += f": {words}"
                 running = None if slate is None or is_own_failure(status) else slate.read()
                 self.hub.send(NODE, Exited(name, reason, running))
 

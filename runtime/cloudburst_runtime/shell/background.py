@@ -13,6 +13,8 @@ import threading
 from collections import deque
 from collections.abc import Callable
 
+from cloudburst_runtime.shell import threads
+
 AWAY_MS = 25.0
 """How long the foreground is away before the background thread reads in its place."""
 
@@ -70,8 +72,7 @@ class Background:
 
     def start(self, name: str, read: Callable[[], None]) -> None:
         """Start the thread; ``read`` returns when the foreground is back, or there are callbacks."""
-        self._thread = threading.Thread(target=self._run, args=(read,), name=name, daemon=True)
-        self._thread.start()
+        self._thread = threads.needed(name, lambda: self._run(read))
 
     def nudge(self) -> None:
         """Have it read at once, and soon again should the foreground come between."""

@@ -59,6 +59,7 @@ from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import reach
+from cloudburst_runtime.shell.threads import NoThread
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.values import Value, in_buffers
 from cloudburst_runtime.vectors import covers
@@ -186,9 +187,17 @@ class ClientShell:
         if self._seen_here is not None:
             inplace.clients.add(self)
             self.core.leases.within = inplace.executor
-        self.loop.start()
-        self.loop.start_background("cloudburst-client")
+        self._start()
         _SHELLS.add(self)
+
+    def _start(self) -> None:
+        self.loop.start()
+        try:
+            self.loop.start_background("cloudburst-client")
+        except NoThread as error:
+            with self.in_one_piece():
+                self.close(f"no connection to {self.address} can be made: {error}")
+            raise RuntimeUnavailable(self.closed_because) from None
 
     # ------------------------------------------------------------ calls
 

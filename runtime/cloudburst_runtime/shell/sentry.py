@@ -15,6 +15,7 @@ import threading
 import time
 
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.shell import threads
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
@@ -42,7 +43,7 @@ class Sentry:
     def start(self) -> None:
         """Start its thread."""
         if self._epoll is not None:
-            threading.Thread(target=self._run, name="cloudburst-sentry", daemon=True).start()
+            threads.needed("cloudburst-sentry", self._run)
 
     def begin(self) -> None:
         """User code is about to run, or runs longer than was to be expected."""

@@ -18,6 +18,8 @@ BYTES = 1 << 16
 """Enough for some thousand tasks; only pages that are written to take memory."""
 
 _LENGTH_BYTES = 8
+_WORDS = 1
+"""In the place of a length: there are no tasks, but last words."""
 
 _pack = msgspec.msgpack.Encoder().encode
 
@@ -53,6 +55,18 @@ class Slate:
     def wipe(self) -> None:
         """They have ended."""
         self._length[0] = 0
+
+    def give_up(self, why: str) -> None:
+        """It is about to end, and will run nothing."""
+        words = why.encode() + b"\0"
+        self._memory[_LENGTH_BYTES : _LENGTH_BYTES + len(words)] = words
+        self._length[0] = _WORDS
+
+    def last_words(self) -> str:
+        """Why it has given up, if it has."""
+        if self._length[0] != _WORDS:
+            return ""
+        return self._memory[_LENGTH_BYTES:].partition(b"\0")[0].decode(errors="replace")
 
     def read(self) -> tuple[TaskId, ...] | None:
         """What it names; None if that cannot be read."""

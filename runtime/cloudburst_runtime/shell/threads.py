@@ -9,13 +9,39 @@ from __future__ import annotations
 import importlib
 import queue
 import select
+import threading
 from _queue import SimpleQueue as Queue
 from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.imported import imported
 
-__all__ = ["Queue", "are_green", "new_poll", "queue_for_threading", "start", "unpatched"]
+__all__ = [
+    "NoThread",
+    "Queue",
+    "are_green",
+    "needed",
+    "new_poll",
+    "queue_for_threading",
+    "start",
+    "unpatched",
+]
+
+LIMITS = "the system allows no more processes and threads (ulimit -u, or a container's pids.max)"
+
+
+class NoThread(RuntimeError):
+    """A thread cannot be started that there is no doing without."""
+
+
+def needed(name: str, work: Callable[[], None]) -> threading.Thread:
+    """Begin a thread of `threading` that ends with its process, or raise `NoThread`."""
+    thread = threading.Thread(target=work, name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError as error:
+        raise NoThread(f"no thread can be started: {LIMITS}, or has no memory for one") from error
+    return thread
 
 
 def start(work: Callable[[], None]) -> bool:
