@@ -307,3 +307,15 @@ def test_an_instance_that_waits_while_it_is_built_is_given_up_at_any_level():
     eventually(lambda: any(executor.running for executor in cb.status().executors))
     future.cancel()
     eventually(lambda: not any(executor.running for executor in cb.status().executors))
+
+
+def test_the_first_call_of_an_instance_begins_where_the_others_do_wherever_its_init_went():
+    @cb.function
+    class Wanderer:
+        def __init__(self):
+            os.chdir("/")
+
+        def run(self):
+            return os.getcwd()
+
+    assert {Wanderer().get(LIMIT) for _ in range(4)} == {os.getcwd()}

@@ -308,6 +308,7 @@ class Sandbox:
                 self.loading = False
             if (took_ms := (monotonic() - began) * 1000.0) >= LOAD_MS_MIN:
                 self.load_ms = took_ms
+            where.look_back()  # an `__init__` or an import may have gone elsewhere
         if loaded.context is not where.context:
             where.enter(loaded.context)
         return loaded
