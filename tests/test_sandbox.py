@@ -377,3 +377,70 @@ def finds_it_gone(*given):
 def test_a_result_that_is_encoded_takes_no_memory_beside_its_copy_in_the_next_function():
     _, failure, _ = all_but_times(Sandbox.run_one, whole(finds_it_gone, gives_what_is_watched))
     assert failure is None
+
+
+# ---------------------------------------------------------------- what cannot be loaded
+
+
+class Unbuildable:
+    """It takes the clock on, and fails as often as it is told."""
+
+    now_ms = took_ms = 0.0
+    tries = failures = 0
+
+    def __init__(self):
+        Unbuildable.now_ms += self.took_ms
+        Unbuildable.tries += 1
+        if self.tries <= self.failures:
+            raise LookupError("no model")
+
+    def run(self):
+        return "built"
+
+
+@pytest.fixture
+def build(monkeypatch):
+    """Runs a call of that class; by default one that has waited from the beginning."""
+    for name, value in {"now_ms": 1000.0, "took_ms": 300.0, "tries": 0, "failures": math.inf}.items():
+        monkeypatch.setattr(Unbuildable, name, value)
+    monkeypatch.setattr("cloudburst_runtime.executor.sandbox.monotonic", lambda: Unbuildable.now_ms / 1000)
+    function = FunctionSpec("f", 1, pickle.dumps((Unbuildable, (), {})), kind="class")
+    sandbox = Sandbox(SimpleNamespace(), Streams(100))
+
+    def run(record=False, **more):
+        header, args = Header("c1", 1, 0, 1, ["e1"], record=record), Args(encode(((), {})))
+        return sandbox.run_one(
+            Task(header.task(0), header, args=args, node=DagNode("f"), function=function, **more)
+        )
+
+    return run
+
+
+@pytest.mark.parametrize(("took_ms", "tries"), [(5000.0, 2), (60.0, 5), (0.0, 100)])
+def test_a_slow_init_that_keeps_raising_is_not_run_for_each_call_that_has_waited_meanwhile(
+    build, took_ms, tries
+):
+    Unbuildable.took_ms = took_ms
+    failures = [build().failure for _ in range(100)]
+    assert Unbuildable.tries == tries
+    assert {repr(pickle.loads(failure.exception.data)) for failure in failures} == {"LookupError('no model')"}
+    assert all(failure.traceback.startswith(failures[0].traceback) for failure in failures)
+    assert ["not tried again" in failure.traceback for failure in failures].count(False) == tries
+
+
+def test_an_init_that_raises_once_fails_one_call(build):
+    Unbuildable.failures = 1
+    assert [build().failure is None for _ in range(3)] == [False, True, True]
+
+
+@pytest.mark.parametrize("other", [{"ready_at": 1500.0}, {"floor": {"node": 1}}, {"record": True}])
+def test_an_init_is_tried_again_for_a_call_that_came_later_or_knows_more_or_is_recorded(build, other):
+    Unbuildable.failures = 2
+    assert all(build().failure for _ in range(5))
+    assert decode(build(**other).value) == decode(build().value) == "built"
+
+
+def test_failures_of_an_init_before_a_call_came_do_not_count_against_it(build):
+    Unbuildable.failures = 3
+    assert all(build().failure for _ in range(2))
+    assert [build(ready_at=1599.0).failure is None for _ in range(2)] == [False, True]

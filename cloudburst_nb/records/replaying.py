@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import math
 import random
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
@@ -199,6 +200,7 @@ class Replay:
         header = Header(CLIENT, call.number, call.attempt, 0, [])
         function, _, invalid, batching = call.nodes[step.node]
         task = Task(TaskId(CLIENT, call.number, call.attempt, step.node), header)
+        task.ready_at = math.inf  # it has waited for no other: what fails to load is tried for each, as then
         dropped = None if invalid is None else [self.record.value(each) for each in invalid]
         task.node = DagNode(function, dropped, batching=batching)
         task.batching = batching

@@ -24,7 +24,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, inplace
 from cloudburst_runtime.errors import SerializationError
-from cloudburst_runtime.executor import arguments, failures, figures, hints
+from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
@@ -121,6 +121,7 @@ class Sandbox:
         self.tasks: list[Task] = []
         self.forked = False
         self._loaded: dict[tuple[str, int], Loaded] = {}
+        self._setbacks: dict[tuple[str, int], setbacks.Setback] = {}
         self.whereabouts = Whereabouts()
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
@@ -301,13 +302,7 @@ class Sandbox:
             where.look_back()
         loaded = self._loaded.get((function.name, function.version))
         if loaded is None:
-            began, self.loading = monotonic(), True
-            try:
-                loaded = self._load(function)
-            finally:
-                self.loading = False
-            if (took_ms := (monotonic() - began) * 1000.0) >= LOAD_MS_MIN:
-                self.load_ms = took_ms
+            loaded = self._try_to_load(function)
             where.look_back()  # an `__init__` or an import may have gone elsewhere
         if loaded.context is not where.context:
             where.enter(loaded.context)
@@ -321,6 +316,8 @@ class Sandbox:
             for client in list(inplace.clients):
                 client.abandon(started)
             return Failure("CallCancelled", f"the call of {name!r} was cancelled")
+        if isinstance(error, setbacks.NotTried):
+            return error.failure
         if self.forked:
             _end_child(error)
         hints.add_to(error, task)
@@ -415,6 +412,25 @@ class Sandbox:
 
     # ------------------------------------------------------------ loading
 
+    def _try_to_load(self, function: FunctionSpec) -> Loaded:
+        """Load it, unless that has failed again and again while the task that runs has waited."""
+        key = (function.name, function.version)
+        if (setback := self._setbacks.get(key)) is not None:
+            setback.check(self.tasks)
+        began, self.loading = monotonic() * 1000.0, True
+        try:
+            loaded = self._load(function)
+        except (Exception, SystemExit) as error:
+            failure, ended = failures.failure_of(error, function.name, OWN_FILES), monotonic() * 1000.0
+            self._setbacks[key] = setbacks.after(setback, self.tasks[0], failure, began, ended)
+            raise
+        finally:
+            self.loading = False
+        self._setbacks.pop(key, None)
+        if (took_ms := monotonic() * 1000.0 - began) >= LOAD_MS_MIN:
+            self.load_ms = took_ms
+        return loaded
+
     def _load(self, function: FunctionSpec) -> Loaded:
         bytecode.check(function.name, function.python)
         self._unload()
@@ -456,6 +472,7 @@ class Sandbox:
         """Forget the versions that no call needs any more, with all that they captured or built."""
         for key in self._dropped():
             self._loaded.pop(key, None)
+            self._setbacks.pop(key, None)
 
 
 def _end_child(error: BaseException | None = None) -> NoReturn:
