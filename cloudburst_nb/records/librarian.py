@@ -6,6 +6,8 @@ same order; the first thing that is not ends the call (`Strayed`), and stays to 
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
@@ -61,6 +63,7 @@ class Librarian(UserLibrary):
         self._record = record
         self._left: list[KeptSeen] = []
         self._level = "lww"
+        self._passes = False
         self.strayed = ""
 
     @staticmethod
@@ -71,15 +74,32 @@ class Librarian(UserLibrary):
         """The next call asked for these, at this level of consistency."""
         self._left = list(seen)
         self._level = level
+        self._passes = False
         self.strayed = ""
+
+    @contextlib.contextmanager
+    def aside(self, seen: list[KeptSeen]) -> Iterator[None]:
+        """Answer meanwhile from what another call began with: the one that built the instance then."""
+        own, self._left = self._left, list(seen)
+        try:
+            yield
+        finally:
+            self._left, self._passes = own, False
+
+    def pass_over(self) -> None:
+        """An ``__init__`` is left out: so is all that was asked then before what is asked next."""
+        self._passes = True
 
     def end(self) -> str:
         """How the call strayed, if it did; also if it did not ask for all that it asked for then."""
-        if not self.strayed and self._left:
+        if self._left and not (self.strayed or self._passes):
             self.strayed = f"it did not {_worded(self._left[0].kind, self._left[0].keys)}, as it did then"
         return self.strayed
 
     def _next(self, kind: str, keys: list[str]) -> KeptSeen:
+        if self._passes:
+            alike = (at for at, each in enumerate(self._left) if (each.kind, each.keys) == (kind, keys))
+            self._left, self._passes = self._left[next(alike, 0) :], False
         then = self._left[0] if self._left else None
         if then is None or (then.kind, then.keys) != (kind, keys):
             did = "nothing more" if then is None else _worded(then.kind, then.keys)

@@ -15,14 +15,15 @@ import random
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any
 
 import msgspec
 
 from cloudburst_nb.coroutines import completed
 from cloudburst_nb.records.errors import RecordError
-from cloudburst_nb.records.format import Called, Kept, KeptArgs, KeptStep
-from cloudburst_nb.records.librarian import Librarian
+from cloudburst_nb.records.format import Called, Kept, KeptArgs, KeptSeen, KeptStep
+from cloudburst_nb.records.librarian import Librarian, Strayed
 from cloudburst_nb.records.record import Record
 from cloudburst_runtime import inplace
 from cloudburst_runtime.executor.printed import Streams
@@ -37,6 +38,7 @@ from cloudburst_runtime.values import Value, decode_own, encode
 
 NO_ARGS = encode(((), {}))
 CLIENT = "replay"
+UNRECORDED = "its __init__ asks for what is not in the record: bind the class while the record is on"
 
 Wrap = Callable[[Callable[..., Any]], Callable[..., Any]]
 
@@ -73,11 +75,18 @@ class _Silent:
 class _Sandbox(Sandbox):
     """A sandbox whose functions may be wrapped, and that can do without a class's ``__init__``."""
 
+    library: Librarian
     wrap: Wrap | None = None
     built: Value | None = None
-    """The instance that the next step built then."""
+    """The instance of the next step as it was built then, if that is recorded."""
+    earlier: list[KeptSeen] | None = None
+    """What was asked by the step that built it, if that was another one."""
     instead = ""
-    """Why that was taken, once it was."""
+    """Why that instance was taken, once it was."""
+    unsure = False
+    """Whether an ``__init__`` has just run of which it is not known what it printed in this step then."""
+    unrecorded = False
+    """Whether one has just asked for what it was told before the record began."""
 
     def run(self, tasks: list[Task]) -> list[Outcome]:
         """As ever; what user code calls in place is served from the same record."""
@@ -91,12 +100,24 @@ class _Sandbox(Sandbox):
         return completed(coroutine, super()._complete)
 
     def _load_class(self, function: FunctionSpec) -> Any:
+        with contextlib.nullcontext() if self.earlier is None else self.library.aside(self.earlier):
+            run = self._build(function)
+        if self.built is None or self.earlier is not None or self.instead:
+            self.unsure = True
+            self.streams.take()
+        return run
+
+    def _build(self, function: FunctionSpec) -> Any:
         try:
             return super()._load_class(function)
+        except Strayed:
+            self.unrecorded = self.built is None
+            raise
         except Exception as error:  # such as a file that it read then, and that is gone
             if self.built is None:
                 raise
             self.instead = f"{type(error).__name__}: {error}"
+            self.library.pass_over()
             return decode_own(self.built).run
 
     def _load(self, function: FunctionSpec) -> Any:
@@ -108,6 +129,15 @@ def _run_of(call: Called, step: KeptStep) -> tuple[Any, ...]:
     """What the steps of one batch have in common, and no others."""
     alone = (call.index, step.node) if step.size == 1 else ()
     return (call.client, step.executor, step.function, step.version, step.started, alone)
+
+
+def _instance_of(call: Called, step: KeptStep) -> tuple[Any, ...]:
+    """What the steps have in common that one instance of a class has served, and no others."""
+    return (call.client, step.executor, step.function, step.version)
+
+
+def _order(each: tuple[Called, KeptStep]) -> tuple[Any, ...]:
+    return (each[0].client, each[1].started, each[1].place)
 
 
 @dataclass
@@ -135,6 +165,7 @@ class Replay:
     instead: dict[str, str] = field(default_factory=dict)
     _sandboxes: dict[tuple[int, str], _Sandbox] = field(default_factory=dict)
     _functions: dict[tuple[int, str, int], FunctionSpec] = field(default_factory=dict)
+    _unrecorded: set[tuple[Any, ...]] = field(default_factory=set)
 
     def all(self) -> Iterator[Replayed]:
         """Every step of every call, in the order in which each executor ran them."""
@@ -142,7 +173,7 @@ class Replay:
 
     def steps(self, wanted: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
         """These steps; those that ran as one batch run as one."""
-        ordered = sorted(wanted, key=lambda each: (each[0].client, each[1].started, each[1].place))
+        ordered = sorted(wanted, key=_order)
         batches: dict[tuple[Any, ...], list[tuple[Called, KeptStep]]] = {}
         for call, step in ordered:
             batches.setdefault(_run_of(call, step), []).append((call, step))
@@ -167,16 +198,45 @@ class Replay:
         except RecordError as error:
             yield from self._not(batch, str(error))
             return
-        sandbox = self._sandbox(call, step)
-        librarian: Any = sandbox.library
-        librarian.begin(step.seen, call.level)
-        sandbox.built = None if step.built is None else self.record.value(step.built)
-        outcomes = sandbox.run(tasks)
-        strayed = librarian.end()
-        if sandbox.instead:
-            self.instead[step.function], sandbox.instead = sandbox.instead, ""
+        instance = _instance_of(call, step)
+        outcomes, strayed = ([], "") if instance in self._unrecorded else self._run(call, step, tasks)
+        if instance in self._unrecorded:
+            yield from self._not(batch, UNRECORDED)
+            return
         for (each, its_step), outcome in zip(batch, outcomes, strict=True):
             yield Replayed(each, its_step, outcome, strayed)
+
+    def _run(self, call: Called, step: KeptStep, tasks: list[Task]) -> tuple[list[Outcome], str]:
+        """What comes of the tasks of a batch that begins with this step, and how they strayed."""
+        sandbox = self._sandbox(call, step)
+        sandbox.library.begin(step.seen, call.level)
+        if (step.function, step.version) not in sandbox._loaded:
+            self._prepare_building(sandbox, call, step)
+        sandbox.instead, sandbox.unsure, sandbox.unrecorded = "", False, False
+        outcomes = sandbox.run(tasks)
+        if sandbox.instead:
+            self.instead[step.function] = sandbox.instead
+        if sandbox.unrecorded:
+            self._unrecorded.add(_instance_of(call, step))
+        if sandbox.unsure and step.stdout.endswith(outcomes[0].stdout):
+            outcomes = [msgspec.structs.replace(each, stdout=step.stdout) for each in outcomes]
+        return outcomes, sandbox.library.end()
+
+    def _prepare_building(self, sandbox: _Sandbox, call: Called, step: KeptStep) -> None:
+        first = self._firsts.get(_instance_of(call, step), step)
+        builder = first if first.started < step.started else step
+        sandbox.built = None if builder.built is None else self.record.value(builder.built)
+        sandbox.earlier = None if builder is step else builder.seen
+
+    @cached_property
+    def _firsts(self) -> dict[tuple[Any, ...], KeptStep]:
+        """Of each instance, the first step that surely had it: if any has built it, it is that one."""
+        steps = ((call, step) for call in self.record.calls for step in call.steps)
+        return {
+            _instance_of(call, step): step
+            for call, step in sorted(steps, key=_order, reverse=True)
+            if step.built is not None or step.failure is None
+        }
 
     @staticmethod
     def _not(batch: list[tuple[Called, KeptStep]], why: str) -> Iterator[Replayed]:

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import textwrap
+import threading
 import time
 from collections.abc import Iterator
 from itertools import pairwise
@@ -261,6 +262,75 @@ def test_a_class_whose_name_another_binding_has_is_recorded_too(tmp_path: Path) 
     with cb.record(tmp_path / "r"):
         futures = twice(5), thrice(5)
     assert [cb.replay(future) for future in futures] == [10, 15]
+
+
+class Scaled:
+    def __init__(self, cloudburst: Any, path: Path, picklable: bool = True) -> None:
+        print("loading")
+        self.offset = int(path.read_text())
+        self.factor = cloudburst.get("factor")
+        self.lock = None if picklable else threading.Lock()
+
+    def run(self, cloudburst: Any, x: int) -> int:
+        return self.factor * x + self.offset + cloudburst.get("more")
+
+
+@pytest.fixture
+def offset(tmp_path: Path) -> Path:
+    """The file that `Scaled` reads; its keys are there as well."""
+    cb.put("factor", 10)
+    cb.put("more", 2)
+    (tmp_path / "offset").write_text("1")
+    return tmp_path / "offset"
+
+
+@pytest.mark.parametrize("picklable", [True, False])
+def test_each_call_of_a_class_is_run_again_with_what_its_init_has_read(
+    picklable: bool, offset: Path, tmp_path: Path
+) -> None:
+    with cb.record(tmp_path / "r"):
+        futures = cb.function(Scaled).bind(offset, picklable).map(range(6))
+        cb.wait(futures)
+    cb.put("factor", 0)
+    assert [cb.replay(future) for future in futures] == [3, 13, 23, 33, 43, 53]
+    outcome = replay_of(read(tmp_path / "r"))
+    assert (outcome.steps, outcome.divergences) == (6, [])
+
+
+def test_a_class_that_is_taken_as_it_was_built_need_not_read_what_its_init_did(
+    offset: Path, tmp_path: Path
+) -> None:
+    with cb.record(tmp_path / "r"):
+        futures = cb.function(Scaled).bind(offset).map(range(6))
+        cb.wait(futures)
+    offset.unlink()
+    outcome = replay_of(read(tmp_path / "r"))
+    assert (outcome.steps, outcome.divergences, list(outcome.instead)) == (6, [], ["Scaled"])
+    assert [cb.replay(future) for future in futures] == [3, 13, 23, 33, 43, 53]
+
+
+def test_what_an_init_did_before_the_record_began_is_no_divergence(offset: Path, tmp_path: Path) -> None:
+    @cb.function
+    class Chatty:
+        def __init__(self) -> None:
+            print("loading")
+
+        def run(self, x: int) -> None:
+            print(x)
+
+    cb.down()
+    with cb.up(executors=(1, 1)):
+        cb.put("factor", 10)
+        cb.put("more", 2)
+        scaled = cb.function(Scaled).bind(offset)
+        cb.gather([scaled(0), Chatty(0)])
+        with cb.record(tmp_path / "r"):
+            futures = [*scaled.map(range(3)), *Chatty.map(range(2))]
+            cb.wait(futures)
+    outcome = replay_of(read(tmp_path / "r"))
+    assert (outcome.steps, outcome.divergences, list(outcome.skipped.values())) == (2, [], [3])
+    with pytest.raises(RecordError, match=r"cannot be run again: .*__init__.*while the record is on"):
+        cb.replay(futures[1])
 
 
 def test_functions_called_in_place_are_answered_from_the_step_that_runs_again(tmp_path: Path) -> None:
