@@ -3,6 +3,9 @@
 Law: a call begins where its function was registered, wherever the one before it went. To go there takes
 system calls, so it is done only if the process is elsewhere. (The first time that C code leaves amid a row or
 a fused DAG, that is seen only at their end.)
+
+What user code itself changes of the environment and the path is not looked for: libraries do that when they
+are imported, which is once, and rely on it.
 """
 
 from __future__ import annotations
