@@ -112,9 +112,12 @@ class Caller(Connection):
         runtimes.settle(self)
         level = None if consistency is None else Consistency.parse(consistency).value
         options = (output_key, timeout, continuation, retries)
-        if not node_args and level != "atomic" and all(option is None for option in options):
+        if level != "atomic" and all(option is None for option in options):
             nodes = self._nodes.get(name, _NO_NODES)
-            return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level)
+            if not node_args:
+                return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level)
+            if kind == "dag" and level in (None, "lww") and not (args or kwargs or ENTERED.get()):
+                return self._call_nodes(name, node_args, nodes)
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
         return self._submit(kind, name, by_node, level, *options)
 

@@ -122,6 +122,23 @@ def test_dags_are_registered_called_and_deleted_with_codes(connection, functions
         connection.call_dag("d", dry_run=True)
 
 
+def test_numbers_by_name_take_the_short_way_of_a_native_dag(connection, functions, monkeypatch):
+    connection.register_dag("brief", ["incr", "square"], [("incr", "square")])
+    other = CloudburstConnection()  # which has not defined it
+    monkeypatch.setattr(connection._client, "_submit", None)
+    for caller in (connection, other):
+        assert [caller.call_dag("brief", {"incr": n}).get(LIMIT) for n in (1, 2)] == [4, 9]
+    with pytest.raises(InvalidDag, match="total"):
+        other.call_dag("brief", {"total": 1}).get(LIMIT)
+
+
+def test_a_call_at_the_normal_level_is_so_in_a_session_too(connection):
+    connection.register(lambda library, _: library.consistency, "level_of")
+    connection.register_dag("level_of", ["level_of"], [])
+    with cb.session("dsc"):
+        assert connection.call_dag("level_of", {"level_of": 1}, True) == "lww"
+
+
 def test_a_dag_needs_registered_functions_and_one_sink(connection, functions):
     with pytest.raises(RuntimeError, match="'nobody', which is not registered"):
         connection.register_dag("bad", ["incr", "nobody"], [("incr", "nobody")])
