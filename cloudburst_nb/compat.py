@@ -474,11 +474,17 @@ class CloudburstConnection:
     def _check_names(self, dag: str, node_args: Mapping[str, Any], continuation: str | None) -> None:
         # DAGs that someone else defined are checked by the native client, when it has their plan.
         called = [dag] if continuation is None else [dag, continuation]
-        if all(name in self._dags for name in called):
-            known = [node.function for name in called for node in self._dags[name].nodes]
-            for function in node_args:
-                if function not in known:
-                    raise InvalidDag(f"DAG {dag!r} has no function {function!r}; it has {', '.join(known)}")
+        if not all(name in self._dags for name in called) or node_args.keys() <= {*self._functions(called)}:
+            return
+        for name in called:  # someone else may have defined it anew
+            self._dags[name] = self._client.get_dag(name)._spec
+        known = self._functions(called)
+        for function in node_args:
+            if function not in known:
+                raise InvalidDag(f"DAG {dag!r} has no function {function!r}; it has {', '.join(known)}")
+
+    def _functions(self, dags: Iterable[str]) -> Sequence[str]:
+        return [node.function for name in dags for node in self._dags[name].nodes]
 
 
 def _class_and_arguments(pair: tuple[Any, ...]) -> tuple[type, tuple[tuple[Any, ...], dict[str, Any]]]:

@@ -80,6 +80,9 @@ class FakeClient:
             raise NoResources("no GPU")
         self.defined[spec.name] = spec
 
+    def get_dag(self, name: str) -> Any:
+        return types.SimpleNamespace(_spec=self.defined[name])
+
     def delete_dag(self, name: str) -> None:
         if name not in self.defined:
             raise DagNotFound(name)

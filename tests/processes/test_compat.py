@@ -139,6 +139,16 @@ def test_a_call_at_the_normal_level_is_so_in_a_session_too(connection):
         assert connection.call_dag("level_of", {"level_of": 1}, True) == "lww"
 
 
+def test_a_dag_that_another_connection_has_defined_anew_is_called_as_it_is_now(connection, functions):
+    connection.register_dag("anew", ["incr"], [])
+    other = CloudburstConnection()
+    other.delete_dag("anew")
+    other.register_dag("anew", ["square"], [])
+    assert connection.call_dag("anew", {"square": 3}, True) == 9
+    with pytest.raises(InvalidDag, match="no function 'incr'; it has square"):
+        connection.call_dag("anew", {"incr": 3})
+
+
 def test_a_dag_needs_registered_functions_and_one_sink(connection, functions):
     with pytest.raises(RuntimeError, match="'nobody', which is not registered"):
         connection.register_dag("bad", ["incr", "nobody"], [("incr", "nobody")])
