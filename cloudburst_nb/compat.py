@@ -36,7 +36,18 @@ if TYPE_CHECKING:
     from .future import CloudburstFuture
 
 __all__ = [
+    "DAG_ALREADY_EXISTS",
+    "EXECUTION_ERROR",
+    "FUNC_NOT_FOUND",
+    "MULTI",
+    "NORMAL",
+    "NOT_PINNED",
+    "NO_ERROR",
+    "NO_RESOURCES",
+    "NO_SUCH_DAG",
+    "SINGLE",
     "CloudburstConnection",
+    "CloudburstError",
     "CloudburstFunction",
     "CloudburstFuture",
     "CloudburstReference",
@@ -45,6 +56,13 @@ __all__ = [
 ]
 
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
+
+# What programs import from the original's protocol module. Its CloudburstError is no exception.
+CloudburstError = ErrorCode
+NO_ERROR, FUNC_NOT_FOUND, NOT_PINNED, EXECUTION_ERROR, NO_SUCH_DAG, NO_RESOURCES, DAG_ALREADY_EXISTS = (
+    ErrorCode
+)
+NORMAL, SINGLE, MULTI = Consistency.NORMAL, Consistency.SINGLE, Consistency.MULTI
 
 
 def __getattr__(name: str) -> Any:

@@ -24,6 +24,17 @@ class ErrorCode(enum.IntEnum):
     NO_RESOURCES = 5
     DAG_ALREADY_EXISTS = 6
 
+    @classmethod
+    def Name(cls, code: int) -> str:
+        """The name of a code, as programs for the original ask for it.
+
+        Examples
+        --------
+        >>> ErrorCode.Name(4)
+        'NO_SUCH_DAG'
+        """
+        return cls(code).name
+
 
 class Consistency(enum.StrEnum):
     """What a whole DAG may observe of the store, whichever caches it touches.

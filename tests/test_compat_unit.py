@@ -192,6 +192,18 @@ def test_the_signatures_are_the_originals() -> None:
     assert names(CloudburstReference) == "key deserialize"
 
 
+def test_the_names_of_the_originals_enumerations_can_be_imported(cloudburst: CloudburstConnection) -> None:
+    from cloudburst_nb.compat import DAG_ALREADY_EXISTS, CloudburstError
+
+    cloudburst.register_dag("dag", ["square"], [])
+    _, error = cloudburst.register_dag("dag", ["square"], [])
+    assert error == DAG_ALREADY_EXISTS
+    assert CloudburstError.Name(error) == CloudburstError.Name(6) == "DAG_ALREADY_EXISTS"
+    for member in (*ErrorCode, Consistency.NORMAL, Consistency.SINGLE, Consistency.MULTI):
+        assert getattr(compat, member.name) is member
+        assert member.name in compat.__all__
+
+
 def test_the_readmes_example(cloudburst: CloudburstConnection, client: FakeClient) -> None:
     increment, square = cloudburst.get_function("increment"), cloudburst.get_function("square")
     assert increment is not None
