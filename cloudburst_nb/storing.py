@@ -329,3 +329,7 @@ def check_prefix(prefix: object) -> None:
     """Refuse what no name begins with."""
     if not isinstance(prefix, str):
         raise TypeError(f"prefix is a string, not {type(prefix).__name__}: {prefix!r:.80}")
+    try:
+        prefix.encode()
+    except UnicodeEncodeError:
+        raise InvalidName(f"a prefix must be valid Unicode: {prefix!r:.80}") from None

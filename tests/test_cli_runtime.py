@@ -74,6 +74,12 @@ def test_a_runtime_outlives_the_command_that_starts_it_until_down(command: Comma
     assert command("status", address.strip())[0] == 1
 
 
+def test_a_prefix_that_is_no_text_is_refused_in_one_line(command: Command) -> None:
+    command("up", "--executors", "1:1")
+    told = "cloudburst-nb: a prefix must be valid Unicode: '\\udcff'\n"
+    assert command("kv", "keys", "\udcff") == (1, "", told)
+
+
 def test_no_warning_says_that_the_runtime_still_runs(command: Command) -> None:
     status, _, err = command("up", "--executors", "1:1", starts=("-c", COLLECTING))
     assert (status, err) == (0, "")
