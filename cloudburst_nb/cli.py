@@ -266,7 +266,11 @@ def _add_runtime(commands: Any) -> None:
     serve.set_defaults(command=_from_runtime("serve"))
     for starts in (up, serve):
         _add_settings(starts)
-    call = commands.add_parser("call", help="call a function or DAG of a runtime, and print its result")
+    call = commands.add_parser(
+        "call",
+        help="call a function or DAG of a runtime, and print its result",
+        epilog="What the call prints goes to stderr.",
+    )
     call.add_argument("--address", metavar="ADDRESS", help="default: the last one started by `up` or `serve`")
     call.add_argument("--timeout", metavar="S", type=options.seconds, help="seconds that the call may take")
     call.add_argument("name", metavar="NAME")

@@ -104,7 +104,7 @@ def store(arguments: argparse.Namespace) -> int:
 
 
 def call(arguments: argparse.Namespace) -> int:
-    """Call a function or DAG, and print its result."""
+    """Call a function or DAG, and print its result; what it has printed goes to stderr."""
     given, named = [], {}
     for text in arguments.values:
         name, equals, value = text.partition("=")
@@ -118,7 +118,7 @@ def call(arguments: argparse.Namespace) -> int:
         else:
             target = client.get_function(arguments.name)
         try:
-            value = target(*given, **named).get(timeout=arguments.timeout)
+            value = _outcome(target(*given, **named), arguments.timeout)
         except CallTimeout as error:  # calls end with their client
             raise CallTimeout(str(error).replace("; it goes on", ", and is given up")) from None
         except CloudburstError:
@@ -128,6 +128,15 @@ def call(arguments: argparse.Namespace) -> int:
             raise CloudburstError(f"{arguments.name}: {type(error).__name__}: {error}\n{told}") from None
     print(_shown(value))
     return 0
+
+
+def _outcome(future: Any, timeout: float | None) -> object:
+    """Whatever comes of it, what it has printed is told: beside the result, which a script may read."""
+    try:
+        return future.get(timeout=timeout)
+    finally:
+        for printed in filter(None, (future.stdout, future.stderr)):
+            print(printed.removesuffix("\n"), file=sys.stderr)
 
 
 def status(arguments: argparse.Namespace) -> int:

@@ -196,6 +196,7 @@ def test_a_call_without_a_result_says_so_and_fails(
     error: BaseException, told: str, capsys: Captured, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     client = MagicMock()
+    client.__enter__().get_function()().configure_mock(stdout="", stderr="")
     client.__enter__().get_function()().get.side_effect = error
     monkeypatch.setattr(commands, "connect", lambda _: client)
     assert cli.main(["call", "f", "--timeout", "1"]) == (3 if isinstance(error, CallTimeout) else 1)

@@ -80,6 +80,19 @@ def test_a_prefix_that_is_no_text_is_refused_in_one_line(command: Command) -> No
     assert command("kv", "keys", "\udcff") == (1, "", told)
 
 
+def test_what_a_called_function_prints_is_told_apart_from_its_result(command: Command) -> None:
+    address = command("up", "--executors", "1:1")[1].strip()
+    define = (
+        f"import cloudburst_nb as cb, sys; cb.connect({address!r}); "
+        "cb.function(lambda x: print('out', end='') or print('err', file=sys.stderr) or 1 / x, name='f')"
+    )
+    assert command(starts=("-c", define)) == (0, "", "")
+    assert command("call", "f", "2") == (0, "0.5\n", "out\nerr\n")
+    status, out, err = command("call", "f", "0")
+    assert (status, out) == (1, "")
+    assert err.startswith("out\nerr\ncloudburst-nb: f: ZeroDivisionError")
+
+
 def test_no_warning_says_that_the_runtime_still_runs(command: Command) -> None:
     status, _, err = command("up", "--executors", "1:1", starts=("-c", COLLECTING))
     assert (status, err) == (0, "")
