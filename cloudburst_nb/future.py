@@ -229,11 +229,11 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         if not in_time:
             self._client._shell.check()
             lacking = self._lacking()
-            still = f"it begins once {lacking} in the store" if lacking else "it goes on"
-            raise CallTimeout(f"{self._target!r} gave no result within {timeout:g} s; {still}")
+            perhaps = f", or it begins once {lacking} in the store" if lacking else ""
+            raise CallTimeout(f"{self._target!r} gave no result within {timeout:g} s; it goes on{perhaps}")
 
     def _lacking(self) -> str:
-        """Of a call that has not begun: the keys whose values it is given, if any, and ``is`` or ``are``."""
+        """Of a call that is not known to run: the keys that it is given, if any, and ``is`` or ``are``."""
         refs = () if self._news or self._result else self._refs
         return f"{', '.join(map(repr, refs))} {'is' if len(refs) == 1 else 'are'}" if refs else ""
 

@@ -109,6 +109,8 @@ def test_a_wait_for_a_call_that_lacks_a_key_ends_with_the_name_of_the_key():
     waiting = late(cb.ref("calls/nevr"))
     with pytest.raises(CallTimeout, match="it begins once 'calls/nevr' is in the store"):
         waiting.get(timeout=0.01)
+    with pytest.raises(CallTimeout, match="it goes on, or it begins once"):  # nobody has looked for the key
+        waiting.get(timeout=0)
     waiting.cancel()
 
 
