@@ -110,6 +110,25 @@ def test_an_editor_of_an_earlier_runtime_shows_what_the_next_has_under_its_name(
     assert list(seen(board)) == ["negate"]
 
 
+def test_a_run_replaces_no_dag_that_the_next_runtime_has_under_its_name(tmp_path: Path) -> None:
+    cb.down()
+    cb.up(executors=1, state_dir=tmp_path)
+    chain("more")
+    cb.down()
+    cb.up(executors=1)
+    board = shown(chain("more", "negate"))
+    do(board, "arguments", node="more", text="1")
+    cb.down()
+    client = cb.up(executors=1, state_dir=tmp_path)
+    do(board, "run")
+    assert client.call("pipe", (1,), kind="dag").get(timeout=PATIENCE) == 2
+    assert (list(seen(board)), board.editor.runs.last) == (["more"], None)
+    do(board, "undo")
+    do(board, "run")
+    assert board.editor.runs.last is not None
+    assert board.editor.runs.last.future.get(timeout=PATIENCE) == -2
+
+
 def test_to_show_a_dag_again_leaves_a_half_done_drawing() -> None:
     cb.function(lambda x: x, name="loose")
     board = shown(dag := chain("more", "negate"))

@@ -255,6 +255,8 @@ class Editor:
             raise Refused(f"it cannot run yet: {why_not}")
         if start and start not in sketch.nodes:
             raise Refused(f"there is no node {start!r:.60} any more")
+        if client is not self._home and sketch.name in self.palette.dags:
+            self._give_way(client.get_dag(sketch.name)._spec)
         if client is not self._home or sketch.name not in self.palette.dags:  # another runtime, or deleted
             self._home, self._defined = client, None
         self._define()
@@ -264,6 +266,12 @@ class Editor:
         run.future._subscribe(lambda done: self._ticker.wake())
         self._ticker.wake()
         self.publish_status()
+
+    def _give_way(self, spec: DagSpec) -> None:
+        """Another runtime has that under this name, from its disk or a client: a run is not to replace it."""
+        if not self._is_defined(spec):
+            self._adopt(spec)
+            raise Refused(f"this runtime has another {spec.name!r}, which is shown now: undo replaces it")
 
     def _stop(self) -> None:
         self.runs.stop()
