@@ -9,14 +9,21 @@ import signal
 import sys
 import threading
 from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from cloudburst_nb.future import CloudburstFuture, exception_of
 from cloudburst_nb.records.errors import RecordError
+from cloudburst_nb.records.folder import Files
 from cloudburst_nb.records.record import Record, read, read_draft
 from cloudburst_nb.records.recording import RECORDINGS
 from cloudburst_nb.records.replaying import Replay, Replayed, undisturbed
 from cloudburst_runtime.values import decode_own
+
+HELD_LOG_BYTES_MAX = 4 << 20
+"""A longer log is read for each replay: its entries take many times as much memory."""
+_LAST: list[Record] = []
 
 
 def replay(future: CloudburstFuture, *, node: str | None = None, pdb: bool = False) -> Any:
@@ -81,13 +88,23 @@ def _found(future: CloudburstFuture) -> tuple[Record, int]:
         if place is None:
             continue
         folder, index = place
-        record = read(folder) if recording.digest or (folder / "record.json").exists() else read_draft(folder)
+        is_whole = recording.digest or (folder / "record.json").exists()
+        record = _whole(folder) if is_whole else read_draft(folder)
         if recording.digest not in ("", record.head.log_digest):
             raise RecordError(f"{folder}: another record took the place of the one of this call")
         return record, index
     raise RecordError(
         f"the call of {future._target!r} was not recorded: make it while cb.record(directory) is on"
     )
+
+
+def _whole(folder: Path) -> Record:
+    """A finished record; the log of the last one is not read again, for its calls are often gone through."""
+    files = Files(folder)
+    head = files.head()
+    record = next((each for each in _LAST if each.head == head), None) or read(folder)
+    _LAST[:] = [record] if head.log_bytes <= HELD_LOG_BYTES_MAX else []
+    return replace(record, files=files)  # the values that are read are not held on to
 
 
 def _nothing(future: CloudburstFuture, node: str | None, functions: list[str], planned: bool) -> str:

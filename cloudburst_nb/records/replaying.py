@@ -182,6 +182,8 @@ class Replay:
 
     def with_batches(self, wanted: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
         """These steps, and those of other calls that ran in one batch with them."""
+        if all(step.size == 1 for _, step in wanted):
+            return self.steps(wanted)
         runs = {_run_of(*each) for each in wanted}
         steps = ((call, step) for call in self.record.calls for step in call.steps)
         return self.steps([each for each in steps if _run_of(*each) in runs])

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -410,6 +411,15 @@ def test_a_call_that_was_not_recorded_cannot_be_run_again() -> None:
 def test_only_a_future_can_be_run_again() -> None:
     with pytest.raises(TypeError, match="takes the future of a recorded call; not 3"):
         cb.replay(3)  # type: ignore[arg-type]
+
+
+def test_a_record_is_read_once_for_all_its_calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    add, read_again = cb.function(increment), Mock(wraps=read)
+    with cb.record(tmp_path / "r"):
+        futures = add.map(range(3))
+    monkeypatch.setattr(again, "read", read_again)
+    assert [cb.replay(future) for future in futures] == [1, 2, 3]
+    assert read_again.call_count == 1
 
 
 def test_a_record_in_the_place_of_another_does_not_stand_for_it(tmp_path: Path) -> None:
