@@ -8,8 +8,11 @@ and a class is taken as it was built then.
 
 from __future__ import annotations
 
+import contextlib
+import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from cloudburst_nb.client import Client
@@ -18,8 +21,11 @@ from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.latency import Percentiles, percentiles
 from cloudburst_nb.past import PastCall
 from cloudburst_nb.pickling import dump
+from cloudburst_nb.records.errors import RecordError
+from cloudburst_nb.records.folder import Draft
 from cloudburst_nb.records.format import Called, Function, KeptArgs, KeptLattice, Stored
 from cloudburst_nb.records.record import Record
+from cloudburst_nb.records.recorder import Recorder
 from cloudburst_nb.starting import up
 from cloudburst_runtime import messages
 from cloudburst_runtime.client.calls import OwnedCall
@@ -146,9 +152,22 @@ def measure(record: Record) -> Measured:
     measured = Measured()
     for runtime in record.runtimes:
         executors = (runtime.executors_min, runtime.executors_max)
-        with up(executors, policy=runtime.policy, seed=runtime.seed) as client:
+        with up(executors, policy=runtime.policy, seed=runtime.seed) as client, _recorded(client):
             _Rerun(record, client, runtime.client, measured).run()
     return measured
+
+
+@contextlib.contextmanager
+def _recorded(client: Client) -> Iterator[None]:
+    """What it costs to be recorded is in the latencies of then, so it is to be in those of now."""
+    with tempfile.TemporaryDirectory(prefix="cloudburst-nb-speed-") as folder:
+        recorder = Recorder(Draft(Path(folder) / "again").log)
+        try:
+            recorder.attach(client)
+            yield
+        finally:
+            with contextlib.suppress(RecordError):  # nobody reads it
+                recorder.close()
 
 
 class _Rerun:

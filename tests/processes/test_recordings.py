@@ -34,7 +34,7 @@ from cloudburst_nb.records import again, speed
 from cloudburst_nb.records.comparing import first_divergence
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.record import Record, read
-from cloudburst_nb.records.recorder import WatchedShell
+from cloudburst_nb.records.recorder import Recorder, WatchedShell
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.shell.client import ClientShell
 
@@ -477,6 +477,17 @@ def test_the_calls_are_made_again_in_a_runtime_and_timed(tmp_path: Path) -> None
         "ratio",
     ]
     assert lines[0].split()[:2] == ["Sum", "1"]
+
+
+def test_the_calls_that_are_timed_are_recorded_as_those_were_that_they_are_compared_with(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with cb.record(tmp_path / "r"):
+        cb.function(increment)(1)
+    cb.down()
+    monkeypatch.setattr(speed, "Recorder", made := Mock(side_effect=[recorder := Recorder(Mock())]))
+    assert len(speed.measure(read(tmp_path / "r")).timings) == len(recorder.calls) == 1
+    assert not made.call_args.args[0].folder.parent.exists(), "nothing of that is kept"
 
 
 def test_a_call_whose_code_is_not_in_the_record_is_left_out(tmp_path: Path) -> None:
