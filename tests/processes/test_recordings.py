@@ -490,6 +490,25 @@ def test_the_calls_that_are_timed_are_recorded_as_those_were_that_they_are_compa
     assert not made.call_args.args[0].folder.parent.exists(), "nothing of that is kept"
 
 
+def test_a_call_that_is_timed_takes_the_way_that_it_took(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ways, watch = [], WatchedShell._watch
+
+    def noted(shell: WatchedShell, call: Any, future: Any) -> None:
+        ways.append((call.plain, call.common))
+        watch(shell, call, future)
+
+    monkeypatch.setattr(WatchedShell, "_watch", noted)
+    with cb.record(tmp_path / "r"):
+        cb.function(increment)
+        for options in ({}, {"timeout": 60.0}, {"output_key": "out"}):
+            runtimes.ensure().call("increment", (1,), **options).get()
+    cb.down()
+    speed.measure(read(tmp_path / "r"))
+    assert ways[3:] == ways[:3] == [(True, True), (True, False), (False, False)]
+
+
 def test_a_call_whose_code_is_not_in_the_record_is_left_out(tmp_path: Path) -> None:
     record = recorded(tmp_path / "r")
     cb.down()
