@@ -80,6 +80,12 @@ class DagCall(NamedTuple):
     continuation: str | None = None
 
 
+class KeyedCall(DagCall):
+    """One with an output key, under which a call that is continued with it leaves its result."""
+
+    output_key: str
+
+
 class CloudburstFunction(Composable):
     """A registered function: calling it submits a request, whose result is stored under a key.
 
@@ -344,7 +350,7 @@ class CloudburstConnection:
         consistency
             A `Consistency`, or its name.
         output_key
-            The key that the result is stored under; a new one if not given.
+            The key that the result is stored under; if not given, the continuation's, or a new one.
         client_id
             Part of the original's signature; this process has an identity of its own.
         dry_run
@@ -381,6 +387,8 @@ class CloudburstConnection:
         """
         level = Consistency.parse(consistency)
         node_args = _node_arguments(arg_map)
+        if isinstance(continuation, KeyedCall) and output_key is None:
+            output_key = continuation.output_key
         if isinstance(continuation, DagCall):
             node_args = self._continued(dname, node_args, continuation)
             continuation = continuation.name
@@ -389,7 +397,7 @@ class CloudburstConnection:
             check_name(output_key, "key")
         if dry_run:
             self._check_defined(dname, continuation)
-            return DagCall(dname, node_args, continuation)
+            return _dry(DagCall(dname, node_args, continuation), output_key)
         if output_key is None and not direct_response:
             output_key = self._client.new_key()
         future = self._client.call(
@@ -503,6 +511,14 @@ class CloudburstConnection:
 
     def _functions(self, dags: Iterable[str]) -> Sequence[str]:
         return [node.function for name in dags for node in self._dags[name].nodes]
+
+
+def _dry(call: DagCall, output_key: str | None) -> DagCall:
+    if output_key is None:
+        return call
+    keyed = KeyedCall(*call)
+    keyed.output_key = output_key
+    return keyed
 
 
 def _class_and_arguments(pair: tuple[Any, ...]) -> tuple[type, tuple[tuple[Any, ...], dict[str, Any]]]:

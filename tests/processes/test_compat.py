@@ -149,6 +149,14 @@ def test_a_dag_that_another_connection_has_defined_anew_is_called_as_it_is_now(c
         connection.call_dag("anew", {"incr": 3})
 
 
+def test_the_result_goes_under_the_output_key_of_the_continuation(connection, functions):
+    connection.register_dag("before", ["incr"], [])
+    connection.register_dag("after", ["square"], [])
+    then = connection.call_dag("after", {}, output_key="compat/after", dry_run=True)
+    assert connection.call_dag("before", {"incr": 2}, continuation=then).get(LIMIT) == 9
+    assert connection.get_object("compat/after") == 9
+
+
 def test_a_dag_needs_registered_functions_and_one_sink(connection, functions):
     with pytest.raises(RuntimeError, match="'nobody', which is not registered"):
         connection.register_dag("bad", ["incr", "nobody"], [("incr", "nobody")])
