@@ -7,8 +7,7 @@ shortest way.
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -336,19 +335,10 @@ class Caller(Connection):
         """A key that nobody else uses."""
         return result_key(self.name, self._shell.new_number())
 
-    def _publish(self, future: CloudburstFuture) -> Callable[[CloudburstFuture], None]:
-        """Have a future's value put under its key once there is one; what is returned does it at once."""
-        lock, over = threading.RLock(), False
-
-        def put(done: CloudburstFuture) -> None:
-            nonlocal over
-            with lock:  # whoever comes meanwhile goes on when it is there
-                if not over:
-                    self._put_result(done)
-                over = True
-
-        future.add_done_callback(put)
-        return put
+    def _publish(self, future: CloudburstFuture) -> None:
+        """Have a future's value put under its key: now if there is one, else before there is."""
+        if not self._shell.keep_result(future._number, future):
+            future.add_done_callback(self._put_result)
 
     def _put_result(self, done: CloudburstFuture) -> None:
         result = done._result

@@ -86,7 +86,6 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     _ended: float = 0.0
     _key: str | None = None
     _published: bool = False
-    _publication: Callable[[CloudburstFuture], None] | None = None
     _result: Result | None = None
     _value: Any = _UNSET
     _exception: BaseException | None = None
@@ -241,9 +240,6 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         """Decode the result."""
         result = self._result
         assert result is not None
-        if self._publication is not None:
-            with contextlib.suppress(Exception):  # the value is here; the callback tries again, and tells
-                self._publication(self)
         if result.failure is not None:
             self._exception = exception_of(result.failure)
             self._value = None
@@ -420,15 +416,15 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     def key(self) -> str:
         """The key of the call's value in the store.
 
-        With ``output_key`` it is that one. Otherwise asking for the key puts the value there when the call
-        is done, so that it can be read by anybody who is given the key; whoever has got the value from this
-        future finds it there. A store keeps the latest 10,000 of such values, up to 1 GiB together.
+        With ``output_key`` it is that one. Otherwise asking for the key puts the value there, so that it can
+        be read by anybody who is given the key. A call that is under way is done only then, and fails if the
+        store refuses it. A store keeps the latest 10,000 of such values, up to 1 GiB together.
         """
         if self._key is None:
             self._key = result_key(self._client.name, self._number)
         if not self._published:
             self._published = True
-            self._publication = self._client._publish(self)
+            self._client._publish(self)
         return self._key
 
     @property

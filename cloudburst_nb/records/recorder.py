@@ -28,6 +28,7 @@ from cloudburst_runtime import messages
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.errors import CloudburstError
+from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Args, DagSpec, Failure, Result
 from cloudburst_runtime.shell.client import ClientShell
 from cloudburst_runtime.shell.clock import now_ms
@@ -294,6 +295,18 @@ class WatchedShell:
             self._recorder.resolved(index, done._result, done._ended)
 
         future._subscribe(resolved)
+
+    def keep_result(self, number: int, future: CloudburstFuture) -> bool:
+        """As of the shell; it is noted as a put of this client, which it is when this is too late."""
+        if in_time := self._shell.keep_result(number, future):
+            future._subscribe(self._kept)
+        return in_time
+
+    def _kept(self, done: CloudburstFuture) -> None:
+        assert done._result is not None
+        if (value := done._result.value) is not None:
+            lattice = LWW(self._shell.core.clock.last, self._shell.name, value)
+            self._recorder.stored(self._client, "write", (done.key, lattice), None)
 
     def ask(self, make: Callable[[int], Any], *more: Any, **options: Any) -> Any:
         """As of the shell."""

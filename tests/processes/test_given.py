@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 import time
 
+import numpy as np
 import pytest
 
 import cloudburst_nb as cb
@@ -114,3 +116,33 @@ def test_whoever_has_the_value_of_a_future_finds_it_under_its_key():
         key = future.key  # asked for while the call runs
         assert future.get(LIMIT) == number
         assert cb.get(key) == number
+
+
+def test_a_function_that_is_given_a_future_finds_its_value_under_its_key():
+    @cb.function
+    def late(gate):
+        return gate
+
+    @cb.function
+    def look(cloudburst, value, key):
+        return value, cloudburst.get(key)
+
+    first, looked = late(cb.ref("given/gate")), threading.Event()
+    first.add_done_callback(lambda _: looked.wait(LIMIT))  # no thread of callbacks is to be needed
+    second = look(first, first.key)
+    cb.put("given/gate", 7)
+    try:
+        assert second.get(LIMIT) == (7, 7)
+    finally:
+        looked.set()
+
+
+@pytest.mark.parametrize("size", [1, 2_000, 2_000_000])
+def test_of_many_calls_each_value_is_under_its_key_whenever_that_was_asked_for(size):
+    filled = cb.function(lambda number: np.full(size, number), name="filled")
+    futures = [filled(number) for number in range(20 if size > 2_000 else 500)]
+    early = [future.key for future in futures[::2]]
+    cb.wait(futures, LIMIT)
+    late = [future.key for future in futures[1::2]]
+    numbers = range(len(futures))
+    assert [cb.get(key)[-1] for key in early + late] == [*numbers[::2], *numbers[1::2]]

@@ -661,6 +661,17 @@ def test_each_way_out_of_a_client_is_watched() -> None:
     }
 
 
+def test_a_value_that_is_put_under_its_future_s_key_is_recorded_whenever_that_was_asked(tmp_path):
+    with cb.record(tmp_path / "r"):
+        early = cb.function(increment)(cb.ref("keyed/gate"))
+        key = early.key
+        cb.put("keyed/gate", 1)
+        late = cb.function(increment)(cb.ref(key))
+        assert late.get(30) == cb.get(late.key) == 3
+    writes = [each.keys for each in read(tmp_path / "r").stored if each.kind == "write"]
+    assert sorted(writes) == [["keyed/gate"], [key], [late.key]]
+
+
 def test_a_runtime_that_comes_up_later_is_recorded_too(tmp_path: Path) -> None:
     with cb.record(tmp_path / "r"):
         cb.function(increment)(1).get()

@@ -356,6 +356,12 @@ class CancelCall(Record, frozen=True):
     number: int
 
 
+class KeepResult(Record, frozen=True):
+    """This call is to end with its value in the store (`keyed`)."""
+
+    number: int
+
+
 class Ask(Record, frozen=True):
     """Send a request to the node; `Answered` follows. ``message.req`` is a number from ``next_req``."""
 

@@ -15,8 +15,8 @@ a lost message delays it and nothing more.
 
 This file routes events and ends calls; `leases` are what calls are placed with, `dependencies` and `windows`
 hold some back, `volleys` says which go together, `dispatch` sends them, `recovery` looks after those that are
-not answered, and `requests` are all else that is asked of the node and the store. Each call gets exactly one
-`Resolve`, or is in one `ResolveAll`.
+not answered, `keyed` ones end in the store, and `requests` are all else that is asked of the node and the
+store. Each call gets exactly one `Resolve`, or is in one `ResolveAll`.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from cloudburst_runtime.client.calls import (
     CancelCall,
     Forget,
     Held,
+    KeepResult,
     LeaseKey,
     Observed,
     OwnedCall,
@@ -47,6 +48,7 @@ from cloudburst_runtime.client.calls import (
 from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
+from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
@@ -152,6 +154,8 @@ class ClientCore:
         self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
         self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place_all, self._end)
         self.blocked = self._dependencies.blocked
+        self._keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
+        self._keys_asked = self._keyed.asked
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
         self._changes: list[Register | DefineDag | DeleteDag] = []
@@ -238,6 +242,9 @@ class ClientCore:
             return self.dispatcher.waiting.take()
         if kind is CancelCall:
             return self._on_cancel(event.number, now)
+        if kind is KeepResult:
+            self._keys_asked.add(event.number)
+            return []
         if kind is Forget:
             self._changes = [change for change in self._changes if change.req != event.req]
             return self.requests.forget(event.req, now)
@@ -422,9 +429,11 @@ class ClientCore:
             effects += cancels(header, call.involved)
         if call.windowed and self.windows.ended(call, [] if message.failure else message.steps, now):
             effects += self._let_in(now)
-        if not (self.blocked or self.leases.drains):
+        if not (self.blocked or self.leases.drains or self._keys_asked):
             return effects
         self._dependencies.note(call, message)
+        if self._keyed.holds_back(message):
+            return effects[1:] + self._keyed.put(call, message, now)  # all but its `Resolve`
         return self._after(effects, message, now)
 
     def _let_in(self, now: Millis) -> Effects:
@@ -469,7 +478,7 @@ class ClientCore:
         results = results_of(message)
         calls: list[Any] = list(map(self.calls.get, message.numbers))
         lasts = volleys.lasts_of(calls, message.executor)
-        if not lasts:
+        if not lasts or (self._keys_asked and not self._keys_asked.isdisjoint(message.numbers)):
             return self._on_results(results, now)
         unblocked = self._dependencies.give_all(calls, results) if self.blocked else []
         effects: Effects = []
@@ -500,10 +509,16 @@ class ClientCore:
 
     def _end(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
         self.calls.pop(call.number, None)
+        self._keys_asked.discard(call.number)
         effects = [*self.dispatcher.give_up(call, now), Resolve(call.number, result)]
         if call.windowed and self.windows.ended(call, [], now):  # not at once: the next may be given up, too
             effects.append(SetTimer(windows.TIMER, now))
         return effects
+
+    def _end_stored(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
+        """Its value was put, and the calls that wait for it are to find that."""
+        self.floor = joined(self.floor, self.requests.store.floor)
+        return self._after(self._end(call, result, now), result, now)
 
     def _resolve(self, call: OwnedCall, failure: Failure, now: Millis) -> Effects:
         """End a call with a failure that was found out here."""

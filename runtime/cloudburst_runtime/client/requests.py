@@ -66,6 +66,7 @@ class Requests:
         self._own = ClientSession()
         self.sights = Sights()
         self._asked: dict[int, _Asked] = {}
+        self._written: dict[int, Callable[[Failure | None, Millis], Effects]] = {}
         self._unsure_max = config.unsure_max
         self._doubted: dict[int, tuple[Block, list[str]]] = {}
         self.unanswered: Unanswered[Question] = Unanswered(config.resend_ms, is_amid)
@@ -117,6 +118,14 @@ class Requests:
             terms = session.terms(key, floor, self.sights.of(key))
             return self._answered(self.store.write(op, key, lattice, now, sync, terms), now)
         return self._answered(self.store.delete(op, given[0], now), now)
+
+    def write(
+        self, key: str, lattice: AnyLattice, written: Callable[[Failure | None, Millis], Effects], now: Millis
+    ) -> Effects:
+        """Begin a write of the core's own; ``written`` is told why it has failed, or None."""
+        op = self.next_req()
+        self._written[op] = written
+        return self._answered(self.store.write(op, key, lattice, now), now)
 
     def settle(self, session: ClientSession, floor: Vector, now: Millis, spared: int = 0) -> Effects:
         """Look up what the blocks of a session are unsure of, if that is much: each call is told of it all.
@@ -201,6 +210,8 @@ class Requests:
             block, keys = self._doubted.pop(op)
             block.settled(zip(keys, result, strict=True) if isinstance(result, list) else ())
             return []
+        if asked is None and op in self._written:
+            return self._written.pop(op)(result if type(result) is Failure else None, now)
         if asked is None or type(result) is Failure:
             return self._told(op, result, now)
         session, keys = asked.session, asked.keys

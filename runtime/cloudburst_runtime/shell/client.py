@@ -29,6 +29,7 @@ from cloudburst_runtime.client.calls import (
     CancelCall,
     Dispatched,
     Forget,
+    KeepResult,
     Observed,
     OwnedCall,
     Resolve,
@@ -367,6 +368,17 @@ class ClientShell:
             self._submit_company()
         if not self.closed_because:
             self.loop.post_together([CancelCall(number) for number in numbers if number in self._sinks])
+
+    def keep_result(self, number: int, sink: Sink) -> bool:
+        """Have a call end with its value in the store (`KeepResult`); False if it is too late for that."""
+        if self.closed_because or self.loop.amid():
+            return False
+        with self.loop.lock:
+            if in_time := self._sinks.get(number) is sink:
+                self.loop.perform(self.core.handle(KeepResult(number), now_ms()))
+        self.loop.hurry()  # others may wait for that key, and the notebook for nothing
+        self.loop.settle()
+        return in_time
 
     @property
     def has_calls(self) -> bool:
