@@ -4,7 +4,8 @@ Law: this module only translates; every call goes to the native client, and what
 original returned ``('ERROR: …', bytes)`` as if it were a result).
 
 The original passes its user library to every function as first argument, names the function where the
-native client passes the object, stores every result under a key, and returns error codes for DAGs.
+native client passes the object, stores every result under a key, and returns error codes for DAGs. Only a
+future knows that key, so here a result is put once its ``obj_id`` is asked for: the others cost no write.
 """
 
 from __future__ import annotations
@@ -120,7 +121,7 @@ class CloudburstFunction(Composable):
         CloudburstFuture
             ``get()`` waits for the result; ``obj_id`` is the key that it is stored under.
         """
-        return self._client.call(self.name, args, kwargs, output_key=self._client.new_key())
+        return self._client.call(self.name, args, kwargs)
 
     @property
     def __cloudburst_raw__(self) -> Any:
@@ -398,8 +399,8 @@ class CloudburstConnection:
         if dry_run:
             self._check_defined(dname, continuation)
             return _dry(DagCall(dname, node_args, continuation), output_key)
-        if output_key is None and not direct_response:
-            output_key = self._client.new_key()
+        if output_key is None and not direct_response and level is not Consistency.LWW:
+            output_key = self._client.new_key()  # the call itself writes it, with what it depends on
         future = self._client.call(
             dname,
             (),

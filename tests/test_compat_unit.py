@@ -31,7 +31,10 @@ class FakeFuture:
         self.client, self.key, self.outcome = client, key, outcome
 
     @property
-    def obj_id(self) -> str | None:
+    def obj_id(self) -> str:
+        if self.key is None:
+            self.key = self.client.new_key()
+            self.client.put(self.key, self.outcome)
         return self.key
 
     def get(self, timeout: float | None = None) -> Any:

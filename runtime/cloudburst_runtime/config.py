@@ -165,7 +165,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """Deleted keys that the store remembers, so that a late write does not revive them. Several stores
     remember all that are users'."""
     results_max: int = 10_000
-    """Results under keys of their own (``future.key``, and every call of the original's client) that a store
+    """Results under keys of their own (``future.key``, the original's ``obj_id``) that a store
     keeps; the oldest beyond these are deleted,"""
     results_bytes_max: int = 1024 * 1024 * 1024
     """and the oldest beyond these bytes."""

@@ -65,6 +65,19 @@ def test_a_registered_function_gets_the_library_and_stores_its_result(connection
     assert connection.get_object("compat/x") == 1
 
 
+def test_a_result_is_put_when_its_key_is_asked_for_and_not_before(connection, functions):
+    """To put each took a call four times as long."""
+    connection.register_dag("unasked", ["incr"], [])
+    incr, before = connection.get_function("incr"), cb.keys("result/")
+    futures = [incr(1), connection.call_dag("unasked", {"incr": [1]})]
+    assert cb.gather(futures) == [2, 2]
+    assert cb.keys("result/") == before
+    assert [connection.get_object(future.obj_id) for future in futures] == [2, 2]
+    key = incr(CloudburstReference("compat/asked")).obj_id  # of a future that nobody keeps
+    connection.put_object("compat/asked", 1)
+    assert incr(CloudburstReference(key)).get(LIMIT) == 3
+
+
 def test_a_class_is_built_with_the_library_and_its_arguments(connection):
     class Model:
         def __init__(self, cloudburst, base, step):

@@ -1,7 +1,7 @@
 """The results that calls have left under keys of their own: how old they are, and which are to go.
 
 Law: this file counts, and whoever keeps the records deletes. A client makes such a key for each call that is
-to leave its result in the store, as the original's client does for every call. Nobody deletes them, so each
+to leave its result in the store, such as one whose future is asked for its key. Nobody deletes them, so each
 store keeps the latest up to two bounds, a number and the bytes that they have together.
 """
 
