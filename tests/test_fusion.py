@@ -220,6 +220,9 @@ def test_a_dag_is_fusible_if_its_functions_ask_nobody() -> None:
         world.define("c1", dag(name, functions, functions))
         assert world.lease("c1", name, kind="dag").plan.fusible == (name == "plain")
     assert not world.lease("c1", "a").plan.fusible
+    world.register("c1", fn("h", library=True, ignores_library=True))
+    world.define("c1", dag("only takes it", "ah", "ah"))
+    assert world.lease("c1", "only takes it", kind="dag").plan.fusible
 
 
 # ---------------------------------------------------------------- the client

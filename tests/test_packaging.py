@@ -119,6 +119,25 @@ def test_a_function_that_calls_one_with_the_library_in_place_is_known_to_ask() -
     }
 
 
+@pytest.mark.parametrize(
+    ("text", "ignores"),
+    [
+        ("def f(lib, x): return x + 1", True),
+        ("async def f(lib, /, *, x): return x.lib", True),
+        ("def f(lib, x): return lib.get(x)", False),
+        ("def f(lib, x): return max(x, lib)", False),
+        ("def f(lib, x): return [lib.get(key) for key in x]", False),
+        ("def f(lib, x): return lambda: lib", False),
+        ("def f(lib, x): return eval(x)", False),
+        ("def f(lib, x): return g(**locals())", False),
+        ("def f(*given): return 1", False),
+        ("class f:\n    def run(self, lib): return lib", False),
+    ],
+)
+def test_a_function_ignores_the_library_if_its_code_cannot_name_it(text: str, ignores: bool) -> None:
+    assert pack(cell(text)["f"], library=True).spec.ignores_library is ignores
+
+
 def test_the_library_is_no_part_of_the_signature() -> None:
     follow = cell("def follow(cloudburst, key, depth=2): ...")["follow"]
     assert pack(follow).spec.signature == "(key, depth=2)"

@@ -470,6 +470,8 @@ class FunctionSpec(Wire):
         Whether functions that it calls in place get the user library.
     python
         The only minor version of Python that can run it, as of `config.PYTHON`; empty: any.
+    ignores_library
+        Whether it takes the library and never names it, as most do that were written for the original.
     """
 
     name: str
@@ -489,6 +491,7 @@ class FunctionSpec(Wire):
     made: str = ""
     asks: bool = False
     python: str = ""
+    ignores_library: bool = False
 
 
 class DagNode(Wire):

@@ -113,6 +113,15 @@ def as_one_task(call):
     return futures[0]
 
 
+def test_a_dag_of_the_original_s_client_is_one_task_if_its_functions_ignore_the_library():
+    connection = cb.CloudburstConnection(local=True)
+    connection.register(lambda _, x, *more: [x + 1, *more], "original1")
+    connection.register(lambda _, *given: given, "original2")
+    connection.register_dag("original", ["original1", "original2"], [("original1", "original2")])
+    future = as_one_task(lambda: connection.call_dag("original", {"original1": [1, 2], "original2": ["own"]}))
+    assert future.get() == connection.get_object(future.obj_id) == ("own", [2, 2])
+
+
 @pytest.mark.parametrize("level", [None, "dsrr", "dsc"])
 def test_a_short_dag_is_one_task_with_references_and_futures_too(level):
     first, second = (cb.function(lambda *args: [*args], name=name) for name in ("holed1", "holed2"))

@@ -219,7 +219,7 @@ class Sandbox:
 
     def _run_whole(self, task: Task, fused: Fused) -> Outcome:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
-        to make a task and an outcome. None of them takes the library."""
+        to make a task and an outcome. None of them uses the library."""
         walk, where, streams = Walk(task), self.whereabouts, self.streams
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
@@ -244,6 +244,8 @@ class Sandbox:
                         if values
                         else (*args, *map(bare.get, sources))
                     )
+                if loaded.library:
+                    args = (self._library_for(task), *args)
                 if self.seeds is not None:
                     self.seeds.for_task(walk.member())
                 started = monotonic() * 1000.0
@@ -275,7 +277,7 @@ class Sandbox:
             ):
                 printed, shown = streams.take(fused.writes), figures.take() or None
                 walk.note(Outcome(None, failure, started, ended, *printed, figures=shown))
-        self.library._task = self.witnessing._task = None  # after `library_in_place`
+        self.library._task = self.witnessing._task = None
         self.load_ms = 0.0
         stdout, stderr = streams.take()  # a system call: so it is one for all, as long as nothing comes
         if stdout or stderr:

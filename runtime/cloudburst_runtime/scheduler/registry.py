@@ -381,7 +381,8 @@ class Registry:
         function = self.latest(node.function)
         if node.invalid is not None or node.batching or function.timeout is not None:
             return False
-        return not (function.library or function.library_init or function.asks)
+        uses_library = function.library and not function.ignores_library
+        return not (uses_library or function.library_init or function.asks)
 
     def _timeout(self, plan: Plan, topology: Topology) -> float | None:
         """The longest that a call may take if every function keeps to its own time-out, in seconds."""
