@@ -45,8 +45,9 @@ from .capturing import (
     walks,
 )
 from .expression import Expression
+from .library_use import library_use
 from .pickling import blame, dump, raw_reduce, size_of, unsendable
-from .reading import cells_of, ignores_first, parameters_of, signature_of, source_of
+from .reading import cells_of, parameters_of, signature_of, source_of
 
 CAPTURED_LARGE_BYTES = 1_000_000
 """A captured variable of more bytes than this is reported."""
@@ -197,7 +198,7 @@ def pack(
         library_init=init_takes,
         cells=cells_of([raw, *(variable.value for variable in found.variables if walks(variable.value))]),
         asks=found.asks,
-        ignores_library=takes and ignores_first(raw),
+        library_use=library_use(raw) if takes else "all",
         python="" if init is None and by_reference(raw) else PYTHON,
     )
     missing = [*found.missing, *_older_self(raw, found), *beside.half_imported(found.variables)]

@@ -6,7 +6,6 @@ Law: nothing here fails; what cannot be found is an empty string.
 from __future__ import annotations
 
 import ast
-import dis
 import functools
 import inspect
 import linecache
@@ -21,7 +20,6 @@ from cloudburst_runtime.annotated import signature
 SIGNATURE_CHARACTERS_MAX = 500
 CELL_CHARACTERS_MAX = 200_000
 """Of cells longer than this in all, tracebacks in executors show no lines."""
-_SEE_LOCALS = frozenset(("locals", "vars", "eval", "exec", "f_locals"))
 
 
 def source_of(target: object) -> str:
@@ -117,23 +115,6 @@ def parameters_of(entry: Callable[..., Any]) -> list[inspect.Parameter] | None:
         return list(signature(entry).parameters.values())
     except (ValueError, TypeError):
         return None
-
-
-def ignores_first(function: object) -> bool:
-    """Whether it is a plain function whose code never names its first parameter.
-
-    Examples
-    --------
-    >>> ignores_first(lambda _, x: x), ignores_first(lambda library, x: library.get(x))
-    (True, False)
-    """
-    if not isinstance(function, types.FunctionType) or not (code := function.__code__).co_argcount:
-        return False
-    first = code.co_varnames[0]
-    if first in code.co_cellvars or not _SEE_LOCALS.isdisjoint(code.co_names):
-        return False
-    named = (step.argval for step in dis.get_instructions(code) if step.opcode in dis.haslocal)
-    return all(first not in (each if isinstance(each, tuple) else (each,)) for each in named)
 
 
 def signature_of(entry: Callable[..., Any], *, drop: int = 0) -> str:

@@ -220,9 +220,18 @@ def test_a_dag_is_fusible_if_its_functions_ask_nobody() -> None:
         world.define("c1", dag(name, functions, functions))
         assert world.lease("c1", name, kind="dag").plan.fusible == (name == "plain")
     assert not world.lease("c1", "a").plan.fusible
-    world.register("c1", fn("h", library=True, ignores_library=True))
+    world.register("c1", fn("h", library=True, library_use="nothing"))
     world.define("c1", dag("only takes it", "ah", "ah"))
     assert world.lease("c1", "only takes it", kind="dag").plan.fusible
+
+
+@pytest.mark.parametrize(("storing", "fusible"), [("a", True), ("ad", True), ("b", False), ("abcd", False)])
+def test_who_uses_the_store_is_fusible_if_none_runs_beside_it(storing: str, fusible: bool) -> None:
+    world = World()
+    world.hello("e1", "e2")
+    world.register("c1", *(fn(name, library=name in storing, library_use="store") for name in "abcd"))
+    world.define("c1", dag("diamond", "abcd", "ab", "ac", "bd", "cd"))
+    assert world.lease("c1", "diamond", kind="dag").plan.fusible == fusible
 
 
 # ---------------------------------------------------------------- the client

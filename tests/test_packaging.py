@@ -120,22 +120,30 @@ def test_a_function_that_calls_one_with_the_library_in_place_is_known_to_ask() -
 
 
 @pytest.mark.parametrize(
-    ("text", "ignores"),
+    ("text", "use"),
     [
-        ("def f(lib, x): return x + 1", True),
-        ("async def f(lib, /, *, x): return x.lib", True),
-        ("def f(lib, x): return lib.get(x)", False),
-        ("def f(lib, x): return max(x, lib)", False),
-        ("def f(lib, x): return [lib.get(key) for key in x]", False),
-        ("def f(lib, x): return lambda: lib", False),
-        ("def f(lib, x): return eval(x)", False),
-        ("def f(lib, x): return g(**locals())", False),
-        ("def f(*given): return 1", False),
-        ("class f:\n    def run(self, lib): return lib", False),
+        ("def f(lib, x): return x + 1", "nothing"),
+        ("async def f(lib, /, *, x): return x.lib", "nothing"),
+        ("def f(lib, x): return lambda lib: lib.send", "nothing"),
+        ("def f(lib, x): return lib.get(x)", "store"),
+        ("def f(lib, x): y = x; return x, lib.put(x, y), lib.consistency", "store"),
+        ("def f(lib, x): return [lib.get(key) for key in x]", "store"),
+        ("def f(lib, x): return sum(map(lambda key: lib.get(key), x))", "store"),
+        ("def f(lib, x): return lib.get(x), lib.getid()", "all"),
+        ("def f(lib, x): return [lib.send(to, 1) for to in x]", "all"),
+        ("def f(lib, x): lib.progress(0.5)", "all"),
+        ("def f(lib, x): return max(x, lib)", "all"),
+        ("def f(lib, x): return max(lib, x.get)", "all"),
+        ("def f(lib, x): return (lib if x else x).send", "all"),
+        ("def f(lib, x): return lambda: lib", "all"),
+        ("def f(lib, x): return eval(x)", "all"),
+        ("def f(lib, x): return g(**locals())", "all"),
+        ("def f(*given): return 1", "all"),
+        ("class f:\n    def run(self, lib): return lib", "all"),
     ],
 )
-def test_a_function_ignores_the_library_if_its_code_cannot_name_it(text: str, ignores: bool) -> None:
-    assert pack(cell(text)["f"], library=True).spec.ignores_library is ignores
+def test_what_a_function_may_ask_of_the_library_is_read_off_its_code(text: str, use: str) -> None:
+    assert pack(cell(text)["f"], library=True).spec.library_use == use
 
 
 def test_the_library_is_no_part_of_the_signature() -> None:

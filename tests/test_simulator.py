@@ -57,6 +57,7 @@ RACE_SEEDS = 10
 OVERTAKING_SEEDS = 4
 CHAINS_SEEDS = 4
 VOLLEYS_SEEDS = 3
+FUSED_SEEDS = 3
 
 SHOWN_BY = {
     "atomic-record-early": 661,
@@ -206,6 +207,14 @@ def test_levels_keep_their_promise_in_races(level):
 def test_levels_keep_their_promise_when_a_session_overtakes_its_calls(level):
     for seed in range(OVERTAKING_SEEDS):
         check(seed, f"{level}/overtaking")
+
+
+@pytest.mark.parametrize("level", [level for level in LEVELS if level != "atomic"])
+def test_levels_keep_their_promise_when_a_dag_is_one_task(level):
+    for seed in range(FUSED_SEEDS):
+        check(seed, f"{level}/fused")
+    check(FUSED_SEEDS, f"{level}/fused/stores")
+    assert sum(ran(seed, f"{level}/fused").met["fused"] for seed in range(FUSED_SEEDS)) > 10
 
 
 @pytest.mark.parametrize("level", LEVELS)

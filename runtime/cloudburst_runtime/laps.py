@@ -59,7 +59,11 @@ def _steps_of(whole: Step, laps: Laps) -> list[Step]:
         arrivals = [given[source] for source in sources]
         ready = max([whole.ready, *(arrival.at for arrival in arrivals)])
         intake = Intake(decode_ms, arrivals) if sources else None
-        if whole.intake is not None and not steps:  # it was given references
+        if laps.reads is not None:
+            before = laps.reads[len(steps) - 1] if steps else (0, 0)
+            if (read := laps.reads[len(steps)]) != before:
+                intake = Intake(decode_ms, arrivals, *map(sub, read, before))
+        elif whole.intake is not None and not steps:  # it was given references
             intake = msgspec.structs.replace(whole.intake, decode_ms=decode_ms)
         steps.append(Step(node, whole.executor, ready, started, ended, intake=intake, version=version))
         given[node] = Arrival(node, int(nbytes), ended)

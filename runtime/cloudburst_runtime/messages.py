@@ -17,7 +17,7 @@ and repeated when it is sent again, so that the receiver can answer a repetition
 # No `from __future__ import annotations`: msgspec would have each of them compiled again, which takes as long
 # as all else here.
 
-from typing import TypeAlias
+from typing import Literal, TypeAlias
 
 import msgspec
 
@@ -203,10 +203,13 @@ class Laps(Wire):
     numbers
         Of each in turn: when it began and ended, how long its arguments took to decode, and the size of what
         it gave, in bytes.
+    reads
+        If some use the store: after each in turn, the hits and misses of all until then, as in an `Intake`.
     """
 
     course: bytes
     numbers: list[float]
+    reads: list[tuple[int, int]] | None = None
 
 
 class Step(Wire):
@@ -449,6 +452,9 @@ class Context(Wire):
     environ: dict[str, str] = {}
 
 
+LibraryUse: TypeAlias = Literal["nothing", "store", "all"]
+
+
 class FunctionSpec(Wire):
     """A registered function.
 
@@ -470,8 +476,8 @@ class FunctionSpec(Wire):
         Whether functions that it calls in place get the user library.
     python
         The only minor version of Python that can run it, as of `config.PYTHON`; empty: any.
-    ignores_library
-        Whether it takes the library and never names it, as most do that were written for the original.
+    library_use
+        If it takes the library, what it may ask of that at most.
     """
 
     name: str
@@ -491,7 +497,7 @@ class FunctionSpec(Wire):
     made: str = ""
     asks: bool = False
     python: str = ""
-    ignores_library: bool = False
+    library_use: LibraryUse = "all"
 
 
 class DagNode(Wire):
@@ -520,7 +526,7 @@ class DagSpec(Wire):
 class Plan(Wire):
     """A DAG with its function versions fixed: what a call runs. Immutable, named by its number.
 
-    ``fusible``: its functions may run as one task, for they ask nobody for anything and have no time-outs
+    ``fusible``: its functions may run as one task, for none waits for another, and they have no time-outs
     of their own (`scheduler.dag.fused`).
     """
 

@@ -1,7 +1,7 @@
 """Which DAGs are sent to one executor as a single task: those whose functions are over in a moment.
 
 Law: decided from what earlier calls took, and only where that changes nothing but the time: for calls
-without an output key or a continuation, below ``atomic``, of functions that ask nobody for anything. An
+without an output key or a continuation, below ``atomic``, of functions that never wait for each other. An
 executor that finds one of them to take long gives back what there is, and the rest of that call runs apart
 (`executor.fusion`).
 

@@ -4,7 +4,7 @@ Law: each function runs as it would as a task of its own, with the same argument
 only the messages between them are spared. Whether that is worth it the client decides, from what earlier
 calls took. It may be wrong about this one: so once the functions have taken long, what there is goes back to
 the client, which has the others run apart: side by side, and where there is room. But not if it has read at
-``dsrr``: only this task has those versions.
+``dsrr``, for only this task has those versions, nor if its functions have used the store in a session.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.laps import NUMBERS, course_of, times_of, unfolded
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Intake, Laps, Step, Trail, Trigger
 from cloudburst_runtime.runs import Counter
+from cloudburst_runtime.scheduler.dag import uses_store
 from cloudburst_runtime.values import Numbers, Value, decode, encode, encode_numbers
 
 _NO_TRAIL: Trail = {}
@@ -46,6 +47,8 @@ class Fused(FunctionSpec):
         After so long those that are left run apart.
     course
         As `Laps` have it.
+    uses_store
+        Whether some read or write keys, which they do as the whole task.
     writes
         Whether one of them was seen to print by descriptor, as C code does: then each is looked after.
     """
@@ -58,6 +61,7 @@ class Fused(FunctionSpec):
     executor: PeerName = ""
     apart_ms: float = 0.0
     course: bytes = b""
+    uses_store: bool = False
     writes: bool = False
 
     @classmethod
@@ -83,6 +87,7 @@ class Fused(FunctionSpec):
             executor=executor,
             apart_ms=apart_ms,
             course=course_of((node, version, sources) for node, (_, version), sources in turns),
+            uses_store=any(map(uses_store, members)),
         )
 
     def before(self, node: int) -> list[int]:
@@ -145,6 +150,7 @@ class Walk:
         self.laps: list[float] = []
         self.failure: Failure | None = None
         self._shown: dict[int, Outcome] = {}
+        self._reads: list[tuple[int, int]] | None = [] if self._fused.uses_store else None
 
     def _holed(self, node: int) -> Args:
         return self.holed.setdefault(node, Args(self.fixed[node]))
@@ -152,17 +158,26 @@ class Walk:
     def __iter__(self) -> Iterator[Turn]:
         """Each function after those that feed it."""
         task, laps, values, left_ms = self.whole, self.laps, self.values, self._fused.apart_ms
-        lap = 0
+        lap, reads = 0, self._reads
         for turn in self._fused.turns:
             task.doing = turn[0]
             yield turn
             left_ms -= laps[lap + 1] - laps[lap]
-            if self.failure is not None or (left_ms < 0.0 and not _reads_repeatedly(task)):
+            if reads is not None:
+                reads.append((task.hits, task.misses))
+            if self.failure is not None or (left_ms < 0.0 and not self._stays_whole()):
                 return
             if values:
                 for source in self._fused.spent.get(task.doing, ()):
                     values.pop(source, None)
             lap += NUMBERS
+
+    def _stays_whole(self) -> bool:
+        """Whether its session has something that the functions which are left could not be told."""
+        session = self.whole.session
+        if session is None or not self.whole.met:
+            return False
+        return self._fused.uses_store or session.level == "dsrr"
 
     def value_of(self, node: int) -> Value:
         """What a node has given."""
@@ -207,7 +222,7 @@ class Walk:
     def outcome(self, stdout: str = "", stderr: str = "") -> Outcome:
         """What came of the whole; what was printed besides counts for the last function."""
         fused, started, ended = self._fused, self.laps[0], self.laps[1 - NUMBERS]
-        laps = Laps(fused.course, self.laps)
+        laps = Laps(fused.course, self.laps, self._reads)
         steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]
         if self.whole.resolved:
             steps[0].intake = Intake(hits=self.whole.hits, misses=self.whole.misses)
@@ -228,10 +243,6 @@ class Walk:
         succs = self._known.topology.succs
         ran = {node for node, _, _ in self._fused.turns[: len(self.laps) // NUMBERS]}
         return {node: self.value_of(node) for node in sorted(ran) if not ran.issuperset(succs[node])}
-
-
-def _reads_repeatedly(task: Task) -> bool:
-    return task.session is not None and task.session.level == "dsrr" and bool(task.met)
 
 
 def count(fused: Fused, outcome: Outcome, counter: Counter) -> None:

@@ -219,7 +219,7 @@ class Sandbox:
 
     def _run_whole(self, task: Task, fused: Fused) -> Outcome:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
-        to make a task and an outcome. None of them uses the library."""
+        to make a task and an outcome. Those that use the store do so as the whole."""
         walk, where, streams = Walk(task), self.whereabouts, self.streams
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr

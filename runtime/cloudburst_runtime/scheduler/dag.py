@@ -16,7 +16,7 @@ from typing import Protocol
 
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.errors import FunctionNotFound, InvalidDag
-from cloudburst_runtime.messages import DagNode, DagSpec, Plan
+from cloudburst_runtime.messages import DagNode, DagSpec, FunctionSpec, Plan
 from cloudburst_runtime.scheduler.names import suggest
 
 NODES_MAX = 10_000
@@ -91,6 +91,11 @@ def fused(plan: Plan) -> Plan:
     """
     number = -plan.number
     return Plan(number, plan.target, [DagNode(plan.target)], [number], [], plan.retries, plan.timeout)
+
+
+def uses_store(function: FunctionSpec) -> bool:
+    """Whether a function of a fusible plan reads or writes keys."""
+    return function.library and function.library_use == "store"
 
 
 def alone(graph: Graph, topology: Topology) -> tuple[bool, ...]:

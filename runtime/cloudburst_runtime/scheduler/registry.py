@@ -26,7 +26,7 @@ import msgspec
 from cloudburst_runtime import runs
 from cloudburst_runtime.errors import DagExists, DagNotFound, FunctionNotFound, check_name
 from cloudburst_runtime.messages import DagNode, DagSpec, FunctionSpec, Plan, Runs
-from cloudburst_runtime.scheduler.dag import Topology, compose, validate
+from cloudburst_runtime.scheduler.dag import Topology, alone, compose, uses_store, validate
 from cloudburst_runtime.scheduler.names import suggest
 
 if TYPE_CHECKING:
@@ -360,7 +360,9 @@ class Registry:
         topology = Topology.of(plan)
         plan.retries = min(self.latest(node.function).retries for node in nodes)
         plan.timeout = self._timeout(plan, topology)
-        plan.fusible = len(nodes) > 1 and all(map(self._is_fusible, nodes))
+        plan.fusible = (
+            len(nodes) > 1 and all(map(self._is_fusible, nodes)) and self._take_turns(plan, topology)
+        )
         self.plans[self._number] = Planned(
             plan,
             topology,
@@ -376,13 +378,18 @@ class Registry:
         return self._number
 
     def _is_fusible(self, node: DagNode) -> bool:
-        """Whether it takes all its inputs at once, never waits for other functions, and has no time limit of
+        """Whether it takes all its inputs at once, never waits for mail or calls, and has no time limit of
         its own, which only a task by itself is held to."""
         function = self.latest(node.function)
         if node.invalid is not None or node.batching or function.timeout is not None:
             return False
-        uses_library = function.library and not function.ignores_library
-        return not (uses_library or function.library_init or function.asks)
+        may_mail = function.library and function.library_use == "all"
+        return not (may_mail or function.library_init or function.asks)
+
+    def _take_turns(self, plan: Plan, topology: Topology) -> bool:
+        """Whether no function that uses the store runs beside another, for whose write it might wait."""
+        stores = [uses_store(self.latest(node.function)) for node in plan.nodes]
+        return not any(stores) or all(itertools.compress(alone(plan, topology), stores))
 
     def _timeout(self, plan: Plan, topology: Topology) -> float | None:
         """The longest that a call may take if every function keeps to its own time-out, in seconds."""

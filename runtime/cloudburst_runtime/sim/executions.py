@@ -39,6 +39,11 @@ def at(level: str) -> Callable[[World], list[str]]:
     return partial(drive, level, one)
 
 
+def fused_at(level: str) -> Callable[[World], list[str]]:
+    """The same with functions that are known to use nothing but the store, so that chains are one task."""
+    return partial(drive, level, one, set_up=partial(Visitor.set_up, library_use="store"))
+
+
 def drive_blocks(world: World) -> list[str]:
     """The scenario in which several things that a client does go together."""
     return drive("atomic", _block, world)

@@ -308,6 +308,14 @@ def with_company(seed: int, config: Config) -> Config:
     )
 
 
+def with_fusing(seed: int, config: Config) -> Config:
+    """The configuration in which most chains are sent as one task, and many take too long for that."""
+    random = Random(f"{seed}/whole")
+    return msgspec.structs.replace(
+        config, policy="locality", fuse_ms=random.choice((2.0, 5.0, 20.0)), fuse_after=random.choice((0, 1))
+    )
+
+
 class Network:
     """Says of each message when it arrives, and how often.
 

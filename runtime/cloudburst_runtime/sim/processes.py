@@ -355,6 +355,7 @@ class ExecutorProcess(Process):
     def _begin(self, tasks: list[Task]) -> None:
         if isinstance(tasks[0].function, Fused):
             self._walk = Walk(tasks[0])
+            self.world.met["fused"] += 1
             self._turns = iter(self._walk)
             next(self._turns)
             tasks = [self._walk.member()]
@@ -362,7 +363,7 @@ class ExecutorProcess(Process):
             source = task.inputs[0].source if task.is_race and task.inputs else -1
             self.world.executions.append(Execution(self.name, task.id, source))
             self.world.record(self.name, f"runs {task.id}")
-        self.code = UserCode(self, tasks)
+        self.code = UserCode(self, tasks, tasks[0] if self._walk is None else self._walk.whole)
         self.world.after(self.pace.uniform(0.01, 0.3), self.code.begin)
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome]) -> None:

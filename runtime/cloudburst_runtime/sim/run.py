@@ -58,6 +58,9 @@ OVERTAKING = "/overtaking"
 VOLLEYS = "/volleys"
 """How those end in which the calls of a session travel together."""
 
+FUSED = "/fused"
+"""What is in the names of those in which DAGs whose functions use the store run as one task."""
+
 CHAINS = "/chains"
 """How those end in which futures order the writes of calls."""
 
@@ -112,6 +115,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     FILLING + STORES: filling.drive,
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
+    **{level + FUSED + stores: executions.fused_at(level) for stores in ("", STORES) for level in LEVELS},
     **{level + OVERTAKING: overtaking.at(level) for level in LEVELS},
     **{level + VOLLEYS: volleys.at(level) for level in LEVELS},
     **{level + CHAINS: partial(chains.drive, level) for level in LEVELS if level in CAUSAL},
@@ -183,6 +187,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_hosts(seed, config)
     if scenario in (MANY, WEBS, SILENT, RELIEF) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
+    if FUSED in scenario:
+        config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)
     if scenario == RELIEF:  # with handovers, a call may still begin twice: see Limits in the README

@@ -27,14 +27,15 @@ STEP_MS = 0.02
 
 
 class UserCode:
-    """One running call, or one batched call."""
+    """One running call, or one batched call; ``asker``: the task in whose name it uses the store."""
 
-    def __init__(self, process: ExecutorProcess, tasks: list[Task]) -> None:
+    def __init__(self, process: ExecutorProcess, tasks: list[Task], asker: Task) -> None:
         self.process = process
         self.world = process.world
         self.tasks = tasks
+        self._asker = asker
         self.spot = spot_of(tasks[0], process.name, self.world.executions)
-        self.level = process.core.operations.levels.level(tasks[0])
+        self.level = process.core.operations.levels.level(asker)
         self.started = self.world.now
         self._steps: programs.Steps | None = None
         self._turn = 0
@@ -112,9 +113,9 @@ class UserCode:
             self._listen(request.span)
 
     def _get(self, request: programs.Get) -> None:
-        entry = self.process.core.operations.levels.peek(self.tasks[0], request.key)
+        entry = self.process.core.operations.levels.peek(self._asker, request.key)
         found = None if entry is None else [entry.lattice]
-        if found is None and self.tasks[0].session is None:
+        if found is None and self._asker.session is None:
             own = self.process.core.operations.cache.own
             found = self.world.buffers.read(self.process.name, own, [request.key])
         if found is not None:
@@ -126,7 +127,7 @@ class UserCode:
         core = self.process.core
         stamp = core.clock.tick(self.world.now)
         element = delta(request.value, request.lattice, core.name, stamp, self.level)
-        task, own = self.tasks[0], core.operations.cache.own
+        task, own = self._asker, core.operations.cache.own
         known = partial(Levels.known, task, request.key)
         if task.session is None and self.world.buffers.write(core.name, own, request.key, element, known):
             core.operations.left(task)
@@ -154,7 +155,7 @@ class UserCode:
         self.process.ops += 1
         self._asked = (self.process.ops, kind)
         asked = "read" if kind == "siblings" else kind
-        self.process.take(Op(self.tasks[0], self.process.ops, asked, arguments))
+        self.process.take(Op(self._asker, self.process.ops, asked, arguments))
 
     @staticmethod
     def _shown(kind: str, result: Any) -> Any:

@@ -13,7 +13,15 @@ from random import Random
 from typing import Any
 
 from cloudburst_runtime.levels import CAUSAL
-from cloudburst_runtime.messages import DagNode, DagSpec, DefineDag, Failure, FunctionSpec, Register
+from cloudburst_runtime.messages import (
+    DagNode,
+    DagSpec,
+    DefineDag,
+    Failure,
+    FunctionSpec,
+    LibraryUse,
+    Register,
+)
 from cloudburst_runtime.sim.workload import RETRIES, Session
 
 SHAPES: tuple[tuple[tuple[int, int], ...], ...] = (
@@ -52,19 +60,19 @@ def zipf(keys: int, exponent: float, luck: Random) -> Iterator[int]:
 class Visitor(Session):
     """A client that runs executions."""
 
-    def set_up(self) -> None:
+    def set_up(self, library_use: LibraryUse = "all") -> None:
         """Register the functions and the DAGs."""
         for name in FUNCTIONS:
-            self.will_register(name, "visit")
+            self.will_register(name, "visit", library_use)
         self.to_do.append(self.wait)
         for number, edges in enumerate(SHAPES):
             nodes = [DagNode(name) for name in FUNCTIONS[: size(number)]]
             self.will_define(DagSpec(f"dag{number}", nodes, list(edges)))
         self.to_do.append(self.wait)
 
-    def will_register(self, name: str, program: str) -> None:
+    def will_register(self, name: str, program: str, library_use: LibraryUse = "all") -> None:
         """Register a function, after all that is to do."""
-        spec = FunctionSpec(name, 0, program.encode(), library=True, retries=RETRIES)
+        spec = FunctionSpec(name, 0, program.encode(), library=True, retries=RETRIES, library_use=library_use)
         self.to_do.append(partial(self._ask, partial(_register, spec)))
 
     def will_define(self, spec: DagSpec) -> None:
