@@ -235,6 +235,28 @@ cb.down()
         dag = self.cb.dag("composed", self._function("increment", work.increment) >> self._square())
         return timed(lambda: dag(1).get(), expect=4)
 
+    def as_the_original(self) -> Probe:
+        """The same by the original's client, whose functions take the library."""
+        connection = self.cb.CloudburstConnection(local=True)
+        connection.register(lambda _, x: x + 1, "incr")
+        connection.register(lambda _, x: x * x, "squ")
+        connection.register_dag("original", ["incr", "squ"], [("incr", "squ")])
+        return timed(lambda: connection.call_dag("original", {"incr": [1]}).get(), expect=4)
+
+    def stateful_chain(self) -> Probe:
+        call = self._scaling()
+        return timed(lambda: call(1).get(), expect=6)
+
+    def stateful_chains(self, count: int) -> Probe:
+        call = self._scaling()
+        return timed(lambda: self.cb.gather(map(call, [1] * count)), expect=[6] * count, each=count)
+
+    def _scaling(self) -> Any:
+        """A chain of two whose second function reads a key."""
+        self.cb.put("factor", 3)
+        scale = self._function("scale", lambda cloudburst, x: x * cloudburst.get("factor"))
+        return self.cb.dag("scaling", self._function("increment", work.increment) >> scale)
+
     def _square(self) -> Any:
         return self._function("square", work.square)
 

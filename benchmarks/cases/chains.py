@@ -13,6 +13,10 @@ WIDTH = 10
 APART = {"policy": "round-robin"}
 COMPILED = "Ray, compiled graph"
 ON_TWO = "cloudburst-nb, on two executors in turn"
+OURS_ALONE = (
+    ("the same by the original's client", "as_the_original"),
+    ("a chain of two that reads a key", "stateful_chain"),
+)
 
 
 @cases_of
@@ -40,7 +44,8 @@ def chains(effort: Effort) -> list[Case]:
         rounds=effort.more_rounds,
         **messages_limit("further_process", *HOPS),
     )
-    return [composed, *[_chain(length) for length in LENGTHS], hop, _fan(effort)]
+    alone = [Case(GROUP, *each, peers=False, **messages_limit("ring", 2)) for each in OURS_ALONE]
+    return [composed, *alone, *[_chain(length) for length in LENGTHS], hop, _fan(effort)]
 
 
 def _chain(length: int) -> Case:

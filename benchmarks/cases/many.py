@@ -13,6 +13,7 @@ OURS_ALONE = (
     ("{:,} calls of a chain of two", "chains", "call"),
     ("{:,} calls of a chain of two, with a reference each", "chains_on_keys", "call"),
     ("{:,} calls of a chain of two, each given a future", "chains_on_futures", "pair"),
+    ("{:,} calls of a chain of two that reads a key", "stateful_chains", "call"),
     ("{:,} calls that count a word each", "words", "call"),
     ("map over {:,} elements in a session at dsc", "mapped_in_session", "element"),
     ("{:,} calls of a session that refer to one new set", "sharing_in_session", "call"),
