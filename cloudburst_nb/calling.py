@@ -337,7 +337,11 @@ class Caller(Connection):
 
     def _publish(self, future: CloudburstFuture) -> None:
         """Have a future's value put under its key: now if there is one, else before there is."""
-        if not self._shell.keep_result(future._number, future):
+        if self._shell.keep_result(future._number, future):
+            return
+        if future._is_done():
+            self._put_result(future)  # what a callback raises is only shown
+        else:
             future.add_done_callback(self._put_result)
 
     def _put_result(self, done: CloudburstFuture) -> None:

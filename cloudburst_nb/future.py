@@ -418,13 +418,15 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
         With ``output_key`` it is that one. Otherwise asking for the key puts the value there, so that it can
         be read by anybody who is given the key. A call that is under way is done only then, and fails if the
-        store refuses it. A store keeps the latest 10,000 of such values, up to 1 GiB together.
+        store refuses it; of one that is done, this raises then. It is the client that puts the value, so a
+        program is not to end before the call. A store keeps the latest 10,000 of such values, up to 1 GiB
+        together.
         """
         if self._key is None:
             self._key = result_key(self._client.name, self._number)
         if not self._published:
-            self._published = True
             self._client._publish(self)
+            self._published = True  # only now: who asks meanwhile, or after an error, is to find the value
         return self._key
 
     @property

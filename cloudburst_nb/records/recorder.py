@@ -306,7 +306,7 @@ class WatchedShell:
         assert done._result is not None
         if (value := done._result.value) is not None:
             lattice = LWW(self._shell.core.clock.last, self._shell.name, value)
-            self._recorder.stored(self._client, "write", (done.key, lattice), None)
+            self._recorder.stored(self._client, "write", (done._key, lattice), None)
 
     def ask(self, make: Callable[[int], Any], *more: Any, **options: Any) -> Any:
         """As of the shell."""

@@ -146,3 +146,42 @@ def test_of_many_calls_each_value_is_under_its_key_whenever_that_was_asked_for(s
     late = [future.key for future in futures[1::2]]
     numbers = range(len(futures))
     assert [cb.get(key)[-1] for key in early + late] == [*numbers[::2], *numbers[1::2]]
+
+
+def test_a_key_is_not_given_out_while_another_thread_has_yet_to_put_the_value(client, monkeypatch):
+    future = cb.function(lambda: 7, name="seven")()
+    future.get(LIMIT)
+    store, begun, looked = client._shell.store, threading.Event(), threading.Event()
+
+    def slow_for_the_first(*arguments, **options):
+        if not begun.is_set():
+            begun.set()
+            looked.wait(LIMIT)
+        return store(*arguments, **options)
+
+    monkeypatch.setattr(client._shell, "store", slow_for_the_first)
+    first = threading.Thread(target=lambda: future.key)
+    first.start()
+    try:
+        assert begun.wait(LIMIT)
+        assert cb.get(future.key) == 7
+    finally:
+        looked.set()
+        first.join()
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt, cb.errors.StorageFull])
+def test_a_key_whose_value_was_not_put_is_not_given_out_and_may_be_asked_for_again(
+    client, monkeypatch, error
+):
+    future = cb.function(lambda: 7, name="seven")()
+    future.get(LIMIT)
+
+    def refuse(*arguments, **options):
+        raise error("not now")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(client._shell, "store", refuse)
+        with pytest.raises(error, match="not now"):
+            _ = future.key
+    assert cb.get(future.key) == 7
