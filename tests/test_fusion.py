@@ -225,13 +225,15 @@ def test_a_dag_is_fusible_if_its_functions_ask_nobody() -> None:
     assert world.lease("c1", "only takes it", kind="dag").plan.fusible
 
 
-@pytest.mark.parametrize(("storing", "fusible"), [("a", True), ("ad", True), ("b", False), ("abcd", False)])
-def test_who_uses_the_store_is_fusible_if_none_runs_beside_it(storing: str, fusible: bool) -> None:
+@pytest.mark.parametrize(("storing", "fusible"), [("", True), ("a", False), ("b", False), ("abcd", False)])
+def test_of_dags_that_use_the_store_only_chains_are_fusible(storing: str, fusible: bool) -> None:
     world = World()
     world.hello("e1", "e2")
     world.register("c1", *(fn(name, library=name in storing, library_use="store") for name in "abcd"))
     world.define("c1", dag("diamond", "abcd", "ab", "ac", "bd", "cd"))
     assert world.lease("c1", "diamond", kind="dag").plan.fusible == fusible
+    world.define("c1", dag("chain", "abcd", "ab", "bc", "cd", "ad"))
+    assert world.lease("c1", "chain", kind="dag").plan.fusible
 
 
 # ---------------------------------------------------------------- the client

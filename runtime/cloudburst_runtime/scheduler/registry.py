@@ -387,9 +387,10 @@ class Registry:
         return not (may_mail or function.library_init or function.asks)
 
     def _take_turns(self, plan: Plan, topology: Topology) -> bool:
-        """Whether no function that uses the store runs beside another, for whose write it might wait."""
-        stores = [uses_store(self.latest(node.function)) for node in plan.nodes]
-        return not any(stores) or all(itertools.compress(alone(plan, topology), stores))
+        """Whether it is a chain, if it uses the store. A branch might wait for another one's write; and a
+        task with a session does not go apart, so that slow branches would wait for each other."""
+        stores = any(uses_store(self.latest(node.function)) for node in plan.nodes)
+        return not stores or all(alone(plan, topology))
 
     def _timeout(self, plan: Plan, topology: Topology) -> float | None:
         """The longest that a call may take if every function keeps to its own time-out, in seconds."""
