@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.shell.client import ClientShell
 
+KEYED_SECONDS_MAX = 0.5
+"""How long a client that disconnects waits for calls whose keys it has given out, and has yet to fill."""
+
 
 class Connection:
     """Connected to one runtime, until it is taken down."""
@@ -90,6 +93,8 @@ class Connection:
     def _end(self, why: str) -> None:
         if self.closed:
             return
+        if not self._shell.loop.amid():
+            self._shell.wait(self._shell.core.keyed.are_over, KEYED_SECONDS_MAX)
         with self._shell.in_one_piece():
             runtimes.end(self, why)
             self._shell.close(why)

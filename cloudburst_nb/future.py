@@ -418,9 +418,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
         With ``output_key`` it is that one. Otherwise asking for the key puts the value there, so that it can
         be read by anybody who is given the key. A call that is under way is done only then, and fails if the
-        store refuses it; of one that is done, this raises then. It is the client that puts the value, so a
-        program is not to end before the call. A store keeps the latest 10,000 of such values, up to 1 GiB
-        together.
+        store refuses it; of one that is done, this raises then. A client that disconnects waits half a second
+        for such calls. A store keeps the latest 10,000 of such values, up to 1 GiB together.
         """
         if self._key is None:
             self._key = result_key(self._client.name, self._number)

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
+from tests.processes.watching import Script
 
 pytestmark = pytest.mark.usefixtures("client")
 
@@ -146,6 +147,21 @@ def test_of_many_calls_each_value_is_under_its_key_whenever_that_was_asked_for(s
     late = [future.key for future in futures[1::2]]
     numbers = range(len(futures))
     assert [cb.get(key)[-1] for key in early + late] == [*numbers[::2], *numbers[1::2]]
+
+
+def test_a_short_call_leaves_its_value_though_its_program_ends_as_soon_as_it_has_the_key(client):
+    cb.function(lambda x: x + 1, name="left_behind")
+    text = f"""
+        import cloudburst_nb as cb
+        from cloudburst_nb import connection
+        connection.KEYED_SECONDS_MAX = {LIMIT}  # this machine may be slow
+        cb.connect({client.address!r})
+        print(cb.get_function("left_behind")(1).key)
+        """
+    with Script(text) as script:
+        key = script.line()
+        script.end()
+    assert cb.get(key) == 2
 
 
 def test_a_key_is_not_given_out_while_another_thread_has_yet_to_put_the_value(client, monkeypatch):

@@ -154,8 +154,8 @@ class ClientCore:
         self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
         self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place_all, self._end)
         self.blocked = self._dependencies.blocked
-        self._keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
-        self._keys_asked = self._keyed.asked
+        self.keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
+        self._keys_asked = self.keyed.asked
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
         self._changes: list[Register | DefineDag | DeleteDag] = []
@@ -432,8 +432,8 @@ class ClientCore:
         if not (self.blocked or self.leases.drains or self._keys_asked):
             return effects
         self._dependencies.note(call, message)
-        if self._keyed.holds_back(message):
-            return effects[1:] + self._keyed.put(call, message, now)  # all but its `Resolve`
+        if self.keyed.holds_back(message):
+            return effects[1:] + self.keyed.put(call, message, now)  # all but its `Resolve`
         return self._after(effects, message, now)
 
     def _let_in(self, now: Millis) -> Effects:

@@ -53,6 +53,11 @@ class Keyed:
         self._requests = requests
         self._calls = calls
         self._end = end
+        self._writing = 0
+
+    def are_over(self) -> bool:
+        """Whether each has its value in the store, or will have none."""
+        return not (self.asked or self._writing)
 
     def holds_back(self, result: Result) -> bool:
         """A call has come back: whether it is to end by `put`."""
@@ -67,8 +72,10 @@ class Keyed:
         call.header, call.windowed = None, False
         call.attempt += 1
         self._calls[call.number] = call
+        self._writing += 1
 
         def written(failure: Failure | None, later: Millis) -> Effects:
+            self._writing -= 1
             if call.number not in self._calls:
                 return []
             return self._end(call, result if failure is None else failed(call, failure), later)
