@@ -300,10 +300,13 @@ def _stamp(path: str, status: os.stat_result) -> _Stamp:
 
 def _bytecode_is_older(module: types.ModuleType, status: os.stat_result) -> bool:
     """True if the bytecode that the import left behind was made from another version of the file."""
+    cached = _fact(module, "__spec__").cached  # since Python 3.15 a module has no `__cached__`
+    if cached is None:
+        return False
     try:
-        with open(str(module.__cached__), "rb") as file:
+        with open(cached, "rb") as file:
             header = file.read(16)
-    except (OSError, AttributeError):
+    except OSError:
         return False
     if len(header) < 16 or int.from_bytes(header[4:8], "little"):  # named by hash, not by time
         return False
