@@ -8,6 +8,8 @@ Texts and tuples may become two, as they do with any class that is imported; unl
 
 from __future__ import annotations
 
+import builtins
+import dataclasses
 import dis
 import enum
 import gc
@@ -32,8 +34,11 @@ _CONSTANTS = frozenset(
         *(types.GetSetDescriptorType, types.MemberDescriptorType),
         *(types.WrapperDescriptorType, types.MethodDescriptorType),
         *(typing.ForwardRef, type(typing.ClassVar), type(typing.Literal)),
+        type(dataclasses.MISSING),  # since Python 3.15 that of all sentinels, which go by their names
     )
 )
+_FROZEN_DICT = getattr(builtins, "frozendict", None)
+"""Since Python 3.15; each field of a dataclass has one."""
 _WRAPPERS = frozenset((property, staticmethod, classmethod))
 _BOOKS = frozenset((dict, list, set, types.MappingProxyType))
 """In what Python keeps its books on a class: fields, annotations, members."""
@@ -140,6 +145,8 @@ class Makeup:
         kind = type(part)
         if kind is tuple or kind is frozenset:
             self._all(part)
+        elif kind is _FROZEN_DICT:
+            self._all(chain(part, part.values()))
         elif issubclass(kind, type):
             if part is not self._within[-1] and not travels_by_name(part):
                 self._class(part)
