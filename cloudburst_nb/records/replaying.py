@@ -12,6 +12,7 @@ import contextlib
 import importlib
 import math
 import random
+import warnings
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -34,6 +35,7 @@ from cloudburst_runtime.executor.workers import REDUCTION, by_value
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.messages import Args, DagNode, FunctionSpec, Header, Inline, Ref, Trigger
+from cloudburst_runtime.shell.threads import fork_unwarned
 from cloudburst_runtime.values import Value, decode_own, encode
 
 NO_ARGS = encode(((), {}))
@@ -358,11 +360,13 @@ def _own_figures() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _own_workers() -> Iterator[None]:
-    """Processes that it starts take its functions, as those of an executor do."""
+    """Processes that it starts take its functions and are forked without a warning, as in an executor."""
     forking: Any = importlib.import_module(REDUCTION).ForkingPickler
     before = vars(forking)["dumps"]
     forking.dumps = classmethod(by_value(forking))
     try:
-        yield
+        with warnings.catch_warnings():
+            fork_unwarned()
+            yield
     finally:
         forking.dumps = before

@@ -23,7 +23,6 @@ import socket
 import sys
 import time
 import traceback
-import warnings
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
 
@@ -51,7 +50,7 @@ from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
-from cloudburst_runtime.shell.threads import NoThread
+from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
 from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
 
@@ -273,10 +272,9 @@ class Supervisor:
             body()
 
         gc.freeze()  # a collection writes to each object that it looks at: the child's would copy our memory
-        # What is preloaded may have threads, and warnings may be errors: Python 3.15 raises this one when the
-        # child runs already, and its pid is lost. Executors inherit the filter: functions that fork are not
-        # to be warned of our thread, which their children do without.
-        warnings.filterwarnings("ignore", r"This process \(pid=\d+\) is multi-threaded", DeprecationWarning)
+        # What is preloaded may have threads. Executors inherit the filter: functions that fork are not to be
+        # warned of our thread, which their children do without.
+        fork_unwarned()
         pid = os.fork()
         if pid == 0:
             run_child(child)

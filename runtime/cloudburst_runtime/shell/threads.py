@@ -10,6 +10,7 @@ import importlib
 import queue
 import select
 import threading
+import warnings
 from _queue import SimpleQueue as Queue
 from collections.abc import Callable
 from typing import Any
@@ -20,6 +21,7 @@ __all__ = [
     "NoThread",
     "Queue",
     "are_green",
+    "fork_unwarned",
     "needed",
     "new_poll",
     "queue_for_threading",
@@ -55,6 +57,14 @@ def start(work: Callable[[], None]) -> bool:
     except RuntimeError:
         return False
     return True
+
+
+def fork_unwarned() -> None:
+    """From now on, who forks is not warned that this process has threads.
+
+    Where warnings are errors, Python 3.15 raises this one when the child runs already, and its pid is lost.
+    """
+    warnings.filterwarnings("ignore", r"This process \(pid=\d+\) is multi-threaded", DeprecationWarning)
 
 
 def unpatched(module: str, name: str) -> Any:
