@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import mmap
 import multiprocessing
+import os
 import struct
+import subprocess
+import sys
+import tempfile
 import time
 from multiprocessing.connection import Connection
 
@@ -82,8 +86,9 @@ def test_something_is_kept_until_it_was_taken() -> None:
     assert not writer.keeps()
 
 
-def write_on(memory: mmap.mmap, said: Connection) -> None:
+def write_on(file: int, pipe: int) -> None:
     """Leave number after number; say, for each time that the store has withdrawn, which was left last."""
+    memory, said = mmap.mmap(file, BUFFER_BYTES), Connection(pipe, readable=False)
     buffer = WriteBuffer(memory, memoryview(memory).cast("Q"), 0)
     last = withdrawn = 0
     while withdrawn < ROUNDS:
@@ -95,15 +100,22 @@ def write_on(memory: mmap.mmap, said: Connection) -> None:
     said.close()
 
 
+def with_a_writer() -> tuple[mmap.mmap, Connection, subprocess.Popen[bytes]]:
+    """Memory, what is said of it, and the process that writes: no fork, for this one may have threads."""
+    heard, said = multiprocessing.Pipe(duplex=False)
+    with tempfile.TemporaryFile() as file, said:
+        file.truncate(BUFFER_BYTES)
+        memory, shared = mmap.mmap(file.fileno(), BUFFER_BYTES), (file.fileno(), said.fileno())
+        command = [sys.executable, "-c", f"from tests.test_buffer import write_on; write_on{shared}"]
+        environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+        return memory, heard, subprocess.Popen(command, pass_fds=shared, env=environment)
+
+
 @pytest.mark.skipif(not lines.POSSIBLE, reason="such memory cannot be relied on here")
 def test_whatever_was_left_is_found_when_the_store_withdraws() -> None:
     """In two processes at once, for it depends on the order in which processors show their writes."""
-    memory = mmap.mmap(-1, BUFFER_BYTES)
+    memory, heard, writer = with_a_writer()
     store = WriteBuffer(memory, memoryview(memory).cast("Q"), 0)
-    context = multiprocessing.get_context("fork")
-    heard, said = context.Pipe(duplex=False)
-    writer = context.Process(target=write_on, args=(memory, said), daemon=True)
-    writer.start()
     deadline = time.monotonic() + SECONDS_MAX
     try:
         found = 0
@@ -118,11 +130,10 @@ def test_whatever_was_left_is_found_when_the_store_withdraws() -> None:
             round_, last = heard.recv()
             assert round_ == withdrawn
             assert last <= found, f"{last} was left, and the store had found {found} when it withdrew"
-        writer.join(SECONDS_MAX)
-        assert writer.exitcode == 0
+        assert writer.wait(SECONDS_MAX) == 0
     finally:
         writer.kill()
-        writer.join()
+        writer.wait()
 
 
 def _take(store: WriteBuffer, found: int) -> int:
