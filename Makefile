@@ -8,7 +8,7 @@ PIP    := $(BIN)/python -m pip --disable-pip-version-check --quiet
 # Containers often set it. The tests start hundreds of processes, and each would compile this project again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test ready lint bench bench-report records lab screenshots clean
+.PHONY: help demo test test-python ready lint bench bench-report records lab screenshots clean
 
 help:  ## this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 14
@@ -71,6 +71,15 @@ test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's nee
 	  trap "kill $$! 2>/dev/null; exit 130" INT TERM; \
 	  $(BIN)/python -m pytest tests/browser; browser=$$?; \
 	  wait $$!; simulator=$$?; cat out/simulator.txt; exit $$((browser | simulator))
+
+# Those that read bytecode, or rely on how classes, modules and forks are made: that changes with each Python.
+OF_PYTHON := $(patsubst %,tests/test_%.py,annotated beside bytecode capturing defining definitions enums expressions \
+  packaging record_contents remote_tracebacks sameness sandbox start_up structs submodules values) \
+  tests/processes/test_failures.py::test_nobody_is_warned_of_the_threads_beside_a_fork \
+  tests/processes/test_recordings.py::test_processes_that_a_function_starts_take_what_the_notebook_defined_also_in_a_replay
+
+test-python: $(VENV)/.test  ## the tests that depend most on the version: make test-python PYTHON=python3.15 VENV=.venv-3.15
+	$(BIN)/python -m pytest -n 2 --dist loadfile $(OF_PYTHON)
 
 $(VENV)/.bench: pyproject.toml $(VENV)/.base
 	@echo "Installing the systems to compare with …"
