@@ -105,7 +105,7 @@ class _Sandbox(Sandbox):
         with contextlib.nullcontext() if self.earlier is None else self.library.aside(self.earlier):
             run = self._build(function)
         if self.built is None or self.earlier is not None or self.instead:
-            self.unsure = True
+            self.unsure = self.earlier is None  # else it printed in another step
             self.streams.take()
         return run
 

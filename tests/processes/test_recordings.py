@@ -35,6 +35,7 @@ from cloudburst_nb.records.comparing import first_divergence
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.record import Record, read
 from cloudburst_nb.records.recorder import Recorder, WatchedShell
+from cloudburst_nb.records.replaying import Replay
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.shell.client import ClientShell
 
@@ -332,6 +333,22 @@ def test_what_an_init_did_before_the_record_began_is_no_divergence(offset: Path,
     assert (outcome.steps, outcome.divergences, list(outcome.skipped.values())) == (2, [], [3])
     with pytest.raises(RecordError, match=r"cannot be run again: .*__init__.*while the record is on"):
         cb.replay(futures[1])
+
+
+def test_a_later_call_of_a_class_that_prints_nothing_now_has_gone_another_way(tmp_path: Path) -> None:
+    class Telling:
+        def run(self, path: Path) -> None:
+            print(path.read_text(), end="")
+
+    (tmp_path / "text").write_text("something")
+    with cb.record(tmp_path / "r"):
+        telling = cb.function(Telling).bind()
+        for _ in range(3):
+            telling(tmp_path / "text").get()
+    (tmp_path / "text").write_text("")
+    record = read(tmp_path / "r")
+    [again] = Replay(record).steps([(record.calls[-1], record.calls[-1].steps[0])])
+    assert (again.step.stdout, again.outcome.stdout) == ("something", "")
 
 
 def test_functions_called_in_place_are_answered_from_the_step_that_runs_again(tmp_path: Path) -> None:
