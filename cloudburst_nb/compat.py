@@ -29,6 +29,7 @@ from .expression import Composable
 from .local import filled
 from .packaging import pack, raw_reduce
 from .reference import CloudburstReference
+from .sessions import ENTERED
 
 if TYPE_CHECKING:
     from cloudburst_runtime.messages import DagSpec
@@ -81,14 +82,14 @@ class DagCall(NamedTuple):
     continuation: str | None = None
 
 
-class KeyedCall(DagCall):
+class CallWithOutputKey(DagCall):
     """One with an output key, under which a call that is continued with it leaves its result."""
 
     output_key: str
 
 
 class CloudburstFunction(Composable):
-    """A registered function: calling it submits a request, whose result is stored under a key.
+    """A registered function: calling it submits a request, whose result is found under its ``obj_id``.
 
     Attributes
     ----------
@@ -121,7 +122,8 @@ class CloudburstFunction(Composable):
         CloudburstFuture
             ``get()`` waits for the result; ``obj_id`` is the key that it is stored under.
         """
-        return self._client.call(self.name, args, kwargs)
+        key = None if ENTERED.get() is None else self._client.new_key()  # as at the levels of `call_dag`
+        return self._client.call(self.name, args, kwargs, output_key=key)
 
     @property
     def __cloudburst_raw__(self) -> Any:
@@ -347,7 +349,7 @@ class CloudburstConnection:
             For each function by name a list of arguments, or one bare argument; the results of its
             predecessors follow them.
         direct_response
-            Wait, and return the value. If false, return a future whose result is stored in the store.
+            Wait, and return the value. If false, return a future whose result is found under its ``obj_id``.
         consistency
             A `Consistency`, or its name.
         output_key
@@ -388,7 +390,7 @@ class CloudburstConnection:
         """
         level = Consistency.parse(consistency)
         node_args = _node_arguments(arg_map)
-        if isinstance(continuation, KeyedCall) and output_key is None:
+        if isinstance(continuation, CallWithOutputKey) and output_key is None:
             output_key = continuation.output_key
         if isinstance(continuation, DagCall):
             node_args = self._continued(dname, node_args, continuation)
@@ -517,7 +519,7 @@ class CloudburstConnection:
 def _dry(call: DagCall, output_key: str | None) -> DagCall:
     if output_key is None:
         return call
-    keyed = KeyedCall(*call)
+    keyed = CallWithOutputKey(*call)
     keyed.output_key = output_key
     return keyed
 

@@ -78,6 +78,14 @@ def test_a_result_is_put_when_its_key_is_asked_for_and_not_before(connection, fu
     assert incr(CloudburstReference(key)).get(LIMIT) == 3
 
 
+def test_a_call_in_a_session_writes_its_result_itself_with_what_that_depends_on(connection, functions):
+    with cb.session("dsc"):
+        future = connection.get_function("incr")(1)
+        assert future.get(LIMIT) == 2
+    [lattice] = connection._client._shell.store("read", [future.obj_id])
+    assert lattice.name == "causal"
+
+
 def test_a_class_is_built_with_the_library_and_its_arguments(connection):
     class Model:
         def __init__(self, cloudburst, base, step):
