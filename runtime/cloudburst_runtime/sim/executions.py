@@ -41,7 +41,12 @@ def at(level: str) -> Callable[[World], list[str]]:
 
 def fused_at(level: str) -> Callable[[World], list[str]]:
     """The same with functions that are known to use nothing but the store, so that chains are one task."""
-    return partial(drive, level, one, set_up=partial(Visitor.set_up, library_use="store"))
+    return partial(drive, level, one, set_up=_set_up_fusible)
+
+
+def _set_up_fusible(visitor: Visitor) -> None:
+    visitor.client.asks_for_keys = True
+    visitor.set_up(library_use="store")
 
 
 def drive_blocks(world: World) -> list[str]:

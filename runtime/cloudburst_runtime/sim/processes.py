@@ -17,6 +17,7 @@ from cloudburst_runtime.client.calls import (
     Ask,
     CancelCall,
     Dispatched,
+    KeepResult,
     Observed,
     OwnedCall,
     Resolve,
@@ -149,6 +150,8 @@ class ClientProcess(Process):
         random = world.random(f"client/{name}").random
         self.core = world.mutant.client(world.config, name, self.clock, random, "sim", self._has_read)
         self.core.requests.store.interest = _Keen()
+        self.asks_for_keys = False
+        """Whether every other call is asked for its key."""
         self._numbers = 0
         self._answers: dict[int, Callable[[Any], None]] = {}
         self._results: dict[int, Callable[[Result], None]] = {}
@@ -207,6 +210,8 @@ class ClientProcess(Process):
         """Start a call."""
         self._results[call.number] = then
         self.take(Submit(call))
+        if self.asks_for_keys and call.number % 2 and call.number in self.core.calls:
+            self.take(KeepResult(call.number))
 
     def submit_all(self, calls: list[OwnedCall], thens: list[Callable[[Result], None]]) -> None:
         """Start calls that may go together."""
