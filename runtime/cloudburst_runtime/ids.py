@@ -90,7 +90,7 @@ class HybridClock:
     ----------
     wall_offset_us
         Wall-clock microseconds since the epoch minus monotonic microseconds, in the simulator and in
-        tests; processes read the wall clock itself (`shell.clock`).
+        tests; processes have an origin of their own (`shell.clock`).
 
     Examples
     --------

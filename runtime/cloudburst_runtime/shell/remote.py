@@ -28,7 +28,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, PeerName
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import relay, zeromq
-from cloudburst_runtime.shell.clock import RemoteClock, uptime_us
+from cloudburst_runtime.shell.clock import RemoteClock, now_ms, uptime_us
 from cloudburst_runtime.shell.connection import Connection, frame
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.relay import (
@@ -255,11 +255,11 @@ class RemoteHub(Hub):
         return True if connection is None else _channel(connection).read
 
     def _lags(self, peer: PeerName) -> bool:
-        return peer in self._lagging or self._lag.lags(time.monotonic() * 1000)
+        return peer in self._lagging or self._lag.lags(now_ms())
 
     def passed(self, nbytes: int) -> None:
         """So much of some channel was sent or received."""
-        now = time.monotonic() * 1000
+        now = now_ms()
         if self._lag.passed(nbytes, now):
             self._send([ECHO])
         if now >= self._time_due:
@@ -354,7 +354,7 @@ class RemoteHub(Hub):
             self.clock.follow(int(frames[2]), asked=int(frames[1]))
         elif kind == ECHO:
             self._send([ECHOED])
-        elif kind == ECHOED and self._lag.echoed(time.monotonic() * 1000):
+        elif kind == ECHOED and self._lag.echoed(now_ms()):
             self._send([ECHO])
         elif kind == LAGGING:
             note = self._lagging.add if frames[2] == b"1" else self._lagging.discard
