@@ -346,7 +346,7 @@ class Caller(Connection):
 
     def _put_result(self, done: CloudburstFuture) -> None:
         result = done._result
-        if result is None or result.value is None or self.closed:
+        if result is None or result.value is None:
             return
         with self._shell.loop.lock:
             stamp = self._shell.core.clock.tick(now_ms())

@@ -73,7 +73,7 @@ class Connection:
     def down(self) -> None:
         """Disconnect; a runtime that this process started ends, with all its processes and its state.
 
-        Doing it twice is no error.
+        Doing it twice is no error. Calls whose ``key`` was asked for have half a second to end.
 
         Examples
         --------
@@ -93,14 +93,19 @@ class Connection:
     def _end(self, why: str) -> None:
         if self.closed:
             return
+        try:
+            self._wait_for_keys()
+        finally:
+            with self._shell.in_one_piece():
+                runtimes.end(self, why)
+                self._shell.close(why)
+                if self._owned is not None:
+                    self._owned.stop()
+                self._shell.leave_memory()
+
+    def _wait_for_keys(self) -> None:
         if not self._shell.loop.amid():
             self._shell.wait(self._shell.core.keyed.are_over, KEYED_SECONDS_MAX)
-        with self._shell.in_one_piece():
-            runtimes.end(self, why)
-            self._shell.close(why)
-            if self._owned is not None:
-                self._owned.stop()
-            self._shell.leave_memory()
 
     def shutdown(self) -> None:
         """Stop the runtime, whoever started it, and disconnect.
@@ -110,6 +115,7 @@ class Connection:
         >>> address = cb.up(executors=2, detach=True).address
         >>> cb.connect(address).shutdown()
         """
+        self._wait_for_keys()
         self._shell.ask(messages.Shutdown)
         self._end(f"the runtime at {self.address} was taken down: call cb.up() to start a new one")
         if isinstance(self._shell.where, str):

@@ -71,6 +71,13 @@ def test_meanwhile_it_may_end_otherwise_and_ends_once(bench, event, kind):
     assert outcomes(bench.take(event) + bench.tell("node", PutReply(put.req, 0, 5))) == [(1, kind)]
 
 
+def test_one_that_the_core_hears_of_when_the_runtime_is_gone_is_not_waited_for(bench):
+    bench.take(KeepResult(1))
+    bench.take(PeerLost("node", "killed"))
+    assert outcomes(bench.submit(1)) == [(1, "RuntimeUnavailable")]
+    assert bench.core.keyed.are_over()
+
+
 def test_a_failure_is_not_put(bench):
     bench.running(1)
     bench.take(KeepResult(1))

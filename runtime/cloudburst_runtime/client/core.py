@@ -269,6 +269,7 @@ class ClientCore:
 
     def _on_submit(self, call: OwnedCall, now: Millis) -> Effects:
         if self.unavailable is not None:
+            self._keys_asked.discard(call.number)
             return [Resolve(call.number, failed(call, self.unavailable))]
         call.submitted = now
         self.calls[call.number] = call
@@ -432,8 +433,8 @@ class ClientCore:
         if not (self.blocked or self.leases.drains or self._keys_asked):
             return effects
         self._dependencies.note(call, message)
-        if self.keyed.holds_back(message):
-            return effects[1:] + self.keyed.put(call, message, now)  # all but its `Resolve`
+        if self.keyed.came_back(message):
+            return effects[1:] + self.keyed.put(call, message, now)  # the first is its `Resolve`
         return self._after(effects, message, now)
 
     def _let_in(self, now: Millis) -> Effects:

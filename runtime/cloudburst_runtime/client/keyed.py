@@ -59,8 +59,8 @@ class Keyed:
         """Whether each has its value in the store, or will have none."""
         return not (self.asked or self._writing)
 
-    def holds_back(self, result: Result) -> bool:
-        """A call has come back: whether it is to end by `put`."""
+    def came_back(self, result: Result) -> bool:
+        """Take note of a call's result; whether it is to end by `put`."""
         is_asked = result.number in self.asked
         self.asked.discard(result.number)
         return is_asked and result.failure is None
