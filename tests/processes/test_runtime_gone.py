@@ -10,10 +10,13 @@ import time
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.client import Client
 from cloudburst_nb.errors import RuntimeUnavailable
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.launch.local import start
+from cloudburst_runtime.messages import Hello, Keys
 from cloudburst_runtime.shell.client import ClientShell
+from cloudburst_runtime.shell.transport import Hub
 from tests.processes.watching import (
     directory_of,
     eventually,
@@ -23,6 +26,30 @@ from tests.processes.watching import (
 )
 
 LIMIT = 20.0
+
+
+def test_a_request_that_another_thread_s_disconnecting_overtakes_is_told_so(alone) -> None:
+    with cb.up(executors=1) as owner:
+        client = Client(ClientShell(directory_of(owner)), None)
+
+        def overtaken(req: int) -> Keys:
+            client.down()
+            return Keys(req)
+
+        with pytest.raises(RuntimeUnavailable, match="has disconnected"):
+            client._shell.ask(overtaken)
+        assert not client._shell.hub.connections
+
+
+def test_a_closed_hub_wakes_no_file_that_has_got_its_descriptor(tmp_path) -> None:
+    hub = Hub(str(tmp_path), Hello("c1", "client"))
+    number = hub._wake_w
+    with open(tmp_path / "own", "wb") as own:
+        hub.close()
+        os.dup2(own.fileno(), number)
+        hub.wake()
+        os.close(number)
+    assert (tmp_path / "own").read_bytes() == b""
 
 
 def test_a_runtime_that_ends_only_the_connection_is_not_said_to_be_gone() -> None:

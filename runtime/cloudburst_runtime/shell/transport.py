@@ -36,6 +36,8 @@ from cloudburst_runtime.shell.poller import Poller
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
 
+CLOSED = -1
+"""In the place of a descriptor."""
 HELD_MESSAGES_MAX = 100_000
 BATCHED_BYTES_MAX = 16_384
 """A longer message is sent by itself: copying it would cost more than a system call."""
@@ -122,7 +124,7 @@ class Hub:
     def connect(self, peer: PeerName) -> Connection | None:
         """The connection to ``peer``, made if need be; None if it cannot be connected to."""
         connection = self.peers.get(peer)
-        if connection is not None:
+        if connection is not None or self._wake_w == CLOSED:
             return connection
         sock = self._socket_for(peer)
         if sock is None:
@@ -221,7 +223,7 @@ class Hub:
             self.listener.close()
 
     def close(self) -> None:
-        """Close everything; nothing is reported."""
+        """Close everything; nothing is reported, and what other threads still send goes nowhere."""
         for connection in list(self.connections.values()):
             connection.sock.close()
         self.connections.clear()
@@ -230,8 +232,9 @@ class Hub:
         self._leaving.clear()
         if self.listener is not None:
             self.listener.close()
+        wake_w, self._wake_w = self._wake_w, CLOSED  # the number may be that of a user's file in a moment
         os.close(self._wake_r)
-        os.close(self._wake_w)
+        os.close(wake_w)
         self._poller.close()
 
     # ------------------------------------------------------------ sending
