@@ -247,6 +247,16 @@ cb.down()
         call = self._scaling()
         return timed(lambda: call(1).get(), expect=6)
 
+    def referring_chain(self) -> Probe:
+        self.cb.put("factor", 3)
+        times = self._function("times", lambda factor, x: factor * x)
+        dag = self.cb.dag("referring", self._function("increment", work.increment) >> times)
+        return timed(lambda: dag(increment=[1], times=[self.cb.ref("factor")]).get(), expect=6)
+
+    def keyed_chain(self) -> Probe:
+        dag = self.cb.dag("keyed", self._function("increment", work.increment) >> self._square())
+        return timed(lambda: dag(1, output_key="squared").get(), expect=4)
+
     def stateful_chains(self, count: int) -> Probe:
         call = self._scaling()
         return timed(lambda: self.cb.gather(map(call, [1] * count)), expect=[6] * count, each=count)

@@ -346,6 +346,33 @@ def test_the_output_key_is_written_before_the_result_is_sent(bench):
     assert one(bench.tell("node", PutReply(put.req, 0, 1)), Result)[0] == "c1"
 
 
+def test_an_output_that_was_left_is_not_put_and_one_that_was_left_in_vain_is_put_as_it_was(bench):
+    endings, outcome = bench.core.endings, Outcome(encode(7), None, 0.0, 0.0)
+    bench.call(1, output_key="k")
+    [task] = bench.core.running
+    assert decode(endings.output_to_leave(task, outcome, 0.0).value) == 7
+    endings.output_left(task)
+    assert [type(message) for _, message in messages(bench.ran(7))] == [Result]
+    bench.call(2, output_key="k")
+    output = endings.output_to_leave(bench.core.running[0], outcome, 0.0)
+    assert one(bench.ran(7), Put)[1].lattice is output
+
+
+@pytest.mark.parametrize(
+    ("call", "outcome"),
+    [
+        ({"plan": CHAIN}, {}),
+        ({"session": Session("dsc")}, {}),
+        ({}, {"invalid": True}),
+        ({}, {"value": None, "failure": Failure("user", "no")}),
+    ],
+)
+def test_only_the_result_of_a_call_without_a_session_may_be_left(bench, call, outcome):
+    bench.call(1, output_key="k", **call)
+    ran = Outcome(**{"value": encode(7), "failure": None, "started": 0.0, "ended": 0.0, **outcome})
+    assert bench.core.endings.output_to_leave(bench.core.running[0], ran, 0.0) is None
+
+
 def test_waiting_requests_of_a_batching_function_run_together():
     bench = Bench(batch_max=3)
     for number in range(1, 6):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 import msgspec
@@ -27,6 +28,7 @@ from cloudburst_runtime.messages import (
     Arrival,
     Call,
     Calls,
+    Cancel,
     DagNode,
     Entry,
     Failure,
@@ -44,6 +46,8 @@ from cloudburst_runtime.messages import (
     Place,
     Plan,
     Probe,
+    Put,
+    PutReply,
     Ref,
     Result,
     Revoke,
@@ -120,6 +124,36 @@ def test_a_walk_gives_each_function_what_the_dag_says(plan: Plan) -> None:
     assert outcome.value is not None
     assert decode(outcome.value) == expected[topology.sink]
     assert sorted(ran) == list(range(len(plan.nodes)))
+
+
+@given(graphs(), st.data())
+def test_each_function_has_its_references_as_of_its_turn_up_to_the_first_that_is_missing(
+    plan: Plan, data: st.DataObject
+) -> None:
+    order = Topology.of(plan).order
+    referring = data.draw(st.sets(st.sampled_from(order)))
+    missing = data.draw(st.sets(st.sampled_from(order))) & referring
+    ran: list[int] = []
+
+    def read(task: Task, keys: list[str]) -> list[Any]:
+        return [None if int(key) in missing else LWW(len(ran), "c1", encode(key)) for key in keys]
+
+    walked = Walk(task_of(plan, {node: holed(str(node)) for node in referring}), read)
+    for node, _, _ in walked:
+        expected = {0: LWW(len(ran), "c1", encode(str(node)))} if node in referring else None
+        assert walked.member().resolved == expected
+        walked.take(Outcome(encode(node), None, 0.0, 0.1))
+        ran.append(node)
+    assert ran == list(itertools.takewhile(lambda node: node not in missing, order))
+    assert (walked.outcome().given is None) == (not missing)
+
+
+def test_references_that_take_long_to_decode_have_the_rest_run_apart() -> None:
+    task = task_of(plan_of(3, [(0, 2), (1, 2)]), {0: holed("a"), 1: holed("b")})
+    walked = Walk(task, lambda task, keys: [LWW(1, "c1", encode(7))])
+    for _ in walked:
+        walked.take(Outcome(encode(1), None, 10.0, 10.1, decode_ms=5.0))
+    assert walked.outcome().given == {0: encode(1)}
 
 
 @given(graphs(), st.floats(0.1, 3.0))
@@ -351,9 +385,15 @@ def test_one_long_call_ends_it(client: clients.Bench) -> None:
     assert plans_called(client.submit(11, "wide")) == [5]
 
 
-@pytest.mark.parametrize(
-    "option", [{"output_key": "k"}, {"record": True}, {"watched": True}, {"level": "atomic"}]
-)
+def test_a_call_with_an_output_key_is_one_task_with_a_header_of_its_own(client: clients.Bench) -> None:
+    settle(client)
+    numbers = range(10, 50)
+    effects = [each for number in numbers for each in client.submit(number, "wide", output_key=f"k{number}")]
+    sent = [(call.header.plan, call.header.output_key) for _, call in clients.messages(effects, Call)]
+    assert sent == [(-5, f"k{number}") for number in numbers]
+
+
+@pytest.mark.parametrize("option", [{"record": True}, {"watched": True}, {"level": "atomic"}])
 def test_a_call_with_options_is_sent_in_parts(client: clients.Bench, option: dict[str, Any]) -> None:
     settle(client)
     assert set(plans_called(client.submit(10, "wide", **option))) == {5}
@@ -510,7 +550,9 @@ def test_so_they_do_if_that_is_not_the_first_node() -> None:
 
 def test_no_function_waits_for_a_key_that_a_later_one_refers_to(client: clients.Bench) -> None:
     settle(client)
-    assert plans_called(submit_referring(client, 10, "k", "e")) == [5]
+    assert plans_called(submit_referring(client, 10, "k", "e", level="dsc")) == [5]
+    _, call = clients.one(submit_referring(client, 11, "k", "e"), Call)
+    assert (call.header.plan, call.args.refs, call.args.inline[0].refs) == (-5, [], [Ref(0, "k")])
 
 
 def test_nor_for_one_of_another_source(client: clients.Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -521,7 +563,16 @@ def test_nor_for_one_of_another_source(client: clients.Bench, monkeypatch: pytes
         effects = client.place(effects) if number == 1 else effects
         answer(client, number, QUICK[:3])
     assert plans_called(effects) == [-5]
-    assert plans_called(submit_referring(client, 10, "k", "a")) == [5, 5]
+    assert plans_called(submit_referring(client, 10, "k", "a", level="dsc")) == [5, 5]
+    _, call = clients.one(submit_referring(client, 11, "k", "a"), Call)
+    assert (call.header.plan, call.args.refs, call.args.inline[0].refs) == (-5, [], [Ref(0, "k")])
+
+
+def test_a_whole_dag_that_has_run_nothing_begins_again_in_parts(client: clients.Bench) -> None:
+    settle(client)
+    submit_referring(client, 10, "k", "e", retries=0)
+    _, call = clients.one(answer(client, 10, [], given={}), Call)
+    assert (call.header.plan, call.header.attempt, call.header.riding[4].refs) == (5, 1, [Ref(0, "k")])
 
 
 def test_calls_that_have_other_references_each_count_together(client: clients.Bench) -> None:
@@ -599,8 +650,8 @@ def executor() -> executors.Bench:
     return executors.Bench()
 
 
-def call_whole(executor: executors.Bench, *numbers: int) -> list[Any]:
-    header = Header("c1", numbers[0], 0, -JOIN, ["e1"])
+def call_whole(executor: executors.Bench, *numbers: int, output_key: str | None = None) -> list[Any]:
+    header = Header("c1", numbers[0], 0, -JOIN, ["e1"], output_key=output_key)
     args = in_one({0: Args(encode(((1,), {}))), 1: Args(encode(((2,), {})))})
     message: Any = Call(header, 0, args)
     if len(numbers) > 1:
@@ -630,9 +681,35 @@ def test_a_whole_dag_is_one_task_with_a_step_for_each_function(executor: executo
     assert executors.one(call_whole(executor, 1), Result)[1] == result, "a repetition has it sent again"
 
 
+def test_a_whole_dag_writes_its_output_key_before_its_result_is_sent(
+    executor: executors.Bench,
+) -> None:
+    call_whole(executor, 1, output_key="k")
+    effects = run_whole(executor)
+    _, put = executors.one(effects, Put)
+    assert (put.key, executors.messages(effects, Result)) == ("k", [])
+    _, result = executors.one(executor.tell("node", PutReply(put.req, 0, 1)), Result)
+    assert (result.value, result.floor, len(unfolded(result.steps))) == (put.lattice.value, {"node": 1}, 3)
+    assert executor.core.tasks == {}
+
+
+def test_one_that_is_cancelled_meanwhile_gives_nothing(executor: executors.Bench) -> None:
+    call_whole(executor, 1, output_key="k")
+    _, put = executors.one(run_whole(executor), Put)
+    executor.tell("c1", Cancel("c1", 1, 0, 1))
+    assert executors.messages(executor.tell("node", PutReply(put.req, 0, 1)), Result) == []
+
+
+def test_nothing_is_written_of_one_that_goes_apart(executor: executors.Bench) -> None:
+    call_whole(executor, 1, output_key="k")
+    [task] = executor.core.running
+    effects = executor.take(Ran([task], [walk(task, took_ms=100.0)[0]]))
+    assert (executors.messages(effects, Put), list(executors.one(effects, Result)[1].given)) == ([], [0])
+
+
 def test_a_whole_dag_waits_for_the_key_that_its_source_refers_to(executor: executors.Bench) -> None:
     executor.tell("node", Pin([], [executors.plan(9, ["f", "g"], [(1, 0)])]))
-    effects = executor.tell("c1", Call(Header("c1", 1, 0, -9, ["e1"]), 0, in_one({1: holed("k")})))
+    effects = executor.tell("c1", Call(Header("c1", 1, 0, -9, ["e1"]), 0, in_one({1: holed("k")}, 1)))
     assert executors.executed(effects) == []
     get = executors.one(effects, Get)[1]
     assert (get.keys, get.wait) == (["k"], True)
@@ -650,7 +727,7 @@ def test_a_whole_dag_waits_for_the_key_that_its_source_refers_to(executor: execu
 
 def test_it_runs_as_it_was_if_a_function_is_replaced_meanwhile(executor: executors.Bench) -> None:
     executor.tell("node", Pin([], [executors.plan(9, ["f", "g"], [(0, 1)])]))
-    effects = executor.tell("c1", Call(Header("c1", 1, 0, -9, ["e1"]), 0, in_one({0: holed("k")})))
+    effects = executor.tell("c1", Call(Header("c1", 1, 0, -9, ["e1"]), 0, in_one({0: holed("k")}, 0)))
     executor.tell("node", Unpin([("g", 1)]))
     reply = GetReply(executors.one(effects, Get)[1].req, [Entry(0, LWW(1, "c1", encode(7)))], 1)
     assert executors.executed(executor.tell("node", reply)) == [["c1.1.0.0"]]

@@ -25,6 +25,7 @@ from cloudburst_runtime.sim.run import (
     BACKLOGS,
     BLOCKS,
     FILLING,
+    KEYED,
     MANY,
     RELIEF,
     SILENT,
@@ -46,6 +47,7 @@ RESTART_SEEDS = 24
 LEVEL_RESTART_SEEDS = 6
 MANY_SEEDS = 32
 WEBS_SEEDS = 8
+KEYED_SEEDS = 6
 SILENT_SEEDS = 16
 SWAPS_SEEDS = 16
 ALONE_SEEDS = 32
@@ -323,6 +325,11 @@ def test_what_travels_together_is_right_under_every_kind_of_fault(first):
 @pytest.mark.parametrize("seed", range(WEBS_SEEDS))
 def test_calls_that_wait_for_volleys_get_their_own_arguments_under_every_kind_of_fault(seed):
     check(seed, WEBS)
+
+
+@pytest.mark.parametrize("seed", range(KEYED_SEEDS))
+def test_whole_dags_read_their_references_and_put_their_results_under_every_kind_of_fault(seed):
+    check(seed, KEYED)
 
 
 @pytest.mark.parametrize("seed", range(32, 40))

@@ -80,12 +80,14 @@ class Inline(Wire):
 
     ``sequel``: the call has waited for this one last, and goes before others (`client.sequels`).
     ``node``: in a DAG that is one task, whose argument it is (`client.fusing.in_one`).
+    ``refs``: there, of all arguments of one function, the references that are read when it is its turn.
     """
 
     slot: int | str
     value: Value
     sequel: bool = False
     node: int | None = None
+    refs: list[Ref] = []
 
 
 class Args(Wire):

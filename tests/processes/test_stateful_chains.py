@@ -6,6 +6,7 @@ import itertools
 import time
 from functools import partial
 
+import numpy as np
 import pytest
 
 import cloudburst_nb as cb
@@ -15,6 +16,7 @@ from cloudburst_runtime.executor.catalog import APART_SHARE
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Intake
 from tests.processes.test_short_dags import LIMIT, as_one_task
+from tests.processes.watching import eventually
 
 FUSE_MS = 100.0
 """On a slow machine, to wait for the store takes longer than a DAG may by default."""
@@ -60,3 +62,41 @@ def test_each_step_writes_once_though_the_chain_takes_long_after_all(level):
     future = dag("count", 1.5 * APART_SHARE * FUSE_MS / 1000, consistency=level)
     assert future.get(LIMIT) == 2
     assert (future._result.steps[0].laps is None) == (level is None), "only without a session it goes apart"
+
+
+@pytest.mark.parametrize("in_place", [False, True])
+def test_a_later_step_s_reference_has_what_an_earlier_step_wrote(in_place):
+    writes = (
+        (lambda value: cb.put("k", value))
+        if in_place
+        else (lambda cloudburst, value: cloudburst.put("k", value))
+    )
+    dag = cb.dag("referring", cb.function(writes, name="writes") >> cb.function(lambda k, _: k, name="reads"))
+    cb.put("k", "before")
+    as_one_task(lambda: dag(writes=[0], reads=[cb.ref("k")]))
+    for value in range(1, 20):
+        assert dag(writes=[value], reads=[cb.ref("k")]).get(LIMIT) == value
+
+
+def test_a_later_step_waits_for_its_key_by_itself_and_the_earlier_one_runs_once():
+    counts = cb.function(lambda cloudburst, key: cloudburst.put(key, 1, lattice="counter"), name="counts")
+    dag = cb.dag("waiting", counts >> cb.function(lambda k, _: k, name="reads"))
+    cb.put("there", 1)
+    as_one_task(lambda: dag(counts=["warm"], reads=[cb.ref("there")]))
+    future = dag(counts=["count"], reads=[cb.ref("later")], retries=0, output_key="out")
+    eventually(lambda: cb.get("count", 0) == 1)
+    assert (future.done(), cb.get("out", None)) == (False, None)
+    cb.put("later", 2)
+    assert (future.get(LIMIT), cb.get("out"), cb.get("count")) == (2, 2, 1)
+
+
+@pytest.mark.parametrize("size", [1, 100_000, 2_000_000])
+@pytest.mark.parametrize("level", [None, "dsc"])
+def test_who_has_a_result_finds_it_under_its_output_key(level, size):
+    same = cb.function(lambda x: x, name="same")
+    dag = cb.dag("keyed", cb.function(lambda fill: np.full(size, fill, np.uint8), name="makes") >> same)
+    as_one_task(lambda: dag(0, output_key="warm", consistency=level))
+    for fill, key in enumerate(["same", "same", "same", "same", "new1", "new2", "new3", "same"]):
+        dag(fill, output_key=key, consistency=level).get(LIMIT)
+        found = same(cb.ref(key)).get(LIMIT) if fill % 4 == 3 else cb.get(key)
+        assert np.array_equal(found, np.full(size, fill))

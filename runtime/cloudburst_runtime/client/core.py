@@ -344,7 +344,8 @@ class ClientCore:
         try:
             if held.fusing is not None and held.fusing.takes(call):
                 make_one_task(call, held)
-                effects += self.dispatcher.send_plain(call, held.fusing.fused, self.floor, now)
+                send = self.dispatcher.send_plain if call.output_key is None else self.dispatcher.send
+                effects += send(call, held.fusing.fused, self.floor, now)
             elif call.plain and held.simple and call.attempt == 0:
                 effects += self.dispatcher.send_plain(call, held, self.floor, now)
             elif held.simple or call.attempt or self.windows.admit(call, now):

@@ -1,12 +1,13 @@
 """Which DAGs are sent to one executor as a single task: those whose functions are over in a moment.
 
 Law: decided from what earlier calls took, and only where that changes nothing but the time: for calls
-without an output key or a continuation, below ``atomic``, of functions that never wait for each other. An
+without a continuation, below ``atomic``, of functions that never wait for each other. An
 executor that finds one of them to take long gives back what there is, and the rest of that call runs apart
 (`executor.fusion`).
 
-A task waits until all keys exist that it refers to. So only the function that all others wait for anyway may
-be given references.
+A task waits until all keys exist that it refers to: so these are only those of the function that all others
+wait for anyway. The references of the others are read in turn, and where a key is missing the rest runs
+apart. That is at ``lww``, for a session may have what only the one task knows.
 """
 
 from __future__ import annotations
@@ -105,10 +106,9 @@ class Fusing:
             self.is_on
             and call.attempt == 0
             and call.level != "atomic"
-            and call.output_key is None
             and call.continuation is None
             and not (call.record or call.watched or call.pinned)
-            and not (call.refs and self._refers_elsewhere(call))
+            and not (call.refs and call.level != "lww" and self._refers_elsewhere(call))
         )
 
     def _refers_elsewhere(self, call: OwnedCall) -> bool:
@@ -116,9 +116,9 @@ class Fusing:
         return any(args.refs and name not in self._source for name, args in call.args.items())
 
 
-def in_one(by_node: dict[int, Args]) -> Args:
+def in_one(by_node: dict[int, Args], source: int | None = None) -> Args:
     """The arguments of several nodes, as those of one task: each in the slot of its node. What fills their
-    holes names its node, but for references, which are those of the first.
+    holes names its node. The task's own references are those of the only ``source``.
 
     Examples
     --------
@@ -128,9 +128,10 @@ def in_one(by_node: dict[int, Args]) -> Args:
     """
     whole = Args(NO_NUMBERS, [], [])
     for node, args in by_node.items():
-        whole.inline.append(Inline(node, args.value))
-        if args.refs or args.inline:
-            whole.refs += args.refs
+        if node == source:
+            whole.refs = args.refs
+        whole.inline.append(Inline(node, args.value, False, None, [] if node == source else args.refs))
+        if args.inline:
             whole.inline.extend(Inline(each.slot, each.value, False, node) for each in args.inline)
     return whole
 

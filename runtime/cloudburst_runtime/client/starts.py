@@ -135,10 +135,10 @@ def make_one_task(call: OwnedCall, held: Held) -> None:
     numbers, names = call.numbers, held.names
     if numbers and numbers.keys() <= names.keys():
         args = numbers_in_one({names[name]: row for name, row in numbers.items()})
-    elif call.common and len(sources := held.topology.sources) == 1:
-        args = in_one({sources[0]: call.args[None]})
-    else:
+    elif len(sources := held.topology.sources) > 1:
         args = in_one(_args_by_node(call, held))
+    else:
+        args = in_one({sources[0]: call.args[None]} if call.common else _args_by_node(call, held), sources[0])
     call.plan, call.args_by_node, call.args = held.lease.plan, call.args, {None: args}
 
 

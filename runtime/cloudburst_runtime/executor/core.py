@@ -488,6 +488,8 @@ class ExecutorCore:
             if self.tasks.get(task.id) is task:  # one that was late may go on under its name (`limits`)
                 del self.tasks[task.id]
             return []
+        if outcome.steps is not None:
+            return self.endings.whole(task, outcome, now)
         seen = witness(task, outcome, batch) if task.header.record else None
         conclude(task, step_of(task, outcome, self.name, seen))
         if outcome.invalid or (outcome.failure is not None and task.is_race):

@@ -13,8 +13,11 @@ A failure ends the whole call, unless each of the steps that follow can do witho
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from operator import attrgetter
 from typing import Any
+
+from msgspec.structs import replace
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.config import Config
@@ -165,8 +168,14 @@ class Endings:
         if not task.targets and self._operations.levels.level(task) == "atomic":
             return self._publish(task, value, now)
         if task.header.output_key is not None and not task.targets:
-            return self._store_output(task, task.header.output_key, value, now)
+            return self._store_output(task, value, partial(self._end, task, value, None, ()), now)
         return self._end(task, value, None, task.targets, now)
+
+    def whole(self, task: Task, outcome: Outcome, now: Millis) -> Effects:
+        """A DAG has run as one task: that ends as a plain one, when its output key has what it gave."""
+        if outcome.value is None:
+            return self.plain([task], [outcome])
+        return self._store_output(task, outcome.value, lambda later: self.plain([task], [outcome]), now)
 
     def _publish(self, task: Task, value: Value, now: Millis) -> Effects:
         """The call is over: its writes are published, all or none, and then its result."""
@@ -185,20 +194,43 @@ class Endings:
 
         return self._operations.publishing.publish(task, value, published, now)
 
-    def _store_output(self, task: Task, key: str, value: Value, now: Millis) -> Effects:
+    # ------------------------------------------------------------ an output key
+
+    def output_to_leave(self, task: Task, outcome: Outcome, now: Millis) -> LWW | None:
+        """What the shell may leave under the output key (`anna.own`), before it says that a task has run."""
+        value = outcome.value
+        if value is None or value.shared is not None or outcome.invalid:
+            return None
+        if task.cancelled or task.targets or task.session is not None:
+            return None
+        task.output = LWW(self._clock.tick(now), self._name, value)
+        return task.output
+
+    def output_left(self, task: Task) -> None:
+        """It has done so: the task goes on as one of a call without such a key."""
+        self._operations.left(task)
+        task.header = replace(task.header, output_key=None)
+        task.hurry(self._name)
+
+    def _store_output(
+        self, task: Task, value: Value, end: Callable[[Millis], Effects], now: Millis
+    ) -> Effects:
         """Write the result under the call's output key first: who has the result finds the write."""
-        task.state = "storing"
+        key, task.state = task.header.output_key, "storing"
+        assert key is not None
 
         def stored(result: Any, later: Millis) -> Effects:
+            if task.cancelled:
+                return []
             if isinstance(result, Failure):
                 return self.fail(task, result, later)
             levels.wrote(task, key, result)
-            return self._end(task, value, None, (), later)
+            return end(later)
 
         levels = self._operations.levels
         op = self._operations.begin(stored)
         made = draft if levels.level(task) in CAUSAL else LWW
-        lattice = made(self._clock.tick(now), self._name, value)
+        lattice = task.output or made(self._clock.tick(now), self._name, value)
         written = self._operations.cache.write(op, key, lattice, now, terms=levels.terms(task, key))
         return self._operations.pass_on(written, now)
 

@@ -5,17 +5,19 @@ only the messages between them are spared. Whether that is worth it the client d
 calls took. It may be wrong about this one: so once the functions have taken long, what there is goes back to
 the client, which has the others run apart: side by side, and where there is room. But not if it has read at
 ``dsrr``, for only this task has those versions, nor if its functions have used the store in a session.
+It goes back as well before a function that refers to a key which is not there: that is to wait by itself.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from msgspec import field
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.laps import NUMBERS, course_of, times_of, unfolded
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Intake, Laps, Step, Trail, Trigger
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.scheduler.dag import uses_store
@@ -26,6 +28,9 @@ _NO_TRAIL: Trail = {}
 
 Turn = tuple[int, tuple[str, int], tuple[int, ...]]
 """A node, the name and version of its function, and the nodes that feed it."""
+
+Read = Callable[[Task, list[str]], list[AnyLattice | None] | None]
+"""What a task finds under keys now; None: that cannot be told."""
 
 
 class Fused(FunctionSpec):
@@ -103,6 +108,8 @@ class Walk:
     ----------
     task
         Its function is a `Fused` one; its arguments are those of the nodes, as `client.fusing` packs them.
+    read
+        For the references of those whose turn comes.
 
     Attributes
     ----------
@@ -128,7 +135,7 @@ class Walk:
     >>> outcome = walk.outcome()                 # doctest: +SKIP
     """
 
-    def __init__(self, task: Task) -> None:
+    def __init__(self, task: Task, read: Read = lambda task, keys: None) -> None:
         assert isinstance(task.function, Fused)
         assert task.function.whole is not None
         assert task.args is not None
@@ -137,11 +144,14 @@ class Walk:
         self._fused = task.function
         self.fixed: dict[int | str, Value] = {}
         self.holed: dict[int, Args] = {}
+        self._read, self._refers = read, False
         for inline in task.args.inline:
-            if inline.node is None:
-                self.fixed[inline.slot] = inline.value
-            else:
+            if inline.node is not None:
                 self._holed(inline.node).inline.append(inline)
+                continue
+            self.fixed[inline.slot] = inline.value
+            if inline.refs:
+                self._holed(int(inline.slot)).refs, self._refers = inline.refs, True
         if task.args.refs:
             self._holed(self._fused.turns[0][0]).refs = task.args.refs
         self.numbers: dict[int, Numbers] = decode(task.args.value)
@@ -150,7 +160,7 @@ class Walk:
         self.laps: list[float] = []
         self.failure: Failure | None = None
         self._shown: dict[int, Outcome] = {}
-        self._reads: list[tuple[int, int]] | None = [] if self._fused.uses_store else None
+        self._reads: list[tuple[int, int]] | None = [] if self._fused.uses_store or self._refers else None
 
     def _holed(self, node: int) -> Args:
         return self.holed.setdefault(node, Args(self.fixed[node]))
@@ -159,7 +169,7 @@ class Walk:
         """Each function after those that feed it."""
         task, laps, values, left_ms = self.whole, self.laps, self.values, self._fused.apart_ms
         lap, reads = 0, self._reads
-        for turn in self._fused.turns:
+        for turn in self._resolved_turns() if self._refers else self._fused.turns:
             task.doing = turn[0]
             yield turn
             left_ms -= laps[lap + 1] - laps[lap]
@@ -171,6 +181,23 @@ class Walk:
                 for source in self._fused.spent.get(task.doing, ()):
                     values.pop(source, None)
             lap += NUMBERS
+
+    def _resolved_turns(self) -> Iterator[Turn]:
+        """The turns, each with its references read, as long as these exist. To read and decode them may take
+        far longer than the functions do, so that counts as well."""
+        task, laps = self.whole, self.laps
+        for turn in self._fused.turns:
+            args = self.holed.get(turn[0])
+            if args is not None and args.refs and (laps or task.resolved is None):
+                if laps and laps[1 - NUMBERS] - (laps[0] - laps[2]) > self._fused.apart_ms:
+                    return
+                found = self._read(task, [ref.key for ref in args.refs]) or [None] * len(args.refs)
+                task.resolved = {
+                    ref.slot: each for ref, each in zip(args.refs, found, strict=True) if each is not None
+                }
+                if len(task.resolved) < len(args.refs):
+                    return
+            yield turn
 
     def _stays_whole(self) -> bool:
         """Whether its session has something that the functions which are left could not be told."""
@@ -221,6 +248,8 @@ class Walk:
 
     def outcome(self, stdout: str = "", stderr: str = "") -> Outcome:
         """What came of the whole; what was printed besides counts for the last function."""
+        if not self.laps:
+            return Outcome(None, None, self.whole.ready_at, self.whole.ready_at, steps=[], given={})
         fused, started, ended = self._fused, self.laps[0], self.laps[1 - NUMBERS]
         laps = Laps(fused.course, self.laps, self._reads)
         steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]

@@ -129,6 +129,10 @@ class UserLibrary:
         found = self._core.operations.held(self._current, keys)
         return list(self._do("read", keys)) if found is None else found
 
+    def _lookup_fresh(self, keys: list[str]) -> list[Any]:
+        self._freshen()
+        return self._lookup(keys)
+
     def put(
         self, key: str, value: object, lattice: str | None = None, *, durability: str | None = None
     ) -> bool:

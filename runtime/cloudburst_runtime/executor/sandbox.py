@@ -23,7 +23,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, inplace
-from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
@@ -33,6 +33,7 @@ from cloudburst_runtime.executor.tasks import Outcome, Sessionless, Task
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.values import Value, decode, decode_own, encode, explain, size_of_number
@@ -220,7 +221,7 @@ class Sandbox:
     def _run_whole(self, task: Task, fused: Fused) -> Outcome:
         """Run the functions of a DAG as `run_one` would each, in one loop: they take less time than it takes
         to make a task and an outcome. Those that use the store do so as the whole."""
-        walk, where, streams = Walk(task), self.whereabouts, self.streams
+        walk, where, streams = Walk(task, self._referred), self.whereabouts, self.streams
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
         failure, ended = None, monotonic() * 1000.0
@@ -283,6 +284,13 @@ class Sandbox:
         if stdout or stderr:
             fused.writes = True
         return walk.outcome(stdout, stderr)
+
+    def _referred(self, task: Task, keys: list[str]) -> list[AnyLattice | None] | None:
+        """As `fusion.Read`. Why the store cannot be read, the function is told when it runs by itself."""
+        try:
+            return self.library._for(task)._lookup_fresh(keys)
+        except (CloudburstError, Interrupted):
+            return None
 
     def _pass_on(self, result: Any, walk: Walk) -> tuple[int, Failure | None]:
         """Encode a result that goes on here, or to the client; its size, and why there is none."""

@@ -155,6 +155,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     """Of a call that is recorded: what user code has asked of its library."""
     built: Value | None = None
     """Of a call that is recorded: the instance that was built for it."""
+    output: LWW | None = None
+    """What it is to write under its call's output key, once that has a stamp."""
     given: Result | Trigger | None = None
     """What has been sent of it already, while it still counts as running (`Gave`)."""
     hits: int = 0
@@ -165,6 +167,13 @@ class Task(msgspec.Struct, eq=False, gc=False):
     def hear(self, floor: Vector) -> None:
         """Somebody whom it goes on from knew of these changes."""
         self.floor, self.told = joined(self.floor, floor), joined(self.told, floor)
+
+    def hurry(self, executor: PeerName) -> None:
+        """If its call `is_prompt`, note who hears first of what it gives here. Its plan must be known."""
+        assert self.known is not None
+        if is_prompt(self.header):
+            self.plain = self.known.single
+            self.prompt_for = sole_recipient(self.known, self.header, self.id.node, executor)
 
     @property
     def is_race(self) -> bool:

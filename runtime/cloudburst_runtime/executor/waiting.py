@@ -18,7 +18,7 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
-from cloudburst_runtime.executor.tasks import Attempt, Known, Task, is_prompt, sole_recipient
+from cloudburst_runtime.executor.tasks import Attempt, Known, Task
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
@@ -109,9 +109,7 @@ class Waiting:
             # A whole DAG may be dropped while it waits for keys, and cannot be fetched as a function is.
             if task.header.plan < 0:
                 task.function = self._catalog.use((known.plan.target, task.header.plan))
-            if is_prompt(task.header):
-                task.plain = known.single
-                task.prompt_for = sole_recipient(known, task.header, task.id.node, self._name)
+            task.hurry(self._name)
         if not (task.started if known.single else _take_inputs(task, known)):
             failure = _nothing_valid(task, known)
             if failure is not None:

@@ -232,12 +232,20 @@ class ExecutorProcess:
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
         if inplace.answers != self._answers_heard:
             self._hear_clients()
+        if task.header.output_key is not None and len(tasks) == 1:
+            self._leave_output(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.feeds_last(task, outcomes[0]):
                 self._courtesy.step_aside()
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
+
+    def _leave_output(self, task: Task, key: str, outcome: Outcome) -> None:
+        """As a put at the function's end; what cannot be left the core puts, while other tasks run."""
+        output = self.core.endings.output_to_leave(task, outcome, now_ms())
+        if output is not None and self._leaving.write(key, output, partial(Levels.known, task, key)):
+            self.core.endings.output_left(task)
 
     def _run_row(self, tasks: list[Task]) -> None:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""

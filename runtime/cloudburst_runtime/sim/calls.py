@@ -47,6 +47,11 @@ def drive_webs(world: World) -> list[str]:
     return _drive(world, sessions.fill_webs)
 
 
+def drive_keyed(world: World) -> list[str]:
+    """Run it with short DAGs that read keys by reference, and whose results are put."""
+    return _drive(world, sessions.fill_keyed)
+
+
 def drive_relief(world: World) -> list[str]:
     """Run it with volleys alone, of which no call is to begin twice."""
     return [*_drive(world, sessions.fill_volleys), *checkers.begun_once(world.begun)]

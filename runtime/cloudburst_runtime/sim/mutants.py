@@ -535,6 +535,13 @@ class _Misfilling(ExecutorCore):
         return super().handle(event, now)
 
 
+class _Unkeyed(ExecutorCore):
+    def _on_outcome(self, task: Any, outcome: Any, batch: list[Any], now: Millis) -> Any:
+        if outcome.steps is not None and not task.cancelled:
+            return self.endings.plain([task], [outcome])
+        return super()._on_outcome(task, outcome, batch, now)
+
+
 class _Misgiving(ClientCore):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -615,6 +622,9 @@ MUTANTS: dict[str, Mutant] = {
         "whole DAGs that came together get what the first one's future gave",
         executor=_Misfilling,
         scenario="webs",
+    ),
+    "executor-drops-output": Mutant(
+        "a whole DAG that cannot leave its output does not put it", executor=_Unkeyed, scenario="keyed"
     ),
     "client-misgives": Mutant(
         "all that wait for calls of a row get the first one's value", client=_Misgiving, scenario="webs"

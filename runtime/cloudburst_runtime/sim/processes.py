@@ -32,6 +32,7 @@ from cloudburst_runtime.client.silence import READ_AT_ONCE
 from cloudburst_runtime.effects import Rouse, Send, SetTimer, Timer
 from cloudburst_runtime.executor.fusion import Fused, Turn, Walk
 from cloudburst_runtime.executor.rows import Row
+from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
     Execute,
@@ -359,7 +360,7 @@ class ExecutorProcess(Process):
 
     def _begin(self, tasks: list[Task]) -> None:
         if isinstance(tasks[0].function, Fused):
-            self._walk = Walk(tasks[0])
+            self._walk = Walk(tasks[0], self.core.operations.held)
             self.world.met["fused"] += 1
             self._turns = iter(self._walk)
             next(self._turns)
@@ -383,6 +384,8 @@ class ExecutorProcess(Process):
         if tasks[0].batching:
             self.take(Ran(tasks, outcomes))
             return
+        if tasks[0].header.output_key is not None:
+            self._leave_output(tasks[0], tasks[0].header.output_key, outcomes[0])
         self._row.done((tasks[0], outcomes[0]))
         behind = next(self._rest, None)
         if behind is not None:
@@ -393,6 +396,12 @@ class ExecutorProcess(Process):
                 return
             self.take(Gave(ran.tasks[0], ran.outcomes[0]))
             self.world.after(STEP_MS, self.take, ran)  # messages may come in between
+
+    def _leave_output(self, task: Task, key: str, outcome: Outcome) -> None:
+        output, own = self.core.endings.output_to_leave(task, outcome, self.world.now), self.core.cache.own
+        known = partial(Levels.known, task, key)
+        if output is not None and self.world.buffers.write(self.name, own, key, output, known):
+            self.core.endings.output_left(task)
 
     def _reply(self, effect: Reply) -> None:
         if self.code is not None:

@@ -82,6 +82,9 @@ MANY = "many"
 WEBS = "webs"
 """The same of several functions, whose results many other calls wait for."""
 
+KEYED = "keyed"
+"""The scenario of DAGs that are one task, though they have output keys and their later steps references."""
+
 BACKLOGS = "backlogs"
 """The scenario of many calls of one DAG, whose steps go along with their sources."""
 
@@ -103,6 +106,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
     WEBS: calls.drive_webs,
+    KEYED: calls.drive_keyed,
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
@@ -187,7 +191,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_hosts(seed, config)
     if scenario in (MANY, WEBS, SILENT, RELIEF) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
-    if FUSED in scenario:
+    if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)

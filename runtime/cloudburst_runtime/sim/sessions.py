@@ -74,6 +74,31 @@ def fill_volleys(session: Session) -> None:
     session.to_do += [volley, session.wait] * (VOLLEYS // 2)
 
 
+def fill_keyed(session: Session) -> None:
+    """Give a session calls of short DAGs that have output keys, and references for their later steps."""
+    _fill_around(session, [_keyed] * 3)
+
+
+def _keyed(session: Session) -> None:
+    """The last call has to wait for its key, and its result is read where it was put."""
+    random = session.random
+    name, key = random.choice(("chain", "diamond")), f"late/{session.unique()}"
+
+    def call(key: str, output: str | None) -> None:
+        args: dict[str | None, list[Any]] = {None: [session.unique()], "left": [Given("ref", key)]}
+        cancel = random.uniform(0.1, 5.0) if random.random() < 0.1 else None
+        session.call(name, args, dag=True, output_key=output, cancel_after=cancel)
+
+    session.put(key)
+    rows: list[Any] = []
+    for _ in range(random.randint(5, 9)):
+        output = f"out/{session.unique()}" if random.random() < 0.7 else None
+        rows += [partial(call, key, output), session.wait]
+    late, last = f"late/{session.unique()}", f"out/{session.unique()}"
+    rows += [partial(call, late, last), partial(session.put, late), session.wait, partial(session.get, last)]
+    session.to_do[:0] = rows
+
+
 def fill_webs(session: Session) -> None:
     """Give a session volleys of several functions, and calls that wait for these and for each other."""
     _fill_around(session, [*[_web] * WEBS, _fed, _fed])
