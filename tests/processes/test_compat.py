@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import pickle
 
 import pytest
 
@@ -243,3 +244,23 @@ def test_connecting_to_an_address_that_is_none_says_so():
         CloudburstConnection("unix:/nowhere", "127.0.0.1")
     with pytest.raises(TypeError):
         CloudburstConnection(None, "127.0.0.1")
+
+
+@pytest.mark.parametrize("size", [0, 1, 300, 70_000, 3_000_000])
+def test_bytes_that_are_not_to_be_deserialized_come_as_they_were_put(connection, size):
+    connection.put_object("compat/file", b"x" * size)
+    raw = connection.register(lambda library, key: library.get(key, deserialize=False), "raw")
+    assert raw("compat/file").get(LIMIT) == b"x" * size
+
+
+def test_other_values_that_are_not_to_be_deserialized_come_as_pickles(connection):
+    class Refusing:
+        def __reduce__(self):
+            return int, ("no number",)
+
+    raw = connection.register(lambda library, key: library.get(key, deserialize=False), "raw")
+    for value in (None, "text", (b"first", 2), bytearray(b"x")):
+        connection.put_object("compat/pickled", value)
+        assert pickle.loads(raw("compat/pickled").get(LIMIT)) == value
+    connection.put_object("compat/pickled", (b"first", Refusing()))
+    assert b"no number" in raw("compat/pickled").get(LIMIT)

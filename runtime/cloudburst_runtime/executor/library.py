@@ -94,7 +94,7 @@ class UserLibrary:
         key
             One key, or several.
         deserialize
-            False gives the pickled bytes instead.
+            False gives bytes: a value that is bytes as it was put, any other pickled.
         siblings
             All values that were written side by side at a causal level, as a list, the latest first; the
             empty list for a key that is missing.
@@ -107,7 +107,7 @@ class UserLibrary:
             If the version that the call must read is no longer kept anywhere.
         """
         self._freshen()
-        show, read = all_values if siblings else reveal, decode if deserialize else _as_pickle
+        show, read = all_values if siblings else reveal, decode if deserialize else _as_bytes
         if type(key) is str or isinstance(key, Text) or not isinstance(key, Iterable):
             lattice = self._lookup_one(key)
             return _missing(siblings) if lattice is None else show(lattice, read, key)
@@ -255,8 +255,17 @@ def _too_late() -> NoReturn:
     raise RuntimeError(AFTERWARDS)
 
 
-def _as_pickle(value: Value) -> bytes:
-    """One pickle of a value, with its large buffers in it: what ``pickle.loads`` takes."""
-    if not value.buffers and value.shared is None:
+def _as_bytes(value: Value) -> bytes:
+    """A value that is bytes; of any other one pickle, with its large buffers in it."""
+    if not value.buffers and value.shared is None and not _is_of_bytes(value.data):
         return value.data
-    return dumps_by_value(decode(value))
+    decoded = decode(value)
+    return decoded if type(decoded) is bytes else dumps_by_value(decoded)
+
+
+def _is_of_bytes(data: bytes) -> bool:
+    """Whether a pickle is of bytes alone. It is not loaded to find out: that may fail here, or take long."""
+    import pickletools  # few functions need it, and no executor is to start later for them
+
+    steps = (step.name for step, _, _ in pickletools.genops(data))
+    return all(name in ("PROTO", "FRAME", "SHORT_BINBYTES", "BINBYTES", "MEMOIZE", "STOP") for name in steps)
