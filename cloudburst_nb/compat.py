@@ -26,6 +26,17 @@ from cloudburst_runtime.errors import (
 from .dag import spec_of
 from .enums import Consistency, ErrorCode
 from .expression import Composable
+from .kvs import (
+    KvsClient,
+    ListBasedOrderedSet,
+    LWWPairLattice,
+    MultiKeyCausalLattice,
+    OrderedSetLattice,
+    PriorityLattice,
+    Serializer,
+    SetLattice,
+    SingleKeyCausalLattice,
+)
 from .local import filled
 from .packaging import pack, raw_reduce
 from .reference import CloudburstReference
@@ -55,6 +66,14 @@ __all__ = [
     "CloudburstReference",
     "Consistency",
     "ErrorCode",
+    "LWWPairLattice",
+    "ListBasedOrderedSet",
+    "MultiKeyCausalLattice",
+    "OrderedSetLattice",
+    "PriorityLattice",
+    "Serializer",
+    "SetLattice",
+    "SingleKeyCausalLattice",
 ]
 
 LOOPBACK = ("127.0.0.1", "localhost", "::1")
@@ -431,6 +450,20 @@ class CloudburstConnection:
         return True, ErrorCode.NO_ERROR
 
     # ---- the store
+
+    @property
+    def kvs_client(self) -> KvsClient:
+        """The store below `get_object` and `put_object`: its ``get`` and ``put`` deal in Anna's lattices.
+
+        Examples
+        --------
+        >>> kvs = CloudburstConnection().kvs_client
+        >>> kvs.put("seen", SetLattice({1})), kvs.put("seen", SetLattice({2}))
+        (True, True)
+        >>> kvs.get(["seen", "unseen"])
+        {'seen': <SetLattice {1, 2}>, 'unseen': None}
+        """
+        return KvsClient(self._client)
 
     def get_object(self, key: str) -> Any:
         """The value of a key.
