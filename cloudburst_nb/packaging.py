@@ -313,7 +313,8 @@ def _check_init(raw: Any, init: Init, takes_library: bool, label: str) -> None:
     try:
         taken.bind(*([None] if takes_library else []), *init[0], **init[1])
     except TypeError as error:
-        raise TypeError(f"{label}: __init__{taken} cannot be called so: {error}") from None
+        first = " (of its arguments the first is the user library)" if takes_library else ""
+        raise TypeError(f"{label}: __init__{taken} cannot be called so: {error}{first}") from None
 
 
 def _older_self(raw: Any, found: Survey) -> list[str]:

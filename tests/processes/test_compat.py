@@ -264,3 +264,29 @@ def test_other_values_that_are_not_to_be_deserialized_come_as_pickles(connection
         assert pickle.loads(raw("compat/pickled").get(LIMIT)) == value
     connection.put_object("compat/pickled", (b"first", Refusing()))
     assert b"no number" in raw("compat/pickled").get(LIMIT)
+
+
+@pytest.mark.parametrize("use", [lambda _, x: x + 1, lambda _, x: x.shape])
+def test_a_reference_that_a_function_has_returned_says_how_to_read_it(connection, use):
+    """The original made it the value of its key."""
+    connection.put_object("compat/pointed", 1)
+    connection.register(lambda _: CloudburstReference("compat/pointed"), "point")
+    connection.register(use, "use")
+    connection.register_dag("pointing", ["point", "use"], [("point", "use")])
+    for _ in range(3):  # later calls may run as one task
+        with pytest.raises((TypeError, AttributeError), match=r"cloudburst\.get\(reference\.key\)"):
+            connection.call_dag("pointing", {}, True)
+    connection.register(lambda library, reference: library.get(reference.key) + 1, "use")
+    assert connection.call_dag("pointing", {}, True) == 2
+
+
+def test_a_class_that_does_not_take_the_library_is_told_of_it(connection):
+    """As that in the original's documentation, which did not run there either."""
+
+    class Costly:
+        def __init__(self, size): ...
+
+        def run(self, x): ...
+
+    with pytest.raises(TypeError, match=r"too many positional arguments.*first is the user library"):
+        connection.register((Costly, 5), "costly")

@@ -18,6 +18,7 @@ def add_to(error: BaseException, task: Task) -> None:
     assert task.function is not None
     _explain_arguments(error, task)
     _explain_functions(error)
+    _explain_references(error)
     if task.function.library or task.resolved:
         _explain_views(error)
 
@@ -51,6 +52,18 @@ def _explain_functions(error: BaseException) -> None:
         f"inside a cloud function others are plain functions, which run on the spot: {how}; or take "
         "cb.get_function(name), whose calls go to executors"
     )
+
+
+def _explain_references(error: BaseException) -> None:
+    """Say why a reference is not its value, where it was used as that."""
+    if type(error) not in (TypeError, AttributeError):
+        return
+    # Not by `str`, which may run user code; and by its name, as the runtime does not know the class.
+    if any(type(said) is str and "'CloudburstReference'" in said for said in error.args):
+        error.add_note(
+            "a reference becomes its value only as an argument that the caller gives; one that a function "
+            "returns, or that is inside an argument, is read by cloudburst.get(reference.key)"
+        )
 
 
 def _explain_views(error: BaseException) -> None:
