@@ -729,6 +729,23 @@ def test_a_function_that_long_asks_for_something_may_do_nothing_else(bench):
     assert not asking(looking=True), "it may have read what it needs, and compute with that"
 
 
+@pytest.mark.parametrize(
+    ("polls", "keys", "computes"), [(500.0, 3, False), (1.0, 3, True), (500.0, 1_000, True)]
+)
+def test_one_that_long_does_nothing_but_ask_for_a_few_keys_is_blocked(bench, polls, keys, computes):
+    def computing():
+        return one(bench.take(Measured(1.0, looking=True, polls=polls)), Load)[1].computing
+
+    for number in (1, 2, 3):
+        bench.call(number)
+    bench.core.running[0].met = {f"k{key}": {} for key in range(keys)}
+    assert computing()
+    bench.now += 1_000
+    assert computing() == computes
+    bench.ran()
+    assert computing(), "of the next call that is not known yet"
+
+
 def test_waiting_tasks_are_handed_over_and_the_client_is_told(bench):
     for number in (1, 2, 3):
         bench.call(number)

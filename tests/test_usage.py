@@ -10,7 +10,7 @@ import time
 import pytest
 
 from cloudburst_runtime.shell.clock import now_ms
-from cloudburst_runtime.shell.usage import Usage
+from cloudburst_runtime.shell.usage import Polls, Usage
 
 COMPUTE = "import time\nwhile time.process_time() < 0.3: pass\nprint(flush=True)\ninput()"
 
@@ -86,3 +86,11 @@ def test_a_disk_is_waited_for():
     time.sleep(0.5)
     usage.asked_store(began)
     assert usage.share() < 0.5
+
+
+def test_polls_count_for_the_processor_s_time_unless_something_was_told(monkeypatch):
+    seconds = iter([1.0, 1.1, 1.2])
+    monkeypatch.setattr(time, "process_time", lambda: next(seconds))
+    polls = Polls()
+    polls.rate(0, 0)
+    assert (polls.rate(5_000, 0), polls.rate(10_000, 1)) == (pytest.approx(50.0), 0.0)

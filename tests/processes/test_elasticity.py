@@ -289,6 +289,21 @@ def test_functions_that_ask_without_a_pause_for_what_others_put_do_not_deadlock(
         cb.gather([meeting(0, [1]), meeting(1, [0])], timeout=LIMIT)
 
 
+@pytest.mark.parametrize("by_mail", [False, True])
+def test_functions_that_wait_busily_for_each_other_get_executors_as_blocked_ones_do(by_mail):
+    def meet(cloudburst, count):
+        cloudburst.put("here", {cloudburst.getid()})
+        while len(here := cloudburst.get("here")) < count and not by_mail:
+            pass
+        for other in here if by_mail and len(here) == count else ():
+            cloudburst.send(other, "all are here")
+        while by_mail and not cloudburst.recv():
+            pass
+
+    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
+        cb.gather(cb.function(meet).map([4] * 4), timeout=LIMIT)
+
+
 def test_there_are_never_more_executors_than_allowed():
     with cb.up(executors=(1, 2)) as client:
 

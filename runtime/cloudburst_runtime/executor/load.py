@@ -33,6 +33,11 @@ COMPUTING_SHARE = 0.5
 ASKING_MS = 500.0
 """A function that has asked for something again and again for so long may do nothing else."""
 
+POLLS_MIN = 10.0
+POLLED_KEYS_MAX = 64
+"""One that does so as often in a millisecond, of no more keys, and tells nobody anything, is *busy waiting*:
+whom it waits for may be in the queue."""
+
 AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
 
@@ -57,6 +62,17 @@ def _is_loading_alone(event: Measured) -> bool:
     Each further executor would have to load it as well, and keep it in memory. So that counts as computing.
     """
     return event.loading and not (event.calling or event.looking)
+
+
+def _since(since: Millis | None, does: bool, runner: Runner, now: Millis) -> Millis | None:
+    """Since when what runs has done something each time that it was looked at, given whether it does now."""
+    if not does:
+        return None
+    return now if since is None or since < runner.since else since
+
+
+def _is_long(since: Millis | None, now: Millis) -> bool:
+    return since is not None and now - since >= ASKING_MS
 
 
 class LoadWatch:
@@ -85,6 +101,7 @@ class LoadWatch:
         self._retiring = False
         self._said_doing = ""
         self._asks_since: Millis | None = None
+        self._polls_since: Millis | None = None
         self._looked: tuple[Millis, int] = (0.0, 0)
         """When pressure was last looked for, and how many tasks had run by then."""
         self._drains_until: Millis = 0.0
@@ -162,19 +179,22 @@ class LoadWatch:
         """
         if event.load_ms and runner.running:
             self.loaded(runner.running[0], event.load_ms)
-        queue, asking = runner.queue, self._is_asking(event, runner, now)
-        if not queue:
+        self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
+        polls = event.polls >= POLLS_MIN and all(len(task.met) <= POLLED_KEYS_MAX for task in runner.running)
+        self._polls_since = _since(self._polls_since, polls, runner, now)
+        if not runner.queue:
             return self._calm(runner, now)
-        report = self._report(event, asking, runner, now)
+        report = self._report(event, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
 
-    def _report(self, event: Measured, asking: bool, runner: Runner, now: Millis) -> Effects:
+    def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
         queue, functions = runner.queue, _waiting(runner)
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
         self._pressed = True
         running = _running_name(runner)
-        computes = event.share > COMPUTING_SHARE or _is_loading_alone(event)
+        asking, waits_busily = _is_long(self._asks_since, now), _is_long(self._polls_since, now)
+        computes = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
         names, runs = _names(functions), self._runs(runner)
         worth = self._worth(runner, runs, now)
         if runs > MANY and now < self._drains_until:
@@ -233,14 +253,6 @@ class LoadWatch:
         """Whether all that waits is done here before another executor has loaded these functions."""
         done_ms = now - runner.since + len(runner.queue) * runner.mean_run_ms
         return all(self._load_ms.get(each, 0.0) > done_ms for each in functions)
-
-    def _is_asking(self, event: Measured, runner: Runner, now: Millis) -> bool:
-        """Whether what runs has long had something to ask for each time that it was looked at."""
-        if not (event.looking or event.calling):
-            self._asks_since = None
-        elif self._asks_since is None or self._asks_since < runner.since:
-            self._asks_since = now
-        return self._asks_since is not None and now - self._asks_since >= ASKING_MS
 
     def _runs(self, runner: Runner) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""

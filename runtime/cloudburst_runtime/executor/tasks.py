@@ -331,7 +331,8 @@ class Measured(Record, frozen=True):
     looked since the last one for what others may do, such as a key or a message; and whether it is still
     being loaded, as while the ``__init__`` of a class runs. ``places``: how many more such processes there is
     memory for; None: nobody knows. ``load_ms``: how long it took to load what runs, if it was loaded for
-    this run and that was long."""
+    this run and that was long. ``polls``: how often since the last one it has read a key or looked for mail
+    by its library, for each millisecond that it has computed; 0 if it has also written or sent something."""
 
     share: float
     calling: bool = False
@@ -339,6 +340,7 @@ class Measured(Record, frozen=True):
     loading: bool = False
     places: int | None = None
     load_ms: float = 0.0
+    polls: float = 0.0
 
 
 class StillRunning(Record, frozen=True):

@@ -67,7 +67,7 @@ from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.transport import Hub
-from cloudburst_runtime.shell.usage import Usage
+from cloudburst_runtime.shell.usage import Polls, Usage
 from cloudburst_runtime.values import Value
 
 A = TypeVar("A")
@@ -155,6 +155,9 @@ class ExecutorProcess:
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
+        self._told = 0
+        """How often it has written or sent something."""
+        self._polls = Polls()
         self._answers_heard = 0
         self._shown_for: TaskId | None = None
         self._reported_at = 0.0
@@ -356,6 +359,8 @@ class ExecutorProcess:
     def _perform(self, kind: str, arguments: tuple[Any, ...]) -> Any:
         """Carry out one operation of user code; it waits, and the sockets are served meanwhile."""
         task = self._asking()
+        if kind != "read":
+            self._told += 1
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
         if inplace.answers != self._answers_heard:
@@ -497,11 +502,12 @@ class ExecutorProcess:
         """Whether this process computes, and what it may wait for."""
         clients = list(inplace.clients)
         looks = self._looks + sum(task.hits + task.misses for task in self.core.running)
+        polls = self._polls.rate(looks, self._told)
         looks += sum(client.looks for client in clients)
         looking, self._looks_known = looks != self._looks_known, looks
         calling = any(client.has_calls for client in clients)
-        sandbox = self.sandbox
-        measured = Measured(self._usage.share(), calling, looking, sandbox.loading, places(), sandbox.load_ms)
+        share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
+        measured = Measured(share, calling, looking, loading, places(), load_ms, polls)
         self.loop.perform(self.core.handle(measured, now_ms()))
 
     def _report_if_due(self) -> float | None:

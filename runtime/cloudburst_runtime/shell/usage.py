@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import math
 import os
+import time
 from collections.abc import Iterator
 
 from cloudburst_runtime.ids import Millis
@@ -59,6 +60,19 @@ class Usage:
         self.begin()
         busy = sum(now - threads.get(thread, 0.0) for thread, now in self._threads.items())
         return (max(busy, self._used - used) + stores) / max(1.0, self._at - at)
+
+
+class Polls:
+    """How often something is asked for, to the processor's time that is used meanwhile."""
+
+    def __init__(self) -> None:
+        self._last = (0, 0, 0.0)
+
+    def rate(self, asked: int, told: int) -> float:
+        """For each millisecond since the last time, from totals; 0 if something was told as well."""
+        (asked_then, told_then, then), used = self._last, time.process_time() * 1000.0
+        self._last = (asked, told, used)
+        return (asked - asked_then) / max(1.0, used - then) if told == told_then else 0.0
 
 
 def _used_ms() -> float:
