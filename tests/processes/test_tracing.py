@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb import starting
 from cloudburst_nb.client import Client
 from cloudburst_nb.future import CloudburstFuture
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.messages import Arrival, Intake, Step
 from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES, stages
+from tests.processes.test_short_dags import as_one_task
 from tests.processes.watching import PATIENCE, eventually, forget_all
 
 
@@ -105,6 +109,20 @@ def test_the_stages_of_a_chain_are_all_of_it_however_it_is_run(alone: None, poli
             return all(took[name] > 0 for name in (link, "receive", "turn", "prepare", "pack", "end"))
 
         eventually(is_linked)
+
+
+def test_a_whole_dag_may_run_nothing_for_want_of_a_key(alone: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(starting, "Config", partial(Config, fuse_ms=100.0))
+    with cb.up(executors=(1, 1), trace=True) as client:
+        left, right, join = (cb.function(lambda *given: sum(given), name=name) for name in "abc")
+        dag = cb.dag("join", [left, right] >> join)
+        cb.put("there", 1)
+        as_one_task(lambda: dag(a=[cb.ref("there")], b=[cb.ref("there")]))
+        future = dag(a=[cb.ref("later")], b=[cb.ref("later")], retries=0)
+        eventually(lambda: future.done() or client._shell.core.calls[future._number].attempt > 0)
+        cb.put("later", 2)
+        assert future.get(PATIENCE) == 4
+        assert future.timings["stages"]["run"] == pytest.approx(future.timings["run"])
 
 
 def test_of_branches_that_ran_side_by_side_the_one_counts_that_was_waited_for() -> None:

@@ -243,7 +243,7 @@ class ExecutorTrace(_Traced):
         for task, outcome in zip(tasks, outcomes, strict=True):
             begun = [*self.kept.pop(task.id, [UNKNOWN] * 3), running]  # this executor may have fed it
             task.stamps = [*begun, ran]
-            if outcome.steps is not None:
+            if outcome.steps:
                 _stamp_whole(outcome.steps, begun, [ran])
         return outcomes
 
