@@ -12,6 +12,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb import starting
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.executor.catalog import APART_SHARE
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Intake
@@ -100,3 +101,21 @@ def test_who_has_a_result_finds_it_under_its_output_key(level, size):
         dag(fill, output_key=key, consistency=level).get(LIMIT)
         found = same(cb.ref(key)).get(LIMIT) if fill % 4 == 3 else cb.get(key)
         assert np.array_equal(found, np.full(size, fill))
+
+
+def test_one_whose_output_key_refuses_the_result_still_tells_what_its_functions_did():
+    def says(word):
+        print(word)
+        return word + "!"
+
+    first, second = (cb.function(says, name=name) for name in ("first", "second"))
+    dag = cb.dag("refused", first >> second)
+    quiet = cb.dag("quiet", cb.function(lambda: 1, name="one") >> cb.function(lambda x: x, name="same"))
+    cb.put("taken", {1})
+    as_one_task(lambda: quiet(output_key="free"))
+    for _ in range(Config().fuse_after):
+        dag("warm").get(LIMIT)
+    loud, silent = dag("hello", output_key="taken"), quiet(output_key="taken")
+    assert [type(each.exception(LIMIT)) for each in (loud, silent)] == [LatticeMismatch] * 2
+    assert (loud.stdout, loud.node_states) == ("hello\nhello!\n", {"first": "done", "second": "failed"})
+    assert silent.node_states == {"one": "done", "same": "failed"}

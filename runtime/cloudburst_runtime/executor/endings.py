@@ -40,6 +40,7 @@ from cloudburst_runtime.executor.past import DROPPED, Past
 from cloudburst_runtime.executor.releases import Releases
 from cloudburst_runtime.executor.tasks import Finished, Outcome, Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
+from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import draft
 from cloudburst_runtime.levels import CAUSAL
@@ -168,14 +169,20 @@ class Endings:
         if not task.targets and self._operations.levels.level(task) == "atomic":
             return self._publish(task, value, now)
         if task.header.output_key is not None and not task.targets:
-            return self._store_output(task, value, partial(self._end, task, value, None, ()), now)
+            end = partial(self._end, task, value, None, ())
+            return self._store_output(task, value, end, partial(self.fail, task), now)
         return self._end(task, value, None, task.targets, now)
 
     def whole(self, task: Task, outcome: Outcome, now: Millis) -> Effects:
         """A DAG has run as one task: that ends as a plain one, when its output key has what it gave."""
         if outcome.value is None:
             return self.plain([task], [outcome])
-        return self._store_output(task, outcome.value, lambda later: self.plain([task], [outcome]), now)
+
+        def refused(failure: Failure, later: Millis) -> Effects:
+            steps = unfolded(outcome.steps or [])
+            return self.plain([task], [replace(outcome, value=None, failure=failure, steps=steps)])
+
+        return self._store_output(task, outcome.value, lambda _: self.plain([task], [outcome]), refused, now)
 
     def _publish(self, task: Task, value: Value, now: Millis) -> Effects:
         """The call is over: its writes are published, all or none, and then its result."""
@@ -213,7 +220,12 @@ class Endings:
         task.hurry(self._name)
 
     def _store_output(
-        self, task: Task, value: Value, end: Callable[[Millis], Effects], now: Millis
+        self,
+        task: Task,
+        value: Value,
+        end: Callable[[Millis], Effects],
+        refused: Callable[[Failure, Millis], Effects],
+        now: Millis,
     ) -> Effects:
         """Write the result under the call's output key first: who has the result finds the write."""
         key, task.state = task.header.output_key, "storing"
@@ -223,7 +235,7 @@ class Endings:
             if task.cancelled:
                 return []
             if isinstance(result, Failure):
-                return self.fail(task, result, later)
+                return refused(result, later)
             levels.wrote(task, key, result)
             return end(later)
 
