@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.sessions import packed_seen
 from cloudburst_runtime.client import volleys
-from cloudburst_runtime.client.calls import Held, OwnedCall, SubmitAll
+from cloudburst_runtime.client.calls import Held, OwnedCall, SendNow, SubmitAll
 from cloudburst_runtime.client.fusing import Fusing, in_one, numbers_in_one
 from cloudburst_runtime.client.pasts import NO_PAST
 from cloudburst_runtime.client.session import ClientSession
@@ -573,6 +573,26 @@ def test_a_whole_dag_that_has_run_nothing_begins_again_in_parts(client: clients.
     submit_referring(client, 10, "k", "e", retries=0)
     _, call = clients.one(answer(client, 10, [], given={}), Call)
     assert (call.header.plan, call.header.attempt, call.header.riding[4].refs) == (5, 1, [Ref(0, "k")])
+
+
+@pytest.mark.parametrize("unblocked", [False, True])
+def test_calls_that_may_have_to_wait_halfway_do_not_all_begin(client: clients.Bench, unblocked: bool) -> None:
+    settle(client)
+    submit_referring(client, 8, "k", "e")
+    answer(client, 8)
+    client.running(9)
+    effects = []
+    for number in range(10, 510):
+        first = holed()
+        depends = {9: [(first, 0)]} if unblocked else {}
+        args = {"a": first, "e": holed("k")}
+        effects += client.submit(number, "wide", args, refs=("k",), plain=True, depends=depends)
+    effects += client.result(9) + client.take(SendNow())
+    begun = plans_called(effects)
+    assert set(begun) == {-5}
+    assert len(begun) < 100, "what their first functions give would pile up"
+    more = answer(client, 10) + client.take(SendNow())
+    assert plans_called(more) == [-5] * (len(begun) + 1)
 
 
 def test_calls_that_have_other_references_each_count_together(client: clients.Bench) -> None:

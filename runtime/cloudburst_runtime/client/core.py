@@ -343,9 +343,10 @@ class ClientCore:
             call.args, call.args_by_node = call.args_by_node, None
         try:
             if held.fusing is not None and held.fusing.takes(call):
-                make_one_task(call, held)
-                send = self.dispatcher.send_plain if call.output_key is None else self.dispatcher.send
-                effects += send(call, held.fusing.fused, self.floor, now)
+                if not (call.refs and held.fusing.refers_elsewhere(call)) or self.windows.admit(call, now):
+                    make_one_task(call, held)
+                    send = self.dispatcher.send_plain if call.output_key is None else self.dispatcher.send
+                    effects += send(call, held.fusing.fused, self.floor, now)
             elif call.plain and held.simple and call.attempt == 0:
                 effects += self.dispatcher.send_plain(call, held, self.floor, now)
             elif held.simple or call.attempt or self.windows.admit(call, now):

@@ -7,7 +7,8 @@ executor that finds one of them to take long gives back what there is, and the r
 
 A task waits until all keys exist that it refers to: so these are only those of the function that all others
 wait for anyway. The references of the others are read in turn, and where a key is missing the rest runs
-apart. That is at ``lww``, for a session may have what only the one task knows.
+apart. That is at ``lww``, for a session may have what only the one task knows. As such a call may have to
+wait halfway, it goes by a window (`windows`).
 """
 
 from __future__ import annotations
@@ -108,10 +109,10 @@ class Fusing:
             and call.level != "atomic"
             and call.continuation is None
             and not (call.record or call.watched or call.pinned)
-            and not (call.refs and call.level != "lww" and self._refers_elsewhere(call))
+            and not (call.refs and call.level != "lww" and self.refers_elsewhere(call))
         )
 
-    def _refers_elsewhere(self, call: OwnedCall) -> bool:
+    def refers_elsewhere(self, call: OwnedCall) -> bool:
         """Whether any function but the only source is given a reference."""
         return any(args.refs and name not in self._source for name, args in call.args.items())
 

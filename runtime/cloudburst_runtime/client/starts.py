@@ -148,6 +148,8 @@ def may_go_together(calls: list[OwnedCall], held: Held) -> bool:
         return False
     if held.fusing is None:
         return held.simple
+    if calls[0].refs and any(map(held.fusing.refers_elsewhere, calls)):  # these go by a window
+        return False
     return len(held.topology.sources) == 1 and all(map(held.fusing.takes, calls))
 
 
