@@ -11,7 +11,7 @@ from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.freshness import EARLY_MAX
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.anna.outbox import TIMER, Answer, Effect
-from cloudburst_runtime.anna.shelf import ENTRY_OVERHEAD_BYTES
+from cloudburst_runtime.anna.shelf import ABSENT_MAX, ENTRY_OVERHEAD_BYTES
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import HybridClock
@@ -561,6 +561,30 @@ def test_the_least_recently_used_goes_first() -> None:
     assert sends == [Unwatch(["b"], get.req + 1)]
     assert [cache.core.peek(key, {}) is not None for key in "abc"] == [True, False, True]
     assert cache.core.nbytes == 2 * entry_bytes("a")
+
+
+@pytest.mark.parametrize("deleted", [False, True])
+def test_of_keys_that_are_not_there_only_the_latest_are_held_and_watched(deleted: bool) -> None:
+    cache = Driven(bytes_max=Config().cache_bytes_max)
+    cache.hold("stays", Max(1), seq=1)
+    cache.hold("comes", None, seq=1)
+    cache.tell(Update(1, 1, 2, "comes", Entry(0, Max(1))))
+    keys, sent, pushed = [f"k{index}" for index in range(2 * ABSENT_MAX)], [], 1
+    for key in keys:
+        get = cache.read(1, key)[0][-1]
+        assert isinstance(get, Get)
+        sent += cache.tell(GetReply(get.req, [Entry(0, Max(1)) if deleted else None], pushed + 1, pushed, 1))[
+            0
+        ]
+        if deleted:
+            pushed += 1
+            sent += cache.tell(Update(1, pushed, pushed + 1, key, Entry(pushed, None)))[0]
+    held = [key for key in keys if cache.core.peek(key, {}) is not None]
+    unwatched = [key for message in sent if isinstance(message, Unwatch) for key in message.keys]
+    assert 0.9 * ABSENT_MAX < len(held) <= ABSENT_MAX
+    assert unwatched + held == keys
+    assert len(sent) < len(keys) / 50, "not a message more for each read"
+    assert cache.core.peek_all(["stays", "comes"], {}) == [Entry(0, Max(1))] * 2
 
 
 def test_what_is_too_large_is_answered_all_the_same() -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable
+from itertools import islice
 from typing import Any
 
 from cloudburst_runtime.ids import Micros
@@ -17,6 +18,13 @@ from cloudburst_runtime.vectors import covers, joined
 
 ENTRY_OVERHEAD_BYTES = 256
 """What an entry costs besides its key and payload."""
+
+ABSENT_MAX = 16_384
+"""Keys that are held as not being there. Where keys come and go, these would fill all the room, and the store
+would watch a million of them for each cache."""
+
+ABSENT_TOGETHER = 64
+"""So many of those go at once: the store is told of them in one message."""
 
 GENERATIONS_MAX = 4096
 """Keys, deleted at some time, whose generation is kept while they are not held: saves a round trip."""
@@ -46,6 +54,7 @@ class Shelf:
         self.nbytes = 0
         self._bytes_max = bytes_max
         self._sizes: dict[str, int] = {}
+        self._absent: OrderedDict[str, None] = OrderedDict()  # the one that has been so for longest first
         self._generations: dict[str, Micros] = {}
         self._shared_max = shared_bytes_max
         self._shared: OrderedDict[str, int] = OrderedDict()  # bytes by key, if there is such a bound
@@ -64,6 +73,10 @@ class Shelf:
             if entry.lattice is not None and (shared := shared_bytes(entry.lattice)):
                 self._shared[key] = shared
                 self._shared_bytes += shared
+        if entry.lattice is None:
+            self._absent[key] = None
+        elif key in self._absent:
+            del self._absent[key]
         self.entries[key] = entry
         if self._derived:
             self._derived.pop(key, None)
@@ -94,13 +107,19 @@ class Shelf:
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""
         del self.entries[key]
+        self._absent.pop(key, None)
         self._derived.pop(key, None)
         self._shared_bytes -= self._shared.pop(key, 0)
         self.nbytes -= self._sizes.pop(key)
 
     def evict(self) -> list[str]:
-        """Drop the least recently used entries until the rest fits; return their keys."""
+        """Drop the oldest absences if there are too many, and the least recently used entries until the rest
+        fits; return their keys."""
         gone: list[str] = []
+        if len(self._absent) > ABSENT_MAX:
+            gone += islice(self._absent, len(self._absent) - ABSENT_MAX + ABSENT_TOGETHER)
+            for key in gone:
+                self.drop(key)
         while self.nbytes > self._bytes_max or self._shared_bytes > (self._shared_max or 0):
             gone.append(next(iter(self.entries if self.nbytes > self._bytes_max else self._shared)))
             self.drop(gone[-1])
@@ -109,6 +128,7 @@ class Shelf:
     def clear(self) -> None:
         """Drop everything but the generations."""
         self.entries.clear()
+        self._absent.clear()
         self._derived.clear()
         self._sizes.clear()
         self._shared.clear()
