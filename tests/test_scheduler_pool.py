@@ -127,6 +127,25 @@ class TestLoss:
         assert receivers(effects, ExecutorLost) == ["c1", "e2", "e3"] * 3
         assert {loss.heir for loss in sent(effects, ExecutorLost)} == {""}, "there is one, who knows"
 
+    def test_losses_that_go_on_do_not_put_that_off(self, world: World) -> None:
+        told = []
+        for number in range(1, 31):
+            world.exit(f"e{number}")
+            world.hello(f"e{number + 2}")
+            told += [loss.name for loss in sent(world.wait(600), ExecutorLost, to="c1")]
+        assert [told.count(f"e{number}") for number in range(1, 26)] == [3] * 25
+        assert len(sent(world.wait(60_000), ExecutorLost, to="c1")) < 15, "nothing has piled up"
+
+    def test_a_loss_waits_for_its_heir_as_long_as_others_follow(self) -> None:
+        world = World(executors_min=1)
+        for number in range(1, 11):
+            world.hello(f"e{number}")
+            world.exit(f"e{number}")
+            world.wait(600)
+        world.hello("e11")
+        heirs = [loss.name for loss in sent(world.wait(60_000), ExecutorLost, to="e11") if loss.heir]
+        assert sorted(heirs) == sorted(f"e{number}" for number in range(1, 11))
+
     def test_the_first_that_comes_is_the_heir_of_all_if_none_was_left(self, world: World) -> None:
         world.exit("e1")
         assert {loss.heir for loss in sent(world.exit("e2"), ExecutorLost)} == {""}

@@ -98,10 +98,12 @@ ORPHANED = "it went on with a call whose client is gone"
 
 
 class _Gone(msgspec.Struct):
-    """Why an executor is gone and amid what, how often that was told again, and whether it has an heir."""
+    """Why an executor is gone and amid what, when that is told again and how often it was, and whether it has
+    an heir."""
 
     reason: str
     running: tuple[TaskId, ...] | None
+    due: Millis
     times: int = 0
     has_heir: bool = False
 
@@ -430,9 +432,11 @@ class SchedulerCore:
         effects = self.leases.forget(name) + self.pool.remove(name, reason, now, bool(running))
         effects += self.retention.forget(name)
         if executor.seen:
-            self._retell[name] = _Gone(reason, running)
-            effects += self._tell(name, self._retell[name])
-            effects.append(SetTimer("retell", now + self.config.resend_ms))
+            for gone in self._retell.values():
+                if not gone.has_heir:  # it may find one as long as this one may
+                    gone.times = 0
+            self._retell[name] = _Gone(reason, running, now + self.config.resend_ms)
+            effects += self._tell(name, self._retell[name]) + self._retell_later()
         return effects + self.grants.refresh(now)
 
     def _tell(self, name: PeerName, gone: _Gone) -> list[Effect]:
@@ -444,14 +448,17 @@ class SchedulerCore:
 
     def _tell_again(self, now: Millis) -> list[Effect]:
         effects: list[Effect] = []
-        for name, gone in list(self._retell.items()):
+        for name, gone in [each for each in self._retell.items() if each[1].due <= now]:
             effects += self._tell(name, gone)
-            gone.times += 1
+            gone.due, gone.times = now + self.config.resend_ms, gone.times + 1
             if gone.times >= RETELL_MAX:
                 del self._retell[name]
-        if self._retell:
-            effects.append(SetTimer("retell", now + self.config.resend_ms))
-        return effects
+        return effects + self._retell_later()
+
+    def _retell_later(self) -> list[Effect]:
+        """Each loss has a time of its own: else all would be put off for as long as others follow."""
+        dues = [gone.due for gone in self._retell.values()]
+        return [SetTimer("retell", min(dues))] if dues else []
 
     def _client_lost(self, client: PeerName, now: Millis) -> list[Effect]:
         if client not in self.clients:
