@@ -11,6 +11,9 @@ from math import inf
 
 from cloudburst_runtime.ids import Millis
 
+SPARE_MAX = 64
+"""So many times that count no more are kept beyond one for each timer."""
+
 
 class Timers:
     """Keys, each with the time at which it is due.
@@ -57,6 +60,8 @@ class Timers:
             heapq.heappop(heap)
             if is_set:
                 yield key
+        if len(heap) > 2 * len(self._due) + SPARE_MAX:  # late ones would stay until their time has come
+            heap[:] = [*sorted([(due, key) for key, due in self._due.items()]), (inf, "")]
         while heap[0][0] < inf and self._due.get(heap[0][1]) != heap[0][0]:
             heapq.heappop(heap)  # it was moved: nobody is to wake up for it
         self.earliest = heap[0][0]
