@@ -6,7 +6,6 @@ Law: this module encodes and names what cannot be encoded; it sends nothing.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -66,10 +65,10 @@ def _pack_future(
     if number in call.depends:
         call.depends[number].append((packed, slot))
     elif result is None or result.failure is not None:
-        if not call.depends:
-            call.depends, call.common = {}, False
+        if call.arrived is None:
+            call.depends, call.arrived, call.common = {}, [], False
         call.depends[number] = [(packed, slot)]
-        future._subscribe(partial(_arrive, call))
+        call.arrived.append(future._outcome())
     else:
         assert result.value is not None
         shell = client._shell
@@ -165,13 +164,6 @@ def encode_arguments(
     except SerializationError:
         known = runtimes.state.known.get(name)
         raise SerializationError(_blame(name, known, args, kwargs)) from None
-
-
-def _arrive(call: OwnedCall, future: CloudburstFuture) -> None:
-    """Leave a result with a call that is still being made; one that is submitted has been given it."""
-    if future._number in call.depends:
-        assert future._result is not None
-        call.arrived = (*call.arrived, future._result)
 
 
 def _blame(name: str, known: CloudFunction | None, args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:

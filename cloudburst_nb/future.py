@@ -13,6 +13,7 @@ import pickle
 import sys
 import threading
 from collections.abc import Callable, Generator, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, cast
 
 import msgspec
@@ -91,6 +92,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     _exception: BaseException | None = None
     _callbacks: list[tuple[contextvars.Context, Callable[[CloudburstFuture], object]]] | None = None
     _subscribers: list[Callable[[CloudburstFuture], None]] | None = None
+    _left: list[Result] | None = None
     _news: dict[int, Running] | None = None
     _refs: tuple[str, ...] = ()
     _detached: bool = False
@@ -382,6 +384,18 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
                 return
         fn(self)
 
+    def _outcome(self) -> list[Result]:
+        """A list that has the result as soon as there is one, for calls that are being made with this future.
+
+        It is the same for all, and the future knows none of them: they may be given up long before it ends.
+        """
+        outcome = self._left
+        if outcome is None:
+            outcome = []
+            self._subscribe(partial(_leave, outcome))
+            self._left = outcome  # only now: another thread may rely on it at once
+        return outcome
+
     def _unsubscribe(self, fn: Callable[[CloudburstFuture], None]) -> None:
         """Forget what was to be called, unless it was."""
         if self._result is None:
@@ -607,3 +621,8 @@ def cancel_all(futures: Iterable[CloudburstFuture]) -> None:
             numbers.setdefault(future._client._shell, []).append(future._number)
     for shell, given_up in numbers.items():
         shell.cancel_all(given_up)
+
+
+def _leave(outcome: list[Result], future: CloudburstFuture) -> None:
+    assert future._result is not None
+    outcome.append(future._result)

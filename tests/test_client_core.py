@@ -544,6 +544,22 @@ def test_a_call_that_is_made_again_runs_what_it_ran(bench, monkeypatch):
     assert (call.header.attempt, call.header.plan) == (1, 1)
 
 
+@pytest.mark.parametrize("how", ["cancelled", "late", "failed"])
+def test_a_call_that_has_ended_is_not_kept_for_one_that_it_waited_for(bench, how):
+    bench.running(1)
+    bench.submit(2)
+    args = Args(encode(((None, None), {})))
+    bench.submit(3, args={None: args}, depends={1: [(args, 0)], 2: [(args, 1)]}, timeout=1.0)
+    if how == "cancelled":
+        ended = bench.take(CancelCall(3))
+    elif how == "late":
+        ended = bench.core.handle(Timer("deadline"), 10**6)
+    else:
+        ended = bench.result(2, failure=Failure("user", "boom"))
+    assert 3 in dict(outcomes(ended))
+    assert not bench.core.blocked
+
+
 def test_a_failure_among_the_arguments_is_the_calls_own(bench):
     bench.running(1)
     args = Args(encode(((None,), {})))
@@ -567,7 +583,7 @@ def test_a_result_that_came_while_the_call_was_made_is_its_argument_all_the_same
     early = bench.result(1, 7)[0].result
     args = Args(encode(((None, None), {})))
     depends = {1: [(args, 0)], 2: [(args, 1)]}
-    assert bench.submit(3, args={None: args}, depends=depends, arrived=(early,)) == []
+    assert bench.submit(3, args={None: args}, depends=depends, arrived=[[early], []]) == []
     _, call = one(bench.result(2, 8), Call)
     assert [(inline.slot, decode(inline.value)) for inline in call.args.inline] == [(0, 7), (1, 8)]
 
@@ -576,7 +592,7 @@ def test_a_failure_that_came_while_the_call_was_made_is_the_calls_own(bench):
     bench.running(1)
     early = bench.result(1, failure=Failure("user", "boom"))[0].result
     args = Args(encode(((None,), {})))
-    failed = bench.submit(2, args={None: args}, depends={1: [(args, 0)]}, arrived=(early,))
+    failed = bench.submit(2, args={None: args}, depends={1: [(args, 0)]}, arrived=[[early]])
     assert outcomes(failed) == [(2, "user")]
 
 

@@ -92,7 +92,7 @@ def test_that_goes_on_through_calls_that_leave_the_key_alone(notebook, between):
 def test_an_argument_counts_that_ended_while_the_call_was_being_made(notebook):
     notebook.call(1)
     notebook.ended(1, k={"e1": 1})
-    assert replaced(notebook.call(2, 1, arrived=(Result(1, 0, encode(0), []),))) == {"c1": 1, "e1": 1}
+    assert replaced(notebook.call(2, 1, arrived=[[Result(1, 0, encode(0), [])]])) == {"c1": 1, "e1": 1}
 
 
 @pytest.mark.parametrize("is_within", [True, False])

@@ -8,6 +8,7 @@ import queue
 import sys
 import threading
 import time
+import tracemalloc
 import warnings
 import weakref
 
@@ -77,6 +78,23 @@ def test_a_call_that_goes_on_does_not_keep_those_that_were_done_before_it():
         gc.collect()
         assert done() is None
     waits.cancel()
+
+
+def test_a_call_that_goes_on_does_not_keep_those_that_have_given_up_waiting_for_it():
+    pair = cb.function(lambda first, second: (first, second), name="pair")
+    waits = pair(cb.ref("calls/late"), 0)
+    stays = pair(waits, 1)
+    tracemalloc.start()
+    try:
+        for _ in range(500):
+            pair(waits, "x" * 10_000).cancel()
+        gc.collect()
+        kept, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert kept < 2_000_000, "of five in arguments"
+    cb.put("calls/late", 7)
+    assert stays.get(LIMIT) == ((7, 0), 1)
 
 
 def test_as_completed_keeps_no_results_that_it_has_given():

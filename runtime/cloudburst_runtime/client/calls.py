@@ -119,7 +119,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     depends
         Calls of this client whose results are arguments here: number → where each goes.
     arrived
-        Those of these results that came before the call was submitted.
+        Until it is submitted, a list for each of these, which has the result if that has come meanwhile.
     retries, timeout
         None: as the plan says.
     held, header
@@ -215,7 +215,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     ahead: int = 0
     runs: bool = False
     relays: tuple[tuple[int, PeerName], ...] = ()
-    arrived: tuple[Result, ...] = ()
+    arrived: list[list[Result]] | None = None
     numbers: Mapping[str, Numbers] = _NOTHING
     legs: Legs | None = None
     passes: int = 0

@@ -512,6 +512,7 @@ class ClientCore:
 
     def _end(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
         self.calls.pop(call.number, None)
+        self._dependencies.forget(call)
         self._keys_asked.discard(call.number)
         effects = [*self.dispatcher.give_up(call, now), Resolve(call.number, result)]
         if call.windowed and self.windows.ended(call, [], now):  # not at once: the next may be given up, too

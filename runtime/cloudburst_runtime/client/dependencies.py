@@ -35,7 +35,7 @@ class Dependencies:
     Attributes
     ----------
     blocked
-        By the number of a call, those that wait for it; some of them may have ended.
+        By the number of a call, those that wait for it, by theirs.
     """
 
     def __init__(
@@ -46,7 +46,7 @@ class Dependencies:
         place_all: Callable[[list[OwnedCall], Millis], Effects],
         end: Callable[[OwnedCall, Result, Millis], Effects],
     ) -> None:
-        self.blocked: dict[int, list[OwnedCall]] = {}
+        self.blocked: dict[int, dict[int, OwnedCall]] = {}
         self._calls = calls
         self._load = load
         self._passed_on = passed_on
@@ -55,16 +55,29 @@ class Dependencies:
 
     def add(self, call: OwnedCall, now: Millis) -> Effects:
         """A call was placed that waits for others, of which some may have ended while it was made."""
+        if call.number not in self._calls:
+            return []
         for number in call.depends:
-            self.blocked.setdefault(number, []).append(call)
+            self.blocked.setdefault(number, {})[call.number] = call
         effects: Effects = []
-        for result in call.arrived:
-            effects += self.unblock(result, now)
+        outcomes, call.arrived = call.arrived, None
+        for outcome in outcomes or ():
+            if outcome:
+                effects += self.unblock(outcome[0], now)
         return effects
+
+    def forget(self, call: OwnedCall) -> None:
+        """A call has ended that still waited: those that go on, maybe for days, do not keep its arguments."""
+        for number in call.depends:
+            if (waiting := self.blocked.get(number)) is not None:
+                waiting.pop(call.number, None)
+                if not waiting:
+                    del self.blocked[number]
 
     def note(self, ended: OwnedCall, result: Result) -> None:
         """A call has come back: what follows from that for those that wait for it, besides its value."""
-        if waiting := self.blocked.get(ended.number):
+        if ended.number in self.blocked:
+            waiting = [*self.blocked[ended.number].values()]
             pass_on_past(ended, result, waiting)
             sequels.note(ended, result, waiting, self._load)
 
@@ -86,7 +99,7 @@ class Dependencies:
 
     def _give(self, result: Result) -> list[OwnedCall]:
         value, unblocked = result.value, []
-        for call in self.blocked.pop(result.number, []):
+        for call in self.blocked.pop(result.number, {}).values():
             if call.number not in self._calls:
                 continue
             assert value is not None
@@ -103,7 +116,7 @@ class Dependencies:
         effects: Effects = []
         results = [result]
         for each in results:  # it grows meanwhile
-            for call in self.blocked.pop(each.number, []):
+            for call in self.blocked.pop(each.number, {}).values():
                 if call.number in self._calls:
                     assert each.failure is not None
                     results.append(failed(call, each.failure))
