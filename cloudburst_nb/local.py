@@ -17,8 +17,9 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
 from cloudburst_nb.reference import CloudburstReference
-from cloudburst_nb.sessions import ENTERED
+from cloudburst_nb.sessions import ENTERED, current
 from cloudburst_runtime import inplace
+from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.seconds import to_wait
 
 
@@ -88,10 +89,18 @@ class LocalLibrary:
 
     def get(self, key: str | list[str], deserialize: bool = True, siblings: bool = False) -> Any:
         """The value under a key, or a dict of values for a list of keys; None for a missing key."""
+        if not isinstance(key, str):
+            return {each: self.get(each, deserialize, siblings) for each in key}
         client = runtimes.ensure()
-        if isinstance(key, str):
-            return client.get(key, [] if siblings else None, siblings=siblings)
-        return {each: self.get(each, siblings=siblings) for each in key}
+        missing: list[Any] | None = [] if siblings else None
+        if deserialize:
+            return client.get(key, missing, siblings=siblings)
+        from cloudburst_runtime.executor.library import as_bytes  # few need it
+        from cloudburst_runtime.lattices import wrap
+
+        (found,) = client._shell.store("read", [check_name(key, "key")], session=current(client))
+        show = wrap.siblings if siblings else wrap.reveal
+        return missing if found is None else show(found, as_bytes, key)
 
     def put(
         self, key: str, value: object, lattice: str | None = None, *, durability: str | None = None

@@ -379,6 +379,20 @@ def test_the_bytes_of_an_array_are_a_whole_pickle():
     assert int(pickle.loads(raw().get(LIMIT))[-1]) == 99_999
 
 
+@pytest.mark.parametrize("siblings", [False, True])
+def test_a_function_that_runs_here_gets_the_same_bytes(siblings):
+    values = {"store/bytes": b"raw", "store/text": "text", "store/set": {1}}
+    for key, value in values.items():
+        cb.put(key, value)
+
+    @cb.function
+    def raw_of(cloudburst, keys):
+        return cloudburst.get(keys, deserialize=False, siblings=siblings)
+
+    keys = [*values, "store/never"]
+    assert raw_of.local(keys) == raw_of(keys).get(LIMIT)
+
+
 @pytest.mark.parametrize(
     ("lattice", "first", "second", "seen"),
     [

@@ -107,7 +107,7 @@ class UserLibrary:
             If the version that the call must read is no longer kept anywhere.
         """
         self._freshen()
-        show, read = all_values if siblings else reveal, decode if deserialize else _as_bytes
+        show, read = all_values if siblings else reveal, decode if deserialize else as_bytes
         if type(key) is str or isinstance(key, Text) or not isinstance(key, Iterable):
             lattice = self._lookup_one(key)
             return _missing(siblings) if lattice is None else show(lattice, read, key)
@@ -255,7 +255,7 @@ def _too_late() -> NoReturn:
     raise RuntimeError(AFTERWARDS)
 
 
-def _as_bytes(value: Value) -> bytes:
+def as_bytes(value: Value) -> bytes:
     """A value that is bytes; of any other one pickle, with its large buffers in it."""
     if not value.buffers and value.shared is None and not _is_of_bytes(value.data):
         return value.data
