@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import resource
 import signal
@@ -302,6 +303,20 @@ def test_functions_that_wait_busily_for_each_other_get_executors_as_blocked_ones
 
     with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
         cb.gather(cb.function(meet).map([4] * 4), timeout=LIMIT)
+
+
+def test_so_do_functions_that_gossip_until_all_have_joined():
+    def gossip(cloudburst, count):
+        cloudburst.put("members", {cloudburst.getid()})
+        for turn in itertools.count():
+            members = sorted(cloudburst.get("members"))
+            if len(members) == count:
+                return
+            if not cloudburst.recv() and turn % 20 == 0:
+                cloudburst.send(members[turn // 20 % len(members)], turn)
+
+    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
+        cb.gather(cb.function(gossip).map([4] * 4), timeout=LIMIT)
 
 
 def test_there_are_never_more_executors_than_allowed():

@@ -35,7 +35,7 @@ ASKING_MS = 500.0
 
 POLLS_MIN = 10.0
 POLLED_KEYS_MAX = 64
-"""One that does so as often in a millisecond, of no more keys, and tells nobody anything, is *busy waiting*:
+"""One that does so as often in a millisecond, of no more keys, and writes nothing, is *busy waiting*:
 whom it waits for may be in the queue."""
 
 AHEAD_MAX = 1_000

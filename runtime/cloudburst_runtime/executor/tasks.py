@@ -332,7 +332,7 @@ class Measured(Record, frozen=True):
     being loaded, as while the ``__init__`` of a class runs. ``places``: how many more such processes there is
     memory for; None: nobody knows. ``load_ms``: how long it took to load what runs, if it was loaded for
     this run and that was long. ``polls``: how often since the last one it has read a key or looked for mail
-    by its library, for each millisecond that it has computed; 0 if it has also written or sent something."""
+    by its library, for each millisecond that it has computed; 0 if it has also written something."""
 
     share: float
     calling: bool = False

@@ -156,7 +156,7 @@ class ExecutorProcess:
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
         self._told = 0
-        """How often it has written or sent something."""
+        """How often it has written something, or told of its progress."""
         self._polls = Polls()
         self._answers_heard = 0
         self._shown_for: TaskId | None = None
@@ -359,7 +359,7 @@ class ExecutorProcess:
     def _perform(self, kind: str, arguments: tuple[Any, ...]) -> Any:
         """Carry out one operation of user code; it waits, and the sockets are served meanwhile."""
         task = self._asking()
-        if kind != "read":
+        if kind not in ("read", "send"):  # who gossips may do so until the others have joined
             self._told += 1
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
