@@ -746,6 +746,16 @@ def test_one_that_long_does_nothing_but_ask_for_a_few_keys_is_blocked(bench, pol
     assert computing(), "of the next call that is not known yet"
 
 
+@pytest.mark.parametrize(("keys", "computes"), [(3, False), (1_000, True)])
+def test_so_it_is_with_the_keys_that_it_reads_by_a_client(bench, keys, computes):
+    bench.call(1)
+    bench.call(2)
+    measured = Measured(1.0, looking=True, polls=500.0, keys=keys)
+    bench.take(measured)
+    bench.now += 1_000
+    assert one(bench.take(measured), Load)[1].computing == computes
+
+
 def test_waiting_tasks_are_handed_over_and_the_client_is_told(bench):
     for number in (1, 2, 3):
         bench.call(number)

@@ -94,3 +94,16 @@ def test_polls_count_for_the_processor_s_time_unless_something_was_told(monkeypa
     polls = Polls()
     polls.rate(0, 0)
     assert (polls.rate(5_000, 0), polls.rate(10_000, 1)) == (pytest.approx(50.0), 0.0)
+
+
+def test_so_do_those_by_clients_with_how_many_keys_they_were_of(monkeypatch):
+    seconds = iter([0.1, 0.2, 0.3])
+    monkeypatch.setattr(time, "process_time", lambda: next(seconds))
+    polls = Polls()
+    for _ in range(1_000):
+        polls.by_client("read", ["a", "b"])
+    assert (polls.keys(), polls.rate(0, 0)) == (2, pytest.approx(20.0))
+    assert (polls.keys(), polls.rate(0, 0)) == (0, 0.0)
+    polls.by_client("read", ["a"])
+    polls.by_client("write", "a")
+    assert polls.rate(0, 0) == 0.0

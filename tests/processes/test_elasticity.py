@@ -319,6 +319,16 @@ def test_so_do_functions_that_gossip_until_all_have_joined():
         cb.gather(cb.function(gossip).map([4] * 4), timeout=LIMIT)
 
 
+def test_so_do_functions_that_ask_by_a_client():
+    def meet(count):
+        cb.put("here", 1, lattice="counter")
+        while cb.get("here") < count:
+            pass
+
+    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
+        cb.gather(cb.function(meet).map([4] * 4), timeout=LIMIT)
+
+
 def test_there_are_never_more_executors_than_allowed():
     with cb.up(executors=(1, 2)) as client:
 

@@ -180,7 +180,8 @@ class LoadWatch:
         if event.load_ms and runner.running:
             self.loaded(runner.running[0], event.load_ms)
         self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
-        polls = event.polls >= POLLS_MIN and all(len(task.met) <= POLLED_KEYS_MAX for task in runner.running)
+        keys = event.keys + max((len(task.met) for task in runner.running), default=0)
+        polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX
         self._polls_since = _since(self._polls_since, polls, runner, now)
         if not runner.queue:
             return self._calm(runner, now)

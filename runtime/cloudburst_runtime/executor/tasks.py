@@ -331,8 +331,9 @@ class Measured(Record, frozen=True):
     looked since the last one for what others may do, such as a key or a message; and whether it is still
     being loaded, as while the ``__init__`` of a class runs. ``places``: how many more such processes there is
     memory for; None: nobody knows. ``load_ms``: how long it took to load what runs, if it was loaded for
-    this run and that was long. ``polls``: how often since the last one it has read a key or looked for mail
-    by its library, for each millisecond that it has computed; 0 if it has also written something."""
+    this run and that was long. ``polls``: how often since the last one it has read a key or looked for mail,
+    for each millisecond that it has computed; 0 if it has also written something. ``keys``: how many
+    different ones of those it has read by a client."""
 
     share: float
     calling: bool = False
@@ -341,6 +342,7 @@ class Measured(Record, frozen=True):
     places: int | None = None
     load_ms: float = 0.0
     polls: float = 0.0
+    keys: int = 0
 
 
 class StillRunning(Record, frozen=True):

@@ -449,6 +449,7 @@ class ClientShell:
         self.check()
         if self._seen_here is not None:
             self._hear_executor()
+            inplace.asks(kind, arguments[0])
         if self.loop.amid():
             return self._store_amid(kind, arguments, session)
         self.looks += kind == "read"

@@ -158,6 +158,7 @@ class ExecutorProcess:
         self._told = 0
         """How often it has written something, or told of its progress."""
         self._polls = Polls()
+        inplace.asks = self._polls.by_client
         self._answers_heard = 0
         self._shown_for: TaskId | None = None
         self._reported_at = 0.0
@@ -507,7 +508,7 @@ class ExecutorProcess:
         looking, self._looks_known = looks != self._looks_known, looks
         calling = any(client.has_calls for client in clients)
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
-        measured = Measured(share, calling, looking, loading, places(), load_ms, polls)
+        measured = Measured(share, calling, looking, loading, places(), load_ms, polls, self._polls.keys())
         self.loop.perform(self.core.handle(measured, now_ms()))
 
     def _report_if_due(self) -> float | None:

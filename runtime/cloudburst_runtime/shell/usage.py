@@ -11,13 +11,16 @@ import contextlib
 import math
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell.clock import now_ms
 
 STORE_MS = 1.0
 """Where there is a disk or a network, what is longer than this is taken for a wait for them."""
+
+KEYS_MAX = 1_000
+"""More keys are not told apart."""
 
 
 class Usage:
@@ -67,9 +70,27 @@ class Polls:
 
     def __init__(self) -> None:
         self._last = (0, 0, 0.0)
+        self._asked = self._told = 0
+        self._keys: set[str] = set()
+
+    def by_client(self, kind: str, keys: Iterable[str]) -> None:
+        """A function reads these keys by a client of its own, as with ``cb.get``; or it changes one."""
+        if kind != "read":
+            self._told += 1
+            return
+        for key in keys:
+            self._asked += 1
+            if len(self._keys) < KEYS_MAX:
+                self._keys.add(key)
+
+    def keys(self) -> int:
+        """How many different ones were read so since the last time."""
+        keys, self._keys = self._keys, set()
+        return len(keys)
 
     def rate(self, asked: int, told: int) -> float:
         """For each millisecond since the last time, from totals; 0 if something was told as well."""
+        asked, told = asked + self._asked, told + self._told
         (asked_then, told_then, then), used = self._last, time.process_time() * 1000.0
         self._last = (asked, told, used)
         return (asked - asked_then) / max(1.0, used - then) if told == told_then else 0.0
