@@ -107,3 +107,13 @@ def test_so_do_those_by_clients_with_how_many_keys_they_were_of(monkeypatch):
     polls.by_client("read", ["a"])
     polls.by_client("write", "a")
     assert polls.rate(0, 0) == 0.0
+
+
+def test_the_total_goes_on_over_measurements():
+    usage = Usage()
+    compute(0.1)
+    usage.begin()
+    compute(0.1)
+    assert usage.total_ms() > 150
+    assert usage.share() > 0, "it has not begun anew for that"
+    assert usage.total_ms() > 150

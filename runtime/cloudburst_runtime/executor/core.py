@@ -38,6 +38,7 @@ from cloudburst_runtime.executor import (
     recalls,
     reception,
     releases,
+    rounds,
     runner,
     stealing,
     waiting,
@@ -74,6 +75,7 @@ from cloudburst_runtime.executor.tasks import (
     Ran,
     StillRunning,
     TakenBack,
+    Tallied,
     Task,
 )
 from cloudburst_runtime.executor.waiting import Waiting
@@ -234,6 +236,7 @@ class ExecutorCore:
             load.PRESSURE_TIMER: lambda now: self.load.on_pressure(self.runner, now),
             load.HELD_UP_TIMER: lambda now: self.load.on_held_up(self.runner, now),
             load.MEASURE_TIMER: self.load.on_measure,
+            rounds.TIMER: lambda now: self.load.on_rounds(self.runner, now),
             load.IDLE_TIMER: self.load.on_idle,
             catalog.TIMER: self.waiting.on_fetch_timer,
             waiting.TIMER: self._on_waiting_timer,
@@ -311,6 +314,8 @@ class ExecutorCore:
             for task in self.running:
                 task.hear(event.floor)
             return []
+        if kind is Tallied:
+            return self.load.on_tallied(event, self.runner, now)
         raise TypeError(f"the executor core knows no event {event!r}")
 
     def _to_cache(self, event: Any, now: Millis) -> Effects:

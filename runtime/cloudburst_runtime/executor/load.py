@@ -18,7 +18,8 @@ from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
-from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
+from cloudburst_runtime.executor.rounds import Rounds
+from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Tallied, Tally, Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Doing, Idle, Load, Retire
 
@@ -100,6 +101,7 @@ class LoadWatch:
         self._pressed = False
         self._retiring = False
         self._said_doing = ""
+        self.rounds = Rounds(config)
         self._asks_since: Millis | None = None
         self._polls_since: Millis | None = None
         self._looked: tuple[Millis, int] = (0.0, 0)
@@ -130,7 +132,9 @@ class LoadWatch:
         self._pressure_armed = True
         period = self._config.pressure_after_ms
         timers = [SetTimer(MEASURE_TIMER, now + period / 2), SetTimer(PRESSURE_TIMER, now + period)]
-        return [SetTimer(HELD_UP_TIMER, now + GATHERING_MS), *timers] if now - since >= period else timers
+        if now - since >= period:
+            return [SetTimer(HELD_UP_TIMER, now + GATHERING_MS), *timers]
+        return timers + self.rounds.waits(now + GATHERING_MS, now)
 
     def on_held_up(self, runner: Runner, now: Millis) -> Effects:
         """What has run for long will hardly end soon: executors that are free may have what waits at once.
@@ -162,7 +166,7 @@ class LoadWatch:
         period = self._config.pressure_after_ms
         due = runner.queue.waiting_since + period
         if now < due:
-            return [SetTimer(PRESSURE_TIMER, due)]
+            return [SetTimer(PRESSURE_TIMER, due), *self.rounds.waits(now, now)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
         # Quick calls are not helped by more executors than there are cores.
         # One stall upsets their moving average, but not their number.
@@ -187,6 +191,26 @@ class LoadWatch:
             return self._calm(runner, now)
         report = self._report(event, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
+
+    def on_rounds(self, runner: Runner, now: Millis) -> Effects:
+        """Tasks wait, not for long yet, but as others have before."""
+        return [Tally()] if self.rounds.is_due(now) else self._report_round(runner, now)
+
+    def on_tallied(self, event: Tallied, runner: Runner, now: Millis) -> Effects:
+        """It is known what the last rounds have used."""
+        self.rounds.judge(event, COMPUTING_SHARE, now)
+        return self._report_round(runner, now)
+
+    def _report_round(self, runner: Runner, now: Millis) -> Effects:
+        """One more is asked for at a time: how many the next round has is not known."""
+        functions, running = _waiting(runner), _running_name(runner)
+        if running not in self.rounds.blocked or self._is_done_sooner(functions, runner, now):
+            return []
+        self._pressed = True
+        load = Load(len(runner.queue), running, _names(functions), worth=1, places=self.rounds.places)
+        load.load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
+        load.along = self._along(runner)
+        return [Send(NODE, load)]
 
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
         queue, functions = runner.queue, _waiting(runner)

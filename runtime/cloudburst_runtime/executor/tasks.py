@@ -345,6 +345,13 @@ class Measured(Record, frozen=True):
     keys: int = 0
 
 
+class Tallied(Record, frozen=True):
+    """The answer to `Tally`, counted as for `Measured`; ``places``: as there."""
+
+    used_ms: float
+    places: int | None = None
+
+
 class StillRunning(Record, frozen=True):
     """User code has been running for a while: what it has printed so far."""
 
@@ -384,6 +391,10 @@ class Measure(Record, frozen=True):
 
 class BeginMeasure(Record, frozen=True):
     """The next `Measure` is about what is used from now on."""
+
+
+class Tally(Record, frozen=True):
+    """Say how long this process has used a processor in all its life: `Tallied`."""
 
 
 class Leave(Record, frozen=True):

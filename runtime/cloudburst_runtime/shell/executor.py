@@ -46,6 +46,8 @@ from cloudburst_runtime.executor.tasks import (
     Reply,
     StillRunning,
     TakeBack,
+    Tallied,
+    Tally,
     Task,
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
@@ -169,6 +171,7 @@ class ExecutorProcess:
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
             Measure: lambda effect: self._measure(),
+            Tally: lambda effect: self._tally(),
             Interrupt: lambda effect: self._interrupt(),
             Leave: lambda effect: os._exit(0),
             Hand: lambda effect: self.hub.hand(effect.peer, effect.message),
@@ -510,6 +513,9 @@ class ExecutorProcess:
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, self._polls.keys())
         self.loop.perform(self.core.handle(measured, now_ms()))
+
+    def _tally(self) -> None:
+        self.loop.perform(self.core.handle(Tallied(self._usage.total_ms(), places()), now_ms()))
 
     def _report_if_due(self) -> float | None:
         """Report in the main thread, which a function that often asks for something leaves no time to

@@ -32,12 +32,22 @@ class Usage:
     def __init__(self, in_memory: bool = False) -> None:
         self._store_ms = math.inf if in_memory else STORE_MS
         self._asked_at: Millis = math.inf
-        self.begin()
+        self._at, self._used, self._threads = now_ms(), _used_ms(), dict(_threads(os.getpid()))
+        self._stores = self._before_ms = 0.0
 
     def begin(self) -> None:
         """Count from now on."""
-        self._at, self._used, self._threads = now_ms(), _used_ms(), dict(_threads(os.getpid()))
-        self._stores = 0.0
+        at, used, threads = now_ms(), _used_ms(), dict(_threads(os.getpid()))
+        self._before_ms += self._counted(used, threads)
+        self._at, self._used, self._threads, self._stores = at, used, threads, 0.0
+
+    def total_ms(self) -> float:
+        """All that was counted since it was made; the next `share` is none the different for it."""
+        return self._before_ms + self._counted(_used_ms(), dict(_threads(os.getpid())))
+
+    def _counted(self, used: float, threads: dict[str, float]) -> float:
+        busy = sum(now - self._threads.get(thread, 0.0) for thread, now in threads.items())
+        return max(busy, used - self._used) + self._stores + max(0.0, self._waited(self._asked_at))
 
     def asks_store(self) -> Millis:
         """A store is asked now, which may take longer than from one `share` to the next; returns the time."""
@@ -58,11 +68,9 @@ class Usage:
         On a busy machine, who computes gets little of a processor: so to be ready to run counts as well. That
         is known of threads that are still there; of others, what they have used.
         """
-        at, used, threads, stores = self._at, self._used, self._threads, self._stores
-        stores += max(0.0, self._waited(self._asked_at))
+        at, before_ms = self._at, self._before_ms
         self.begin()
-        busy = sum(now - threads.get(thread, 0.0) for thread, now in self._threads.items())
-        return (max(busy, self._used - used) + stores) / max(1.0, self._at - at)
+        return (self._before_ms - before_ms) / max(1.0, self._at - at)
 
 
 class Polls:

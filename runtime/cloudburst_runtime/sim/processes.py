@@ -45,6 +45,8 @@ from cloudburst_runtime.executor.tasks import (
     Ran,
     Reply,
     TakeBack,
+    Tallied,
+    Tally,
     Task,
 )
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
@@ -321,6 +323,7 @@ class ExecutorProcess(Process):
         self.carry[TakeBack] = lambda effect: self.take(self._row.take_back())
         self.carry[BeginMeasure] = lambda effect: None
         self.carry[Measure] = lambda effect: self.take(self._measured(self.pace.random()))
+        self.carry[Tally] = lambda effect: self.take(Tallied(0.0))
         self.carry[Leave] = lambda effect: world.kill(name, "it left")
 
     def take(self, event: Any) -> None:

@@ -1,0 +1,74 @@
+"""Rounds of calls of which none waits for long: more executors are asked for if they are blocked."""
+
+import pytest
+
+from cloudburst_runtime.effects import SetTimer, Timer
+from cloudburst_runtime.executor.tasks import Tallied, Tally
+from cloudburst_runtime.messages import Load
+from tests.test_executor_core import BATCH, JOIN, SINGLE, Bench, messages
+
+
+class Rounds(Bench):
+    """An executor whose timers fire, and what it has asked for."""
+
+    def __init__(self, **config):
+        self.timers, self.asked, self.used_ms, self.number = {}, [], 0.0, 0
+        super().__init__(**config)
+
+    def take(self, event):
+        effects = super().take(event)
+        self.timers |= {each.key: each.due for each in effects if isinstance(each, SetTimer)}
+        self.asked += [load for _, load in messages(effects, Load) if load.worth]
+        if any(isinstance(each, Tally) for each in effects):
+            self.take(Tallied(self.used_ms, places=7))
+        return effects
+
+    def spend(self, count_ms, share=0.0):
+        for _ in range(count_ms):
+            self.now += 1
+            self.used_ms += share
+            for key in [key for key, due in self.timers.items() if due <= self.now]:
+                del self.timers[key]
+                self.take(Timer(key))
+
+    def play(self, rounds=12, calls=4, share=0.0, pause_ms=1, **call):
+        """Each call takes 20 ms, with this share of a processor."""
+        self.asked = []
+        for _ in range(rounds):
+            for _ in range(calls):
+                self.number += 1
+                self.call(self.number, **call)
+            while self.core.running:
+                self.spend(20, share)
+                self.ran()
+            self.spend(pause_ms)
+        return self.asked
+
+
+@pytest.mark.parametrize("calls", [2, 3, 4])
+def test_rounds_of_blocked_calls_ask_for_one_more_at_a_time(calls):
+    asked = Rounds().play(calls=calls)
+    assert {(load.worth, load.computing, load.places) for load in asked} == {(1, False, 7)}
+
+
+@pytest.mark.parametrize("pause_ms", [1, 30, 100])
+def test_those_that_compute_do_not_though_the_executor_rests_in_between(pause_ms):
+    assert not Rounds().play(share=0.6, pause_ms=pause_ms)
+
+
+@pytest.mark.parametrize("played", [{"rounds": 2}, {"calls": 1}, {"pause_ms": 500}, {"plan": BATCH}])
+def test_nor_do_few_rounds_or_rare_ones_or_requests_that_wait_for_their_batch(played):
+    assert not Rounds().play(**played)
+
+
+def test_nor_any_where_the_number_of_executors_is_fixed():
+    assert not Rounds(executors_min=2, executors_max=2).play()
+
+
+def test_what_was_found_holds_for_that_function_and_not_for_long():
+    bench = Rounds()
+    assert bench.play(plan=SINGLE)
+    assert not bench.play(rounds=2, share=1.0, plan=JOIN, node=1)
+    assert bench.play()
+    bench.spend(1_000)
+    assert not bench.play(share=1.0)
