@@ -7,7 +7,7 @@ import pytest
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.messages import Failure, Pin
-from cloudburst_runtime.shell.courtesy import Courtesy
+from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.values import encode
 from tests.test_executor_core import CHAIN, SINGLE, Bench
 from tests.test_executor_core import plan as plan_of
@@ -63,3 +63,22 @@ def test_an_executor_steps_aside_if_the_last_step_is_all_there_is_to_do(
     assert bench.core.feeds_last(task, outcome) == handed_on
     task.cancelled = True
     assert not bench.core.feeds_last(task, outcome)
+
+
+def turns_given(look_ms, between_ms):
+    """How often a function gives way in a thousand looks for mail."""
+    now, given = 1.0, []
+    turns = Turns(lambda: now, lambda: given.append(now))
+    for _ in range(1_000):
+        began, now = now, now + look_ms
+        turns.in_vain(began)
+        now += between_ms
+    return len(given)
+
+
+def test_who_only_asks_for_mail_gives_way_but_not_at_each_look():
+    assert 50 < turns_given(look_ms=0.008, between_ms=0.002) <= 100
+
+
+def test_who_does_something_in_between_keeps_the_processor_however_long_a_look_takes():
+    assert turns_given(look_ms=0.008, between_ms=0.02) == turns_given(look_ms=1.0, between_ms=0.02) == 0

@@ -59,7 +59,7 @@ from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
-from cloudburst_runtime.shell.courtesy import Courtesy
+from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
@@ -154,6 +154,7 @@ class ExecutorProcess:
         self._shown = ("", "")
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
         self._courtesy = Courtesy()
+        self._turns = Turns()
         self._looks = 0
         """How often user code has looked for what others may do: for messages, and the rest at `_measure`."""
         self._looks_known = 0
@@ -460,8 +461,11 @@ class ExecutorProcess:
     def _pump(self, done: Callable[[], bool], timeout: float | None) -> bool:
         task = self._asking()
         self._looks += 1
-        deadline = None if timeout is None else now_ms() + timeout * 1000
-        return self._outside(self._serve, task, done, deadline)
+        began = now_ms()
+        found = self._outside(self._serve, task, done, None if timeout is None else began + timeout * 1000)
+        if timeout == 0 and not found:
+            self._turns.in_vain(began)
+        return found
 
     def _serve(self, task: Task, done: Callable[[], bool], deadline: Millis | None) -> bool:
         while True:
