@@ -68,7 +68,7 @@ def _pack_future(
         if call.arrived is None:
             call.depends, call.arrived, call.common = {}, [], False
         call.depends[number] = [(packed, slot)]
-        call.arrived.append(future._outcome())
+        call.arrived.append(future._result_box())
     else:
         assert result.value is not None
         shell = client._shell

@@ -92,7 +92,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     _exception: BaseException | None = None
     _callbacks: list[tuple[contextvars.Context, Callable[[CloudburstFuture], object]]] | None = None
     _subscribers: list[Callable[[CloudburstFuture], None]] | None = None
-    _left: list[Result] | None = None
+    _box: list[Result] | None = None
     _news: dict[int, Running] | None = None
     _refs: tuple[str, ...] = ()
     _detached: bool = False
@@ -384,17 +384,17 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
                 return
         fn(self)
 
-    def _outcome(self) -> list[Result]:
+    def _result_box(self) -> list[Result]:
         """A list that has the result as soon as there is one, for calls that are being made with this future.
 
         It is the same for all, and the future knows none of them: they may be given up long before it ends.
         """
-        outcome = self._left
-        if outcome is None:
-            outcome = []
-            self._subscribe(partial(_leave, outcome))
-            self._left = outcome  # only now: another thread may rely on it at once
-        return outcome
+        box = self._box
+        if box is None:
+            box = []
+            self._subscribe(partial(_fill, box))
+            self._box = box  # only now: another thread may rely on it at once
+        return box
 
     def _unsubscribe(self, fn: Callable[[CloudburstFuture], None]) -> None:
         """Forget what was to be called, unless it was."""
@@ -623,6 +623,6 @@ def cancel_all(futures: Iterable[CloudburstFuture]) -> None:
         shell.cancel_all(given_up)
 
 
-def _leave(outcome: list[Result], future: CloudburstFuture) -> None:
+def _fill(box: list[Result], future: CloudburstFuture) -> None:
     assert future._result is not None
-    outcome.append(future._result)
+    box.append(future._result)

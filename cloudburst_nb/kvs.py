@@ -13,12 +13,10 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, Self
 
-from cloudburst_runtime.errors import LatticeMismatch, check_name
+from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.lattices.basic import rank
 from cloudburst_runtime.lattices.compound import called
 from cloudburst_runtime.lattices.wrap import reveal, siblings
-
-from .sessions import current
 
 if TYPE_CHECKING:
     from cloudburst_runtime.lattices import AnyLattice
@@ -294,9 +292,8 @@ class KvsClient:
         InvalidName, CallTimeout
             As of `Client.get`.
         """
-        names = [check_name(key, "key") for key in (keys if isinstance(keys, list) else [keys])]
-        client = self._client
-        found = client._shell.store("read", names, timeout=60.0, session=current(client)) if names else []
+        names = keys if isinstance(keys, list) else [keys]
+        found = self._client._lattices(names)
         return {key: None if one is None else _shown(key, one) for key, one in zip(names, found, strict=True)}
 
 

@@ -17,9 +17,8 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
 from cloudburst_nb.reference import CloudburstReference
-from cloudburst_nb.sessions import ENTERED, current
+from cloudburst_nb.sessions import ENTERED
 from cloudburst_runtime import inplace
-from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.seconds import to_wait
 
 
@@ -98,7 +97,7 @@ class LocalLibrary:
         from cloudburst_runtime.executor.library import as_bytes  # few need it
         from cloudburst_runtime.lattices import wrap
 
-        (found,) = client._shell.store("read", [check_name(key, "key")], session=current(client))
+        (found,) = client._lattices([key])
         show = wrap.siblings if siblings else wrap.reveal
         return missing if found is None else show(found, as_bytes, key)
 

@@ -18,6 +18,7 @@ from cloudburst_runtime import messages
 from cloudburst_runtime.anna.results import is_shown
 from cloudburst_runtime.config import waits_for_disk
 from cloudburst_runtime.errors import check_name
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.custom import kind_of
 from cloudburst_runtime.lattices.puts import added, element, grown
 from cloudburst_runtime.lattices.wrap import one_of, reveal
@@ -183,6 +184,11 @@ class Keys(Connection):
         if lattice is not None:
             found = one_of(found, lattice, key)
         return all_values(found, decode, key) if siblings else reveal(found, decode, key)
+
+    def _lattices(self, keys: list[str]) -> list[AnyLattice | None]:
+        """What the store has under these keys, as the session in force reads them."""
+        names = [check_name(key, "key") for key in keys]
+        return self._shell.store("read", names, timeout=60.0, session=current(self)) if names else []
 
     def _version(self, key: str, version: int | Version, timeout: float | None) -> Any:
         number, writer = (version.version, version.writer) if isinstance(version, Version) else (version, "")

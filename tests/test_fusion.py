@@ -20,7 +20,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.tasks import Execute, Known, Outcome, Ran, Task
-from cloudburst_runtime.laps import times_of, unfolded
+from cloudburst_runtime.laps import course_of, times_of, unfolded
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.lattices.causal import Context
 from cloudburst_runtime.messages import (
@@ -40,6 +40,7 @@ from cloudburst_runtime.messages import (
     Header,
     Inline,
     Intake,
+    Laps,
     Lease,
     Moved,
     Pin,
@@ -80,6 +81,10 @@ def task_of(plan: Plan, args: dict[int, Args]) -> Task:
     return Task(header.task(0), header, args=in_one(args), function=function, ready_at=5.0)
 
 
+def unread(task: Task, keys: list[str]) -> None:
+    raise AssertionError(f"nobody is to read {keys} in turn")
+
+
 def inputs(member: Task) -> list[Any]:
     """What a function is called with."""
     given = [] if member.args is None else list(decode(member.args.value)[0])
@@ -88,7 +93,7 @@ def inputs(member: Task) -> list[Any]:
 
 def walk(task: Task, took_ms: float = 0.1, fails: int = -1) -> tuple[Outcome, list[int]]:
     """Run the functions of a task, each of which returns its number and what it was given."""
-    walked, now = Walk(task), 5.0
+    walked, now = Walk(task, unread), 5.0
     for node, _, _ in walked:
         member = walked.member()
         assert member.id.node == node
@@ -171,7 +176,7 @@ def test_what_is_given_back_is_all_that_the_rest_needs(plan: Plan, took_ms: floa
 
 @given(graphs())
 def test_what_a_function_gave_is_kept_only_until_all_that_it_feeds_have_run(plan: Plan) -> None:
-    succs, walked, ran = Topology.of(plan).succs, Walk(task_of(plan, {})), set()
+    succs, walked, ran = Topology.of(plan).succs, Walk(task_of(plan, {}), unread), set()
     for node, _, _ in walked:
         assert walked.values.keys() == {each for each in ran if not ran.issuperset(succs[each])}
         walked.take(Outcome(encode("large"), None, 0.0, 0.0))
@@ -202,7 +207,7 @@ def test_a_step_is_ready_when_its_last_input_is_there() -> None:
 
 @given(graphs())
 def test_one_step_stands_for_all_and_unfolds_to_what_each_function_did(plan: Plan) -> None:
-    topology, walked, gave = Topology.of(plan), Walk(task_of(plan, {})), {}
+    topology, walked, gave = Topology.of(plan), Walk(task_of(plan, {}), unread), {}
     for turn, (node, _) in enumerate(zip(topology.order, walked, strict=True)):
         value = encode("x" * node)
         gave[node] = Outcome(value, None, 6.0 + turn, 6.125 + turn, decode_ms=turn / 8)
@@ -221,7 +226,7 @@ def test_one_step_stands_for_all_and_unfolds_to_what_each_function_did(plan: Pla
 
 @pytest.mark.parametrize("shown", [{"stdout": "out"}, {"stderr": "err"}, {"figures": [b"png"]}])
 def test_what_a_function_prints_or_shows_is_in_its_own_step(shown: dict[str, Any]) -> None:
-    walked = Walk(task_of(plan_of(3, [(0, 1), (1, 2)]), {}))
+    walked = Walk(task_of(plan_of(3, [(0, 1), (1, 2)]), {}), unread)
     for node, _, _ in walked:
         walked.take(Outcome(encode(node), None, 6.0, 6.1, **(shown if node == 1 else {})))
     [(name, what)] = shown.items()
@@ -595,6 +600,16 @@ def test_calls_that_may_have_to_wait_halfway_do_not_all_begin(client: clients.Be
     assert plans_called(more) == [-5] * (len(begun) + 1)
 
 
+def test_nor_do_more_follow_where_their_functions_hand_each_other_much(client: clients.Bench) -> None:
+    settle(client)
+    for number in range(10, 510):
+        submit_referring(client, number, "k", "e")
+    client.take(SendNow())
+    numbers = [0.0, 0.01, 0.0, Config().window_bytes_max // 64, 0.01, 0.02, 0.0, 1]
+    whole = Step(1, "e1", 0.0, 0.0, 0.02, laps=Laps(course_of([(0, 1, ()), (1, 1, (0,))]), numbers))
+    assert plans_called(answer(client, 10, [whole]) + client.take(SendNow())) == [-5]
+
+
 def test_calls_that_have_other_references_each_count_together(client: clients.Bench) -> None:
     called = []
     for number in range(1, Config().fuse_after + 2):
@@ -735,7 +750,7 @@ def test_a_whole_dag_waits_for_the_key_that_its_source_refers_to(executor: execu
     assert (get.keys, get.wait) == (["k"], True)
     lattice = LWW(1, "c1", encode(7))
     executor.tell("node", GetReply(get.req, [Entry(0, lattice)], 1))
-    walked = Walk(executor.core.running[0])
+    walked = Walk(executor.core.running[0], unread)
     resolved = []
     for _ in walked:
         resolved.append(walked.member().resolved)
@@ -760,7 +775,7 @@ def test_a_large_dag_has_more_time_until_it_is_taken_apart(
 ) -> None:
     executor.tell("node", Pin([FunctionSpec(node.function, 1, b"") for node in LARGE.nodes], [LARGE]))
     executor.tell("c1", Call(Header("c1", 1, 0, -LARGE.number, ["e1"]), 0, in_one({})))
-    walked = Walk(executor.core.running[0])
+    walked = Walk(executor.core.running[0], unread)
     for _ in walked:
         walked.take(Outcome(encode(1), None, 0.0, each_ms))
     assert (walked.outcome().given is None) == is_whole

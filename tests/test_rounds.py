@@ -3,7 +3,7 @@
 import pytest
 
 from cloudburst_runtime.effects import SetTimer, Timer
-from cloudburst_runtime.executor.tasks import Tallied, Tally
+from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.messages import Load
 from tests.test_executor_core import BATCH, JOIN, SINGLE, Bench, messages
 
@@ -59,6 +59,12 @@ def test_those_that_compute_do_not_though_the_executor_rests_in_between(pause_ms
 @pytest.mark.parametrize("played", [{"rounds": 2}, {"calls": 1}, {"pause_ms": 500}, {"plan": BATCH}])
 def test_nor_do_few_rounds_or_rare_ones_or_requests_that_wait_for_their_batch(played):
     assert not Rounds().play(**played)
+
+
+def test_what_was_computed_before_only_puts_it_off():
+    bench = Rounds()
+    bench.spend(1_000, share=1.0)
+    assert bench.play()
 
 
 def test_nor_any_where_the_number_of_executors_is_fixed():

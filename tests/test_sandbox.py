@@ -267,7 +267,7 @@ def whole(middle, first=first):
 
 
 def one_by_one(sandbox, task):
-    walk = Walk(task)
+    walk = Walk(task, lambda task, keys: None)
     for _ in walk:
         walk.take(sandbox.run_one(walk.member(), True))
     return walk.outcome()

@@ -114,6 +114,8 @@ def test_the_total_goes_on_over_measurements():
     compute(0.1)
     usage.begin()
     compute(0.1)
+    began = usage._at
     assert usage.total_ms() > 150
-    assert usage.share() > 0, "it has not begun anew for that"
+    assert usage._at == began, "it has not begun anew for that"
+    assert usage.share() > 0
     assert usage.total_ms() > 150

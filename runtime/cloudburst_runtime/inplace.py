@@ -49,7 +49,7 @@ seen: Callable[[], Any] | None = None
 """Gives what the call that runs in this executor has seen of the store, as `effects.Told`, for these."""
 
 asks: Callable[[str, Any], None] = lambda kind, keys: None  # noqa: E731
-"""Is told what these ask of the store: a function may do nothing else, until another has run."""
+"""Is told what these ask of the store, to notice a function that only polls (`shell.usage.Polls`)."""
 
 library: Callable[[], Any] | None = None
 """Gives the user library of the call that runs in this process; None where nobody has set it."""

@@ -1763,8 +1763,9 @@ class Load(Wire, tag=83):
     ``calling``: the function that runs has made calls that have not ended. ``asking``: though it computes, it
     may do no more than ask again and again whether another function has done something. ``load_ms``: how long
     another executor has to load what waits, if that is long. ``places``: for how many more there is memory,
-    if all that waits is what runs here, and that waits for no other function. ``runs``: how many runs they
-    take, a batch being one; 0: one each. ``along``: the functions that would go `Along` with them.
+    if all that waits is what runs here and that waits for no other function, or comes in rounds. ``runs``:
+    how many runs they take, a batch being one; 0: one each. ``along``: the functions that would go `Along`
+    with them.
     """
 
     queued: int

@@ -329,6 +329,18 @@ def test_so_do_functions_that_ask_by_a_client():
         cb.gather(cb.function(meet).map([4] * 4), timeout=LIMIT)
 
 
+def test_short_rounds_of_calls_that_sleep_get_more_executors():
+    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9) as client:
+        nap = cb.function(lambda _: time.sleep(0.015), name="nap")
+
+        def has_grown():
+            for _ in range(10):
+                cb.gather([nap(number) for number in range(4)], timeout=LIMIT)
+            return len(client.status().executors) > 1
+
+        eventually(has_grown)
+
+
 def test_there_are_never_more_executors_than_allowed():
     with cb.up(executors=(1, 2)) as client:
 

@@ -60,10 +60,10 @@ class Dependencies:
         for number in call.depends:
             self.blocked.setdefault(number, {})[call.number] = call
         effects: Effects = []
-        outcomes, call.arrived = call.arrived, None
-        for outcome in outcomes or ():
-            if outcome:
-                effects += self.unblock(outcome[0], now)
+        boxes, call.arrived = call.arrived, None
+        for box in boxes or ():
+            if box:
+                effects += self.unblock(box[0], now)
         return effects
 
     def forget(self, call: OwnedCall) -> None:

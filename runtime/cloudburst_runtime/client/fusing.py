@@ -7,8 +7,8 @@ executor that finds one of them to take long gives back what there is, and the r
 
 A task waits until all keys exist that it refers to: so these are only those of the function that all others
 wait for anyway. The references of the others are read in turn, and where a key is missing the rest runs
-apart. That is at ``lww``, for a session may have what only the one task knows. As such a call may have to
-wait halfway, it goes by a window (`windows`).
+apart. That is at ``lww``: above it, a session may have what only the one task knows. As such a call may have
+to wait halfway, it goes by a window (`windows`).
 """
 
 from __future__ import annotations

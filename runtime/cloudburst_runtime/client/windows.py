@@ -21,6 +21,7 @@ from typing import TypeAlias
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Step
 
 TIMER = "windows"
@@ -121,4 +122,4 @@ def _key_of(call: OwnedCall) -> _Key:
 
 def _handed_on(steps: list[Step]) -> int:
     """How many bytes the steps of a call have got from each other."""
-    return sum(arrival.nbytes for step in steps if step.intake for arrival in step.intake.arrivals)
+    return sum(arrival.nbytes for step in unfolded(steps) if step.intake for arrival in step.intake.arrivals)

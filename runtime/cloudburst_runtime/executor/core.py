@@ -62,6 +62,7 @@ from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.reception import Reception
 from cloudburst_runtime.executor.reclaiming import unbegun
 from cloudburst_runtime.executor.releases import Releases
+from cloudburst_runtime.executor.rounds import Tallied
 from cloudburst_runtime.executor.runner import Runner
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import (
@@ -75,7 +76,6 @@ from cloudburst_runtime.executor.tasks import (
     Ran,
     StillRunning,
     TakenBack,
-    Tallied,
     Task,
 )
 from cloudburst_runtime.executor.waiting import Waiting

@@ -5,7 +5,7 @@ only the messages between them are spared. Whether that is worth it the client d
 calls took. It may be wrong about this one: so once the functions have taken long, what there is goes back to
 the client, which has the others run apart: side by side, and where there is room. But not if it has read at
 ``dsrr``, for only this task has those versions, nor if its functions have used the store in a session.
-It goes back as well before a function that refers to a key which is not there: that is to wait by itself.
+It goes back in any case before a function whose references are missing or slow, which are at ``lww``.
 """
 
 from __future__ import annotations
@@ -129,13 +129,13 @@ class Walk:
 
     Examples
     --------
-    >>> walk = Walk(task)                        # doctest: +SKIP
+    >>> walk = Walk(task, read)                  # doctest: +SKIP
     >>> for _ in walk:                           # doctest: +SKIP
     ...     walk.take(run(walk.member()))
     >>> outcome = walk.outcome()                 # doctest: +SKIP
     """
 
-    def __init__(self, task: Task, read: Read = lambda task, keys: None) -> None:
+    def __init__(self, task: Task, read: Read) -> None:
         assert isinstance(task.function, Fused)
         assert task.function.whole is not None
         assert task.args is not None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -18,8 +18,8 @@ from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
-from cloudburst_runtime.executor.rounds import Rounds
-from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Tallied, Tally, Task
+from cloudburst_runtime.executor.rounds import Rounds, Tallied, Tally
+from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Doing, Idle, Load, Retire
 
@@ -145,9 +145,7 @@ class LoadWatch:
         is_over = now - runner.since < self._config.pressure_after_ms
         if is_over or not functions or self._is_done_sooner(functions, runner, now):
             return []
-        self._pressed = True
-        load = Load(len(runner.queue), _running_name(runner), _names(functions), along=self._along(runner))
-        return [Send(NODE, load)]
+        return [Send(NODE, self._press(runner, functions))]
 
     def on_measure(self, now: Millis) -> Effects:
         """Tasks may soon have waited for long: what counts is what is used meanwhile, not what was before.
@@ -206,31 +204,33 @@ class LoadWatch:
         functions, running = _waiting(runner), _running_name(runner)
         if running not in self.rounds.blocked or self._is_done_sooner(functions, runner, now):
             return []
-        self._pressed = True
-        load = Load(len(runner.queue), running, _names(functions), worth=1, places=self.rounds.places)
-        load.load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
-        load.along = self._along(runner)
+        load = self._press(runner, functions)
+        load.worth, load.places = 1, self.rounds.places
         return [Send(NODE, load)]
 
+    def _press(self, runner: Runner, functions: Collection[tuple[str, int]]) -> Load:
+        """What waits, of these functions, is about to be reported; that is worth no new executor yet."""
+        self._pressed = True
+        load = Load(len(runner.queue), _running_name(runner), _names(functions), along=self._along(runner))
+        load.load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
+        return load
+
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
-        queue, functions = runner.queue, _waiting(runner)
+        functions = _waiting(runner)
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
-        self._pressed = True
-        running = _running_name(runner)
-        asking, waits_busily = _is_long(self._asks_since, now), _is_long(self._polls_since, now)
-        computes = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
-        names, runs = _names(functions), self._runs(runner)
-        worth = self._worth(runner, runs, now)
-        if runs > MANY and now < self._drains_until:
-            computes = True
-        elif runs > MANY and running not in names:  # that it is blocked says nothing of them
-            worth = self._asked_for = min(worth, 2 * self._asked_for or 1)
-        load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
-        alike = names == [running] and not (event.calling or event.looking)
-        places = event.places if alike else None
-        load = Load(len(queue), running, names, worth, computes, event.calling, asking, load_ms, places, runs)
-        load.along = self._along(runner)
+        load = self._press(runner, functions)
+        load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
+        waits_busily = _is_long(self._polls_since, now)
+        load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
+        load.runs = self._runs(runner)
+        load.worth = self._worth(runner, load.runs, now)
+        if load.runs > MANY and now < self._drains_until:
+            load.computing = True
+        elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them
+            load.worth = self._asked_for = min(load.worth, 2 * self._asked_for or 1)
+        if load.functions == [load.running] and not (event.calling or event.looking):
+            load.places = event.places
         self._pace(load, now)
         return [Send(NODE, load)]
 

@@ -5,13 +5,13 @@ Law: this only judges whether what they wait behind is blocked; `load` tells the
 Eight requests of 20 ms each take 80 ms on two executors, however often they are made. Such runs are too short
 to be measured one by one, and between rounds an executor is idle, which looks like being blocked. So all that
 it has used over several rounds is put down to the runs that have held others up: who computes cannot pass.
+That is all since the last verdict, so the first one after other work may say so, too, and the next one tells.
 """
 
 from __future__ import annotations
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import SetTimer
-from cloudburst_runtime.executor.tasks import Tallied
+from cloudburst_runtime.effects import Record, SetTimer
 from cloudburst_runtime.ids import Millis
 
 TIMER = "rounds"
@@ -21,6 +21,17 @@ WINDOW_MS = 250.0
 
 HELD_SHARE = 0.3
 """Tasks have waited for this share of the time: two to a round make nearly a half."""
+
+
+class Tally(Record, frozen=True):
+    """An effect: say how long this process has used a processor in all its life: `Tallied`."""
+
+
+class Tallied(Record, frozen=True):
+    """The answer to `Tally`, counted as for `Measured`; ``places``: as there."""
+
+    used_ms: float
+    places: int | None = None
 
 
 class Rounds:

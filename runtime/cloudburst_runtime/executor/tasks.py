@@ -345,13 +345,6 @@ class Measured(Record, frozen=True):
     keys: int = 0
 
 
-class Tallied(Record, frozen=True):
-    """The answer to `Tally`, counted as for `Measured`; ``places``: as there."""
-
-    used_ms: float
-    places: int | None = None
-
-
 class StillRunning(Record, frozen=True):
     """User code has been running for a while: what it has printed so far."""
 
@@ -391,10 +384,6 @@ class Measure(Record, frozen=True):
 
 class BeginMeasure(Record, frozen=True):
     """The next `Measure` is about what is used from now on."""
-
-
-class Tally(Record, frozen=True):
-    """Say how long this process has used a processor in all its life: `Tallied`."""
 
 
 class Leave(Record, frozen=True):

@@ -28,6 +28,7 @@ from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.printed import Streams
+from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.sandbox import Interrupted, Sandbox
 from cloudburst_runtime.executor.seeding import Seeds
@@ -46,8 +47,6 @@ from cloudburst_runtime.executor.tasks import (
     Reply,
     StillRunning,
     TakeBack,
-    Tallied,
-    Tally,
     Task,
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary

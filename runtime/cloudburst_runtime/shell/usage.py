@@ -2,7 +2,7 @@
 
 Law: what a process does is what all its threads do, and all processes that it has started: a function may
 compute in the threads of a library (polars, OpenMP) or in a pool of processes, while its own thread waits.
-Nor does it wait for nothing while a store computes for it.
+Nor does it wait for nothing while a store computes for it. What it computes may be no more than `Polls`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import contextlib
 import math
 import os
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell.clock import now_ms
@@ -81,15 +81,14 @@ class Polls:
         self._asked = self._told = 0
         self._keys: set[str] = set()
 
-    def by_client(self, kind: str, keys: Iterable[str]) -> None:
+    def by_client(self, kind: str, keys: Sequence[str]) -> None:
         """A function reads these keys by a client of its own, as with ``cb.get``; or it changes one."""
         if kind != "read":
             self._told += 1
             return
-        for key in keys:
-            self._asked += 1
-            if len(self._keys) < KEYS_MAX:
-                self._keys.add(key)
+        self._asked += len(keys)
+        if len(self._keys) < KEYS_MAX:
+            self._keys.update(keys[:KEYS_MAX])
 
     def keys(self) -> int:
         """How many different ones were read so since the last time."""

@@ -31,6 +31,7 @@ from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.silence import READ_AT_ONCE
 from cloudburst_runtime.effects import Rouse, Send, SetTimer, Timer
 from cloudburst_runtime.executor.fusion import Fused, Turn, Walk
+from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
@@ -45,8 +46,6 @@ from cloudburst_runtime.executor.tasks import (
     Ran,
     Reply,
     TakeBack,
-    Tallied,
-    Tally,
     Task,
 )
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
