@@ -71,6 +71,10 @@ def test_nor_any_where_the_number_of_executors_is_fixed():
     assert not Rounds(executors_min=2, executors_max=2).play()
 
 
+def test_who_is_told_to_be_patient_is_so_with_rounds_too():
+    assert not Rounds(pressure_after_ms=10_000.0).play()
+
+
 def test_what_was_found_holds_for_that_function_and_not_for_long():
     bench = Rounds()
     assert bench.play(plan=SINGLE)

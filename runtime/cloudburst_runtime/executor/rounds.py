@@ -16,8 +16,8 @@ from cloudburst_runtime.ids import Millis
 
 TIMER = "rounds"
 
-WINDOW_MS = 250.0
-"""So long at least rounds are watched, and about so long what was found holds."""
+PERIODS = 2.5
+"""So many times ``pressure_after_ms`` at least rounds are watched, and about so long what was found holds."""
 
 HELD_SHARE = 0.3
 """Tasks have waited for this share of the time: two to a round make nearly a half."""
@@ -47,6 +47,7 @@ class Rounds:
 
     def __init__(self, config: Config) -> None:
         self._run_ms_max = config.pressure_after_ms if config.executors_max > config.executors_min else 0.0
+        self._window_ms = PERIODS * config.pressure_after_ms
         self._since: Millis = 0.0
         self._used_ms = 0.0
         self._held_ms: dict[str, float] = {}
@@ -64,14 +65,14 @@ class Rounds:
 
     def waits(self, due: Millis, now: Millis) -> list[SetTimer]:
         """A task waits: look at that when it is ``due``, if there is something to judge or to tell."""
-        if now - self._since >= WINDOW_MS and not self.is_due(now):
+        if now - self._since >= self._window_ms and not self.is_due(now):
             self._held_ms, self.blocked = {}, set()
         return [SetTimer(TIMER, due)] if self.blocked or self.is_due(now) else []
 
     def is_due(self, now: Millis) -> bool:
         """Whether it is time to `judge`."""
         watched_ms = now - self._since
-        return watched_ms >= WINDOW_MS and sum(self._held_ms.values()) >= HELD_SHARE * watched_ms
+        return watched_ms >= self._window_ms and sum(self._held_ms.values()) >= HELD_SHARE * watched_ms
 
     def judge(self, event: Tallied, share_max: float, now: Millis) -> None:
         """With more than this share of a processor those runs have computed. The watch begins anew."""
