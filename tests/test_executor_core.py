@@ -756,6 +756,18 @@ def test_so_it_is_with_the_keys_that_it_reads_by_a_client(bench, keys, computes)
     assert one(bench.take(measured), Load)[1].computing == computes
 
 
+@pytest.mark.parametrize(("places", "computes"), [(128, False), (127, True), (0, True)])
+def test_one_that_takes_much_memory_gets_no_such_benefit_of_the_doubt(places, computes):
+    bench = Bench(executors_max=32)
+    bench.call(1)
+    bench.call(2)
+    measured = Measured(1.0, looking=True, polls=500.0, places=places)
+    bench.take(measured)
+    bench.now += 1_000
+    load = one(bench.take(measured), Load)[1]
+    assert (load.computing, load.asking, load.places) == (computes, True, None)
+
+
 def test_waiting_tasks_are_handed_over_and_the_client_is_told(bench):
     for number in (1, 2, 3):
         bench.call(number)

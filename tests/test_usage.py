@@ -10,7 +10,7 @@ import time
 import pytest
 
 from cloudburst_runtime.shell.clock import now_ms
-from cloudburst_runtime.shell.usage import Polls, Usage
+from cloudburst_runtime.shell.usage import Polls, Usage, started_ms
 
 COMPUTE = "import time\nwhile time.process_time() < 0.3: pass\nprint(flush=True)\ninput()"
 
@@ -119,3 +119,29 @@ def test_the_total_goes_on_over_measurements():
     assert usage._at == began, "it has not begun anew for that"
     assert usage.share() > 0
     assert usage.total_ms() > 150
+
+
+def test_polls_are_few_beside_what_processes_compute_that_were_started(monkeypatch):
+    seconds = iter([1.0, 1.002, 1.004])
+    monkeypatch.setattr(time, "process_time", lambda: next(seconds))
+    polls = Polls()
+    polls.rate(0, 0, started_ms=500.0)
+    assert polls.rate(100, 0, started_ms=598.0) == pytest.approx(1.0)
+    assert polls.rate(200, 0, started_ms=598.0) == pytest.approx(50.0)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere it is known when the process has ended")
+def test_what_those_have_used_is_known_while_they_run_and_afterwards():
+    before = started_ms()
+    with subprocess.Popen(
+        [sys.executable, "-c", COMPUTE], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as process:
+        process.stdout.readline()
+        assert started_ms() - before > 250
+        process.communicate(b"\n")
+    assert started_ms() - before > 250
+
+
+def test_a_key_that_is_held_counts_for_less_than_other_polls(monkeypatch):
+    monkeypatch.setattr(time, "process_time", lambda: 0.1)
+    assert Polls().rate(0, 0, held=2_000) == pytest.approx(5.0)

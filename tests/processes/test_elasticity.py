@@ -301,7 +301,7 @@ def test_functions_that_wait_busily_for_each_other_get_executors_as_blocked_ones
         while by_mail and not cloudburst.recv():
             pass
 
-    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
+    with runtime(cores=1, executors_min=1, executors_max=8, computing_growth_ms=1e9):
         cb.gather(cb.function(meet).map([4] * 4), timeout=LIMIT)
 
 
@@ -315,7 +315,7 @@ def test_so_do_functions_that_gossip_until_all_have_joined():
             if not cloudburst.recv() and turn % 20 == 0:
                 cloudburst.send(members[turn // 20 % len(members)], turn)
 
-    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
+    with runtime(cores=1, executors_min=1, executors_max=8, computing_growth_ms=1e9):
         cb.gather(cb.function(gossip).map([4] * 4), timeout=LIMIT)
 
 
@@ -325,7 +325,7 @@ def test_so_do_functions_that_ask_by_a_client():
         while cb.get("here") < count:
             pass
 
-    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9):
+    with runtime(cores=1, executors_min=1, executors_max=8, computing_growth_ms=1e9):
         cb.gather(cb.function(meet).map([4] * 4), timeout=LIMIT)
 
 

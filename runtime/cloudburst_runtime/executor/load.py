@@ -39,6 +39,10 @@ POLLED_KEYS_MAX = 64
 """One that does so as often in a millisecond, of no more keys, and writes nothing, is *busy waiting*:
 whom it waits for may be in the queue."""
 
+ROOM = 4
+"""It may also be a tight loop that looks at a flag. So it counts as waiting only if there is memory for so
+many times all the executors that there may be."""
+
 AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
 
@@ -221,7 +225,8 @@ class LoadWatch:
             return self._calm(runner, now)
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
-        waits_busily = _is_long(self._polls_since, now)
+        is_small = event.places is None or event.places >= ROOM * self._config.executors_max
+        waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
         load.runs = self._runs(runner)
         load.worth = self._worth(runner, load.runs, now)

@@ -68,7 +68,7 @@ from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.transport import Hub
-from cloudburst_runtime.shell.usage import Polls, Usage
+from cloudburst_runtime.shell.usage import Polls, Usage, started_ms
 from cloudburst_runtime.values import Value
 
 A = TypeVar("A")
@@ -508,9 +508,10 @@ class ExecutorProcess:
     def _measure(self) -> None:
         """Whether this process computes, and what it may wait for."""
         clients = list(inplace.clients)
-        looks = self._looks + sum(task.hits + task.misses for task in self.core.running)
-        polls = self._polls.rate(looks, self._told)
-        looks += sum(client.looks for client in clients)
+        hits = sum(task.hits for task in self.core.running)
+        looks = self._looks + sum(task.misses for task in self.core.running)
+        polls = self._polls.rate(looks, self._told, hits, started_ms())
+        looks += hits + sum(client.looks for client in clients)
         looking, self._looks_known = looks != self._looks_known, looks
         calling = any(client.has_calls for client in clients)
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms

@@ -22,6 +22,9 @@ STORE_MS = 1.0
 KEYS_MAX = 1_000
 """More keys are not told apart."""
 
+HELD_POLLS = 0.25
+"""So much of a poll it is to read a key that the cache holds: that leaves more of the time for computing."""
+
 
 class Usage:
     """Counts from when it is made, from the last `begin` or the last `share`, whichever was latest.
@@ -77,7 +80,7 @@ class Polls:
     """How often something is asked for, to the processor's time that is used meanwhile."""
 
     def __init__(self) -> None:
-        self._last = (0, 0, 0.0)
+        self._last = (0.0, 0, 0.0)
         self._asked = self._told = 0
         self._keys: set[str] = set()
 
@@ -95,12 +98,24 @@ class Polls:
         keys, self._keys = self._keys, set()
         return len(keys)
 
-    def rate(self, asked: int, told: int) -> float:
-        """For each millisecond since the last time, from totals; 0 if something was told as well."""
-        asked, told = asked + self._asked, told + self._told
-        (asked_then, told_then, then), used = self._last, time.process_time() * 1000.0
-        self._last = (asked, told, used)
-        return (asked - asked_then) / max(1.0, used - then) if told == told_then else 0.0
+    def rate(self, asked: int, told: int, held: int = 0, started_ms: float = 0.0) -> float:
+        """For each millisecond since the last time, from totals; 0 if something was told as well.
+
+        ``held``: reads besides, of keys that the cache held. ``started_ms``: see `started_ms`.
+        """
+        polls, told = asked + self._asked + held * HELD_POLLS, told + self._told
+        (polls_then, told_then, then), used = self._last, time.process_time() * 1000.0 + started_ms
+        self._last = (polls, told, used)
+        return (polls - polls_then) / max(1.0, used - then) if told == told_then else 0.0
+
+
+def started_ms() -> float:
+    """What the processes that this one has started have used, whether they have ended or not."""
+    threads = dict(_threads(os.getpid()))
+    with contextlib.suppress(OSError):
+        for own in os.listdir("/proc/self/task"):
+            threads.pop(own, None)
+    return sum(threads.values()) + sum(os.times()[2:4]) * 1000
 
 
 def _used_ms() -> float:
