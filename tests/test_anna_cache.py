@@ -587,6 +587,28 @@ def test_of_keys_that_are_not_there_only_the_latest_are_held_and_watched(deleted
     assert cache.core.peek_all(["stays", "comes"], {}) == [Entry(0, Max(1))] * 2
 
 
+def test_more_of_them_are_held_if_they_are_read_again_and_again() -> None:
+    cache = Driven(bytes_max=Config().cache_bytes_max)
+
+    def misses(keys: list[str]) -> int:
+        count = 0
+        for key in keys:
+            if cache.core.peek(key, {}) is None:
+                get = cache.read(1, key)[0][-1]
+                assert isinstance(get, Get)
+                cache.tell(GetReply(get.req, [None], 1, 0, 1))
+                count += 1
+        return count
+
+    keys = [f"k{index}" for index in range(2 * ABSENT_MAX)]
+    assert misses(keys) == len(keys)
+    misses(keys)
+    assert misses(keys) == 0
+    others = [f"other{index}" for index in range(4 * ABSENT_MAX)]
+    misses(others)
+    assert sum(cache.core.peek(key, {}) is not None for key in keys + others) < 4 * ABSENT_MAX
+
+
 def test_what_is_too_large_is_answered_all_the_same() -> None:
     cache = Driven(bytes_max=10)
     cache.read(1, "a")

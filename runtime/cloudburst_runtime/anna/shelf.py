@@ -26,6 +26,9 @@ would watch a million of them for each cache."""
 ABSENT_TOGETHER = 64
 """So many of those go at once: the store is told of them in one message."""
 
+ABSENT_GROWN_MAX = 16 * ABSENT_MAX
+"""Up to so many are held where those that went are read again, as in a large table with few entries."""
+
 GENERATIONS_MAX = 4096
 """Keys, deleted at some time, whose generation is kept while they are not held: saves a round trip."""
 
@@ -55,6 +58,8 @@ class Shelf:
         self._bytes_max = bytes_max
         self._sizes: dict[str, int] = {}
         self._absent: OrderedDict[str, None] = OrderedDict()  # the one that has been so for longest first
+        self._absent_max = ABSENT_MAX
+        self._went: OrderedDict[str, None] = OrderedDict()  # one for each lot of absences that has gone
         self._generations: dict[str, Micros] = {}
         self._shared_max = shared_bytes_max
         self._shared: OrderedDict[str, int] = OrderedDict()  # bytes by key, if there is such a bound
@@ -75,6 +80,9 @@ class Shelf:
                 self._shared_bytes += shared
         if entry.lattice is None:
             self._absent[key] = None
+            if key in self._went:  # room for its lot, and to spare
+                del self._went[key]
+                self._absent_max = min(self._absent_max + 2 * ABSENT_TOGETHER, ABSENT_GROWN_MAX)
         elif key in self._absent:
             del self._absent[key]
         self.entries[key] = entry
@@ -116,10 +124,13 @@ class Shelf:
         """Drop the oldest absences if there are too many, and the least recently used entries until the rest
         fits; return their keys."""
         gone: list[str] = []
-        if len(self._absent) > ABSENT_MAX:
-            gone += islice(self._absent, len(self._absent) - ABSENT_MAX + ABSENT_TOGETHER)
+        if len(self._absent) > self._absent_max:
+            gone += islice(self._absent, len(self._absent) - self._absent_max + ABSENT_TOGETHER)
             for key in gone:
                 self.drop(key)
+            self._went.update(dict.fromkeys(gone[:-1:ABSENT_TOGETHER]))
+            while len(self._went) > ABSENT_GROWN_MAX // ABSENT_TOGETHER:
+                self._went.popitem(last=False)
         while self.nbytes > self._bytes_max or self._shared_bytes > (self._shared_max or 0):
             gone.append(next(iter(self.entries if self.nbytes > self._bytes_max else self._shared)))
             self.drop(gone[-1])
