@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import datetime
 import decimal
+import hashlib
 import math
 import os
 import re
@@ -32,7 +33,10 @@ from cloudburst_nb.records.inside import Lasting
 from cloudburst_nb.records.keeping import Keeper
 from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.showing import show
-from cloudburst_runtime.values import decode, encode
+from cloudburst_runtime.lattices.atomic import Atomic
+from cloudburst_runtime.lattices.wrap import delta
+from cloudburst_runtime.shared import Shared
+from cloudburst_runtime.values import Value, decode, encode
 
 scalars = st.none() | st.booleans() | st.integers() | st.floats() | st.text() | st.binary(max_size=40)
 hashable = st.recursive(
@@ -247,6 +251,76 @@ def test_a_long_value_that_comes_again_is_not_looked_into_again(
     for _ in range(3):
         keeper.value(encode([0.5] * 1000))
     assert looked.call_count == 1
+
+
+class Lying:
+    """A hold on buffers, as if they lay in shared memory."""
+
+    def __init__(self, buffers: list[memoryview]) -> None:
+        self.buffers = buffers
+
+    def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
+        return [buffer.toreadonly() for buffer in self.buffers]
+
+    def copies(self, nbytes: int) -> bool:
+        return False
+
+
+def lying(buffers: list[memoryview], segment: int, generation: int = 1) -> Shared:
+    shared = Shared("arena", segment, generation, 0, [len(buffer) for buffer in buffers])
+    shared.__dict__["_held"] = Lying(buffers)
+    return shared
+
+
+@pytest.fixture
+def keeper(tmp_path: Path) -> Keeper:
+    (tmp_path / "values").mkdir()
+    return Keeper(Log(tmp_path))
+
+
+@pytest.fixture
+def hashed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """The length of all that a digest is taken of."""
+    lengths: list[int] = []
+
+    def noted(data: bytes, digest_size: int) -> Any:
+        lengths.append(len(data))
+        return hashlib.blake2b(data, digest_size=digest_size)
+
+    monkeypatch.setattr("cloudburst_nb.content.blake2b", noted)
+    return lengths
+
+
+def test_a_long_set_that_is_read_again_is_not_looked_into_again(
+    keeper: Keeper, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    looked = Mock(wraps=content_of)
+    monkeypatch.setattr("cloudburst_nb.records.keeping.content_of", looked)
+    sizes = [1000, 1000, 1001, 1000]
+    kept = [
+        keeper.lattice(delta(set(range(size)), None, 1, "e1"), {"node": read})
+        for read, size in enumerate(sizes)
+    ]
+    assert looked.call_count == 2
+    assert [(each.value.digest, each.version) for each in kept if each] == [
+        (content_of(set(range(size))).digest, {"node": read}) for read, size in enumerate(sizes)
+    ]
+
+
+def test_a_lattice_in_shared_memory_is_looked_into_once_for_each_place(
+    keeper: Keeper, hashed: list[int]
+) -> None:
+    def read(number: int) -> str:
+        value = encode(np.full(10_000, number))
+        kept = keeper.lattice(Atomic(1, "e1", Value(value.data, [], lying(value.buffers, 1, number))))
+        assert kept is not None
+        return kept.value.digest
+
+    first = read(1)
+    hashed.clear()
+    assert read(1) == first
+    assert sum(hashed) < 1000
+    assert read(2) != first
 
 
 def test_what_cannot_be_looked_into_is_opaque_and_no_error() -> None:

@@ -17,6 +17,7 @@ from cloudburst_nb.capturing import survey
 from cloudburst_nb.content import Content, content_of, digest_of, pack_tree
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.format import (
+    INLINE_BYTES_MAX,
     Function,
     Kept,
     KeptArgs,
@@ -29,7 +30,7 @@ from cloudburst_nb.records.format import (
 from cloudburst_nb.records.showing import show
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.layers import encodable
-from cloudburst_runtime.lattices.wrap import detached, is_lost, plain, reveal
+from cloudburst_runtime.lattices.wrap import detached, is_lost, is_shared, plain, reveal
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Seen, Step
 from cloudburst_runtime.values import Value, decode
 
@@ -52,6 +53,7 @@ class Keeper:
         self._log = log
         self._by_parts: dict[tuple[Part, ...], Kept] = {}
         self._by_place: dict[tuple[object, ...], Kept] = {}
+        self._lattices: dict[str, tuple[Kept, Part]] = {}
 
     # ------------------------------------------------------------ values
 
@@ -106,8 +108,18 @@ class Keeper:
             return KeptLattice(kind, self.value(lattice.value), b"", lattice.stamp, lattice.writer, version)
         if is_lost(lattice):
             return KeptLattice(kind, LOST, version=version)
-        bare = detached(plain(lattice))
-        return KeptLattice(kind, self._revealed(bare), self._log.keep(_pack([bare])), version=version)
+        return KeptLattice(kind, *self._whole(lattice), version=version)
+
+    def _whole(self, lattice: AnyLattice) -> tuple[Kept, Part]:
+        """What a user sees of a lattice, and its bytes; a long one may come with each of many calls."""
+        packed = _pack([lattice])  # of a value in shared memory this has only the place
+        if len(packed) <= INLINE_BYTES_MAX and not is_shared(lattice):
+            return self._revealed(detached(lattice)), packed
+        name = digest_of(packed)
+        if name not in self._lattices:
+            bare = detached(plain(lattice))
+            self._lattices[name] = self._revealed(bare), self._log.keep(_pack([bare]))
+        return self._lattices[name]
 
     @staticmethod
     def _revealed(lattice: AnyLattice) -> Kept:
