@@ -186,7 +186,10 @@ class Walk:
             return ["array", value.dtype.str, shape, [self.tree(part) for part in value.ravel().tolist()]]
         ordered = value.astype(value.dtype.newbyteorder("<"), copy=False)
         described = ordered.dtype.str if ordered.dtype.names is None else str(ordered.dtype)
-        return ["array", described, shape, self._data(ordered.tobytes())]
+        return ["array", described, shape, self._elements(ordered)]
+
+    def _elements(self, array: Any) -> Tree:
+        return self._data(array.tobytes())
 
     def _function(self, value: types.FunctionType) -> Tree:
         cells = [self._cell(cell) for cell in value.__closure__ or ()]

@@ -7,6 +7,7 @@ import datetime
 import decimal
 import hashlib
 import math
+import operator
 import os
 import re
 import subprocess
@@ -321,6 +322,56 @@ def test_a_lattice_in_shared_memory_is_looked_into_once_for_each_place(
     assert read(1) == first
     assert sum(hashed) < 1000
     assert read(2) != first
+
+
+@pytest.mark.parametrize("in_parts", [False, True])
+def test_an_array_among_the_arguments_of_many_calls_is_hashed_once(
+    keeper: Keeper, hashed: list[int], in_parts: bool
+) -> None:
+    table = np.arange(10_000.0)
+    calls = [(table, np.full(1000, call if in_parts else 0), call) for call in range(5)]
+    digests = []
+    for call, args in enumerate(calls):
+        value = encode(args)
+        parts = [lying(value.buffers[:1], 1), lying(value.buffers[1:], 2, call)]
+        shared = Shared.joined(parts) if in_parts else lying(value.buffers, 1)
+        digests.append(keeper.value(Value(value.data, [], shared)).digest)
+    assert hashed.count(table.nbytes) == 1
+    assert digests == [content_of(args).digest for args in calls]
+
+
+def test_a_segment_that_is_used_again_is_hashed_again(keeper: Keeper) -> None:
+    for generation in range(2):
+        value = encode(np.full(1000, generation))
+        assert keeper.value(Value(value.data, [], lying(value.buffers, 1, generation))) == keeper.value(value)
+
+
+class Part:
+    """Is loaded as a view of its array."""
+
+    def __init__(self, index: Any) -> None:
+        self.index = index
+
+    def __reduce__(self) -> Any:
+        return operator.getitem, (np.arange(2000.0), self.index)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        np.arange(2000.0).reshape(40, 50),
+        np.asfortranarray(np.arange(2000.0).reshape(40, 50)),
+        np.arange(2000, dtype=">i4"),
+        np.arange(2000).astype("datetime64[s]"),
+        np.ones(2000, dtype=[("a", "<i2"), ("b", ">f8")]),
+        [np.zeros(2000), np.ones(2000), np.ones(3), b"long" * 50_000],
+        Part(slice(1000)),
+        Part(slice(None, None, -1)),
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_the_content_of_kept_arrays_does_not_depend_on_how_they_lie(keeper: Keeper, value: Any) -> None:
+    assert keeper.value(encode(value)).digest == content_of(decode(encode(value))).digest
 
 
 def test_what_cannot_be_looked_into_is_opaque_and_no_error() -> None:

@@ -7,14 +7,14 @@ is kept all the same. What is kept goes to the `Log` that is given; nothing else
 
 from __future__ import annotations
 
+import functools
 import pickle
-from collections.abc import Iterable
 from typing import Any
 
 import msgspec
 
 from cloudburst_nb.capturing import survey
-from cloudburst_nb.content import Content, content_of, digest_of, pack_tree
+from cloudburst_nb.content import BLOB_BYTES_MIN, Content, Tree, Walk, content_of, digest_of, pack_tree
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.format import (
     INLINE_BYTES_MAX,
@@ -32,12 +32,40 @@ from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.lattices.wrap import detached, is_lost, is_shared, plain, reveal
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Seen, Step
+from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, decode
 
 LOST = Kept("lost")
 """A value in shared memory that was given to another value before it could be looked into."""
 
 _pack = msgspec.msgpack.Encoder(enc_hook=encodable).encode
+
+
+class _Knowing(Walk):
+    """A pass for a digest alone: an array that is all of a kept buffer is not hashed a second time."""
+
+    def __init__(self, buffers: list[memoryview], as_parts: list[Part]) -> None:
+        super().__init__()
+        self._buffers, self._as_parts = buffers, as_parts
+
+    @functools.cached_property
+    def _digests(self) -> dict[tuple[int, int], str]:
+        import numpy
+
+        pairs = zip(self._buffers, self._as_parts, strict=True)
+        return {
+            _span(numpy.frombuffer(buffer, "u1")): part for buffer, part in pairs if isinstance(part, str)
+        }
+
+    def _elements(self, array: Any) -> Tree:
+        is_plain = array.nbytes >= BLOB_BYTES_MIN and array.flags.c_contiguous
+        digest = self._digests.get(_span(array)) if is_plain else None
+        return super()._elements(array) if digest is None else ["blob", digest, array.nbytes]
+
+
+def _span(array: Any) -> tuple[int, int]:
+    """Where an array begins in memory, and its length in bytes."""
+    return array.__array_interface__["data"][0], array.nbytes
 
 
 class Keeper:
@@ -53,6 +81,7 @@ class Keeper:
         self._log = log
         self._by_parts: dict[tuple[Part, ...], Kept] = {}
         self._by_place: dict[tuple[object, ...], Kept] = {}
+        self._segments: dict[tuple[object, ...], list[Part]] = {}
         self._lattices: dict[str, tuple[Kept, Part]] = {}
 
     # ------------------------------------------------------------ values
@@ -60,31 +89,38 @@ class Keeper:
     def value(self, value: Value) -> Kept:
         """A value; what lies in shared memory is looked into once, however many calls read it."""
         if value.shared is None:
-            return self._value(value, value.buffers)
+            return self._value(value.data, value.buffers, [*map(self._log.keep, value.buffers)])
         if value.shared.held is None:
             return LOST
         place = (value.data, value.shared.places)
         known = self._by_place.get(place)
         if known is None:
-            known = self._by_place[place] = self._value(value, value.shared.views())
+            kept = [part for shared in value.shared.parts or (value.shared,) for part in self._lying(shared)]
+            known = self._by_place[place] = self._value(value.data, value.shared.views(), kept)
         return known
 
-    def _value(self, value: Value, buffers: list[memoryview]) -> Kept:
-        parts = (self._log.keep(value.data), *map(self._log.keep, buffers))
+    def _lying(self, shared: Shared) -> list[Part]:
+        """The buffers of a segment: calls that differ in their other arguments have it in common."""
+        if shared.places not in self._segments:
+            self._segments[shared.places] = [*map(self._log.keep, shared.views())]
+        return self._segments[shared.places]
+
+    def _value(self, data: bytes, buffers: list[memoryview], as_parts: list[Part]) -> Kept:
+        parts = (self._log.keep(data), *as_parts)
         kept = self._by_parts.get(parts)
         if kept is None:
-            kept = Kept(self._digest(value, buffers), list(parts))
+            kept = Kept(self._digest(Value(data, buffers), as_parts), list(parts))
             if any(isinstance(part, str) for part in parts):
                 self._by_parts[parts] = kept
         return kept
 
     @staticmethod
-    def _digest(value: Value, buffers: Iterable[memoryview]) -> str:
+    def _digest(value: Value, as_parts: list[Part]) -> str:
         """The digest of its content."""
         try:
-            return content_of(decode(value.frozen())).digest
+            return content_of(decode(value.frozen()), _Knowing(value.buffers, as_parts)).digest
         except Exception:  # it needs something that is not here
-            return "bytes:" + digest_of(b"".join((value.data, *buffers)))
+            return "bytes:" + digest_of(b"".join((value.data, *value.buffers)))
 
     def optional(self, value: Value | None) -> Kept | None:
         """A value, if there is one."""
