@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import zlib
 from pathlib import Path
 from typing import Any
 
@@ -157,6 +158,13 @@ def test_a_head_that_cannot_be_read_is_told_in_one_line(data: bytes, told: str) 
 @given(st.binary(max_size=3000))
 def test_a_file_of_a_value_gives_its_data_back(data: bytes) -> None:
     assert loosened(squeezed(data)) == data
+
+
+def test_only_what_is_small_is_compressed_with_care() -> None:
+    small, large = (bytes(range(10)) * count for count in (1000, 200_000))
+    assert squeezed(small) == b"z" + zlib.compress(small, 6)
+    assert squeezed(large) == b"z" + zlib.compress(large, 1)
+    assert loosened(squeezed(large)) == large
 
 
 # ---------------------------------------------------------------- folders

@@ -42,6 +42,8 @@ HEAD, LOG, VALUES, NOTEBOOK = "record.json", "log", "values", "notebook.ipynb"
 PROBE_BYTES = 65_536
 WORTH_IT = 0.9
 """Data is compressed if its beginning shrinks to less than this."""
+CAREFUL_BYTES_MAX = 2**20
+"""More is compressed in haste: care takes five times as long and more, to save a tenth to a third."""
 HELD_BYTES_MAX = 256 * 2**20
 """So much of what was read last stays in memory: many calls are given one model."""
 
@@ -115,7 +117,7 @@ def squeezed(data: bytes | memoryview) -> bytes:
     """
     probe = bytes(data[:PROBE_BYTES])
     if len(zlib.compress(probe, 1)) < WORTH_IT * len(probe):
-        return b"z" + zlib.compress(data, 6)
+        return b"z" + zlib.compress(data, 6 if len(data) <= CAREFUL_BYTES_MAX else 1)
     return b"r" + bytes(data)
 
 
