@@ -469,6 +469,25 @@ def test_a_mistake_makes_the_next_one_less_likely(client: clients.Bench) -> None
     assert until == 10 + 2 * Config().fuse_after
 
 
+@pytest.mark.parametrize(("right", "is_forgiven"), [(100, False), (400, True)])
+def test_mistakes_long_ago_count_no_more(client: clients.Bench, right: int, is_forgiven: bool) -> None:
+    numbers = itertools.count(10)
+
+    def mistake_costs() -> int:
+        number = next(numbers)
+        client.submit(number, "wide")
+        answer(client, number, SLOW[:2], given={0: encode("a's")})
+        answer(client, number, attempt=1)
+        return next(each for each in numbers if plans_called(short(client, each)) == [-5]) - number
+
+    settle(client)
+    costs = [mistake_costs() for _ in range(6)]
+    for number in itertools.islice(numbers, right):
+        short(client, number)
+    assert costs[0] < costs[-1]
+    assert mistake_costs() == (costs[0] if is_forgiven else costs[-1])
+
+
 def short(client: clients.Bench, number: int) -> list[Any]:
     """One more call that is short."""
     effects: list[Any] = client.submit(number, "wide")

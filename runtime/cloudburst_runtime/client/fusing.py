@@ -24,16 +24,23 @@ from cloudburst_runtime.values import Numbers, Value, encode
 
 CALLS_MAX = 64
 """After how many short calls in a row a DAG is fused at the latest, however often that was a mistake."""
+FORGIVEN = 256
+"""After so many, earlier mistakes count no more: on a busy host any call may be held up now and then."""
 NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
 
 
 class Streak:
     """How many calls of a plan in a row were short, and after how many it is fused."""
 
-    __slots__ = ("needed", "short")
+    __slots__ = ("_at_first", "needed", "short")
 
     def __init__(self, needed: int) -> None:
-        self.short, self.needed = 0, needed
+        self.short, self.needed, self._at_first = 0, needed, needed
+
+    def end(self, was_mistake: bool) -> None:
+        """A call took long. If it was a mistake to fuse it, that is less likely from now on."""
+        needed = self._at_first if self.short >= FORGIVEN else self.needed
+        self.short, self.needed = 0, min(2 * max(1, needed), CALLS_MAX) if was_mistake else needed
 
 
 class Fusing:
@@ -81,14 +88,17 @@ class Fusing:
         return cls(held, places, config, streak) if places else None
 
     def note(self, result: Result) -> None:
-        """A call has ended. One that was a mistake to fuse makes that less likely from now on."""
+        """A call has ended."""
         streak = self._streak
         if result.given is not None:
-            streak.short, streak.needed = 0, min(2 * max(1, streak.needed), CALLS_MAX)
+            streak.end(was_mistake=True)
         elif result.failure is None and self._was_short_whole(result.steps):
             streak.short += 1
         elif result.failure is None and len(times := times_of(result.steps)) == len(self.names):
-            streak.short = streak.short + 1 if sum(times) <= self._short_ms else 0
+            if sum(times) <= self._short_ms:
+                streak.short += 1
+            else:
+                streak.end(was_mistake=False)
 
     def _was_short_whole(self, steps: list[Step]) -> bool:
         """Whether there is no need to add up its functions."""
