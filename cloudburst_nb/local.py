@@ -20,6 +20,7 @@ from cloudburst_nb.reference import CloudburstReference
 from cloudburst_nb.sessions import ENTERED
 from cloudburst_runtime import inplace
 from cloudburst_runtime.seconds import to_wait
+from cloudburst_runtime.values import as_bytes
 
 
 class Inline:
@@ -94,8 +95,7 @@ class LocalLibrary:
         missing: list[Any] | None = [] if siblings else None
         if deserialize:
             return client.get(key, missing, siblings=siblings)
-        from cloudburst_runtime.executor.library import as_bytes  # few need it
-        from cloudburst_runtime.lattices import wrap
+        from cloudburst_runtime.lattices import wrap  # few need it
 
         (found,) = client._lattices([key])
         show = wrap.siblings if siblings else wrap.reveal

@@ -272,6 +272,22 @@ def decode_own(value: Value) -> Any:
     return streams.load(*buffers[:count], buffers=own) if count else arrays.load(value.data, own)
 
 
+def as_bytes(value: Value) -> bytes:
+    """A value that is bytes; of any other one pickle, with its large buffers in it."""
+    if not value.buffers and value.shared is None and not _is_of_bytes(value.data):
+        return value.data
+    decoded = decode(value)
+    return decoded if type(decoded) is bytes else dumps_by_value(decoded)
+
+
+def _is_of_bytes(data: bytes) -> bool:
+    """Whether a pickle is of bytes alone. It is not loaded to find out: that may fail here, or take long."""
+    import pickletools  # few functions need it, and no executor is to start later for them
+
+    steps = (step.name for step, _, _ in pickletools.genops(data))
+    return all(name in ("PROTO", "FRAME", "SHORT_BINBYTES", "BINBYTES", "MEMOIZE", "STOP") for name in steps)
+
+
 def _copy(buffer: memoryview) -> Any:
     """A writable copy. NumPy has large ones in huge pages, which takes a fifth of the time."""
     numpy = imported("numpy", "array") if buffer.nbytes >= HUGE_BYTES else None

@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias, overload
 
-from cloudburst_runtime.by_value import dumps_by_value
 from cloudburst_runtime.config import waits_for_disk
 from cloudburst_runtime.errors import ErrorKinds, SerializationError, check_name
 from cloudburst_runtime.executor.printed import sendable
@@ -21,7 +20,7 @@ from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.lattices.wrap import siblings as all_values
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.values import Value, decode, decode_own, encode
+from cloudburst_runtime.values import Value, as_bytes, decode, decode_own, encode
 
 if TYPE_CHECKING:
     from cloudburst_runtime.executor.core import ExecutorCore
@@ -253,19 +252,3 @@ def _missing(siblings: bool) -> list[Any] | None:
 
 def _too_late() -> NoReturn:
     raise RuntimeError(AFTERWARDS)
-
-
-def as_bytes(value: Value) -> bytes:
-    """A value that is bytes; of any other one pickle, with its large buffers in it."""
-    if not value.buffers and value.shared is None and not _is_of_bytes(value.data):
-        return value.data
-    decoded = decode(value)
-    return decoded if type(decoded) is bytes else dumps_by_value(decoded)
-
-
-def _is_of_bytes(data: bytes) -> bool:
-    """Whether a pickle is of bytes alone. It is not loaded to find out: that may fail here, or take long."""
-    import pickletools  # few functions need it, and no executor is to start later for them
-
-    steps = (step.name for step, _, _ in pickletools.genops(data))
-    return all(name in ("PROTO", "FRAME", "SHORT_BINBYTES", "BINBYTES", "MEMOIZE", "STOP") for name in steps)
