@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import reduce
+from itertools import permutations
 from typing import get_args
 
 import numpy as np
@@ -208,6 +209,12 @@ def test_the_laws_can_fail(three: list[AnyLattice], law: str) -> None:
 def test_equal_numbers_of_two_types_merge_to_one() -> None:
     assert exact(Max(1).merge(Max(1.0))) == exact(Max(1.0).merge(Max(1)))
     assert not Max(1.0) <= Max(1)
+
+
+def test_a_counter_of_floats_is_the_same_in_whichever_order_its_writers_came() -> None:
+    totals = [("a", (1e16, 0)), ("b", (1, 0.1)), ("c", (1, 1e16)), ("d", (2**60 + 1, 2**60))]
+    assert len({Counter(dict(order)).reveal() for order in permutations(totals)}) == 1
+    assert Counter({"a": (2**60 + 1, 0), "b": (2, 2**60)}).reveal() == 3
 
 
 def test_of_two_priorities_the_smaller_wins_and_of_equals_the_later() -> None:

@@ -7,12 +7,16 @@ comprehensive study of Convergent and Commutative Replicated Data Types" (INRIA 
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from operator import itemgetter
 from typing import ClassVar
 
 from cloudburst_runtime.ids import PeerName
 
 from .base import Lattice
 from .basic import Number
+
+_UP, _DOWN = itemgetter(0), itemgetter(1)
 
 
 class Grow(Lattice, tag="grow", frozen=True, array_like=True, gc=False):
@@ -80,8 +84,9 @@ class Counter(Lattice, tag="counter", frozen=True, array_like=True, gc=False):
         if len(self.totals) == 1:  # as most of those in a large map
             [(up, down)] = self.totals.values()
             return up - down
-        ups = [self.totals[writer] for writer in sorted(self.totals)]
-        return sum(up for up, _ in ups) - sum(down for _, down in ups)
+        if type(whole := _balance(self.totals.values())) is int:
+            return whole
+        return _balance([self.totals[writer] for writer in sorted(self.totals)])  # all replicas round alike
 
     @property
     def nbytes(self) -> int:
@@ -113,6 +118,10 @@ class VectorClock(Lattice, tag="clock", frozen=True, array_like=True):
     @property
     def nbytes(self) -> int:
         return sum(len(process) + 8 for process in self.counts)
+
+
+def _balance(totals: Collection[tuple[Number, Number]]) -> Number:
+    return sum(map(_UP, totals)) - sum(map(_DOWN, totals))
 
 
 def _exceeds(mine: Number, theirs: Number) -> bool:
