@@ -9,6 +9,7 @@ import os
 import warnings
 from collections.abc import Iterable
 from importlib.util import find_spec
+from itertools import takewhile
 from numbers import Integral
 from typing import NamedTuple, TypeGuard
 
@@ -148,11 +149,17 @@ def whole_number(seed: object) -> int | None:
 
 
 def count_gpus() -> int:
-    """NVIDIA devices that the system shows."""
+    """NVIDIA devices that the system shows, and ``CUDA_VISIBLE_DEVICES`` does not hide."""
     try:
-        return sum(entry.startswith("nvidia") and entry[6:].isdigit() for entry in os.listdir("/dev"))
+        shown = sum(entry.startswith("nvidia") and entry[6:].isdigit() for entry in os.listdir("/dev"))
     except OSError:
         return 0
+    if (visible := os.environ.get("CUDA_VISIBLE_DEVICES")) is None:
+        return shown
+    # CUDA reads the list up to the first entry that is no device, such as the usual -1.
+    names = (name.strip() for name in visible.split(","))
+    devices = takewhile(lambda name: name.isdigit() or name.startswith(("GPU-", "MIG-")), names)
+    return min(shown, len(list(devices)))
 
 
 def is_whole(given: object) -> TypeGuard[int]:

@@ -99,7 +99,7 @@ def up(
         ``"locality"`` (a call goes to the executor with the least to do, and of several to one that has its
         references cached), ``"random"`` or ``"round-robin"``.
     gpus
-        GPUs of this machine; found out if not given.
+        GPUs of this machine; if not given, those that ``CUDA_VISIBLE_DEVICES`` leaves of them.
     memory_limit
         Bytes of private memory per executor, 128 MiB or more; beyond it, user code gets a ``MemoryError``.
         For each of the ``threads`` after the first, the 40 MiB that NumPy reserves come on top.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 import sys
 import tempfile
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.asking import count_gpus
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.launch.local import start
@@ -81,3 +83,15 @@ def test_a_program_without_an_interpreter_is_told_what_to_do(
     monkeypatch.setattr(sys, name, value, raising=False)
     with pytest.raises(RuntimeUnavailable, match=r"no Python interpreter .*cloudburst-nb up"):
         start(Config())
+
+
+@pytest.mark.parametrize(
+    ("visible", "count"),
+    [(None, 3), ("", 0), ("-1", 0), ("2", 1), ("0, 2", 2), ("0,-1,1", 1), ("GPU-8932f9", 1), ("0,1,2,3", 3)],
+)
+def test_gpus_that_are_hidden_from_cuda_are_not_counted(monkeypatch, visible, count):
+    monkeypatch.setattr(os, "listdir", lambda _: ["null", "nvidiactl", "nvidia0", "nvidia1", "nvidia2"])
+    monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+    if visible is not None:
+        monkeypatch.setenv("CUDA_VISIBLE_DEVICES", visible)
+    assert count_gpus() == count
