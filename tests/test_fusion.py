@@ -184,7 +184,14 @@ def test_what_a_function_gave_is_kept_only_until_all_that_it_feeds_have_run(plan
 
 
 @pytest.mark.parametrize(
-    ("level", "met", "goes_apart"), [("dsrr", {"k": {}}, False), ("dsrr", {}, True), ("dsc", {"k": {}}, True)]
+    ("level", "met", "goes_apart"),
+    [
+        ("dsrr", {"k": {}}, False),
+        ("dsrr", {}, True),
+        ("dsc", {"k": {}}, True),
+        ("atomic", {"k": {}}, False),
+        ("atomic", {}, True),
+    ],
 )
 def test_one_that_is_to_read_a_key_again_as_it_was_stays_one_task(
     level: str, met: dict[str, Any], goes_apart: bool
@@ -398,16 +405,19 @@ def test_a_call_with_an_output_key_is_one_task_with_a_header_of_its_own(client: 
     assert sent == [(-5, f"k{number}") for number in numbers]
 
 
-@pytest.mark.parametrize("option", [{"record": True}, {"watched": True}, {"level": "atomic"}])
+@pytest.mark.parametrize("option", [{"record": True}, {"watched": True}])
 def test_a_call_with_options_is_sent_in_parts(client: clients.Bench, option: dict[str, Any]) -> None:
     settle(client)
     assert set(plans_called(client.submit(10, "wide", **option))) == {5}
 
 
-def test_a_call_at_another_level_is_one_task_too_and_takes_its_session_along(client: clients.Bench) -> None:
+@pytest.mark.parametrize("level", ["dsc", "atomic"])
+def test_a_call_at_another_level_is_one_task_too_and_takes_its_session_along(
+    client: clients.Bench, level: str
+) -> None:
     settle(client)
-    _, call = clients.one(client.submit(10, "wide", level="dsc"), Call)
-    assert (call.header.plan, call.header.session.level) == (-5, "dsc")
+    _, call = clients.one(client.submit(10, "wide", level=level), Call)
+    assert (call.header.plan, call.header.session.level) == (-5, level)
 
 
 def test_arguments_that_no_function_takes_are_refused_as_ever(client: clients.Bench) -> None:

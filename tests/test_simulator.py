@@ -211,7 +211,7 @@ def test_levels_keep_their_promise_when_a_session_overtakes_its_calls(level):
         check(seed, f"{level}/overtaking")
 
 
-@pytest.mark.parametrize("level", [level for level in LEVELS if level != "atomic"])
+@pytest.mark.parametrize("level", LEVELS)
 def test_levels_keep_their_promise_when_a_dag_is_one_task(level):
     for seed in range(FUSED_SEEDS):
         check(seed, f"{level}/fused")

@@ -29,7 +29,7 @@ def patient(alone, monkeypatch):
     cb.up(executors=2)
 
 
-@pytest.mark.parametrize("level", [None, "sk", "mk", "dsrr", "dsc"])
+@pytest.mark.parametrize("level", [None, "sk", "mk", "dsrr", "dsc", "atomic"])
 def test_each_step_finds_what_was_written_before_and_has_its_own_reads(level):
     @cb.function
     def writes(cloudburst, key):
@@ -65,6 +65,24 @@ def test_each_step_writes_once_though_the_chain_takes_long_after_all(level):
     assert (future._result.steps[0].laps is None) == (level is None), "only without a session it goes apart"
 
 
+@pytest.mark.parametrize("seconds", [0, 1.5 * APART_SHARE * FUSE_MS / 1000])
+def test_at_atomic_all_steps_writes_are_published_or_none(seconds):
+    @cb.function
+    def debits(cloudburst, amount, seconds):
+        cloudburst.put("debit", amount)
+        time.sleep(seconds)
+        return amount
+
+    credits = cb.function(lambda cloudburst, amount: cloudburst.put("credit", 6 // amount), name="credits")
+    dag = cb.dag("books", debits >> credits)
+    for amount in (3, 0):
+        as_one_task(lambda: dag(1, 0, consistency="atomic"))
+        with cb.session("atomic"):
+            failure = dag(amount, seconds).exception(LIMIT)
+            assert isinstance(failure, ZeroDivisionError) == (amount == 0)
+            assert [cb.get("debit"), cb.get("credit")] == ([3, 2] if amount else [1, 6])
+
+
 @pytest.mark.parametrize("in_place", [False, True])
 def test_a_later_step_s_reference_has_what_an_earlier_step_wrote(in_place):
     writes = (
@@ -92,7 +110,7 @@ def test_a_later_step_waits_for_its_key_by_itself_and_the_earlier_one_runs_once(
 
 
 @pytest.mark.parametrize("size", [1, 100_000, 2_000_000])
-@pytest.mark.parametrize("level", [None, "dsc"])
+@pytest.mark.parametrize("level", [None, "dsc", "atomic"])
 def test_who_has_a_result_finds_it_under_its_output_key(level, size):
     same = cb.function(lambda x: x, name="same")
     dag = cb.dag("keyed", cb.function(lambda fill: np.full(size, fill, np.uint8), name="makes") >> same)

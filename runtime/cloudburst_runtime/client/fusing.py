@@ -1,9 +1,8 @@
 """Which DAGs are sent to one executor as a single task: those whose functions are over in a moment.
 
 Law: decided from what earlier calls took, and only where that changes nothing but the time: for calls
-without a continuation, below ``atomic``, of functions that never wait for each other. An
-executor that finds one of them to take long gives back what there is, and the rest of that call runs apart
-(`executor.fusion`).
+without a continuation, of functions that never wait for each other. An executor that finds one of them to
+take long gives back what there is, and the rest of that call runs apart (`executor.fusion`).
 
 A task waits until all keys exist that it refers to: so these are only those of the function that all others
 wait for anyway. The references of the others are read in turn, and where a key is missing the rest runs
@@ -116,7 +115,6 @@ class Fusing:
         return (
             self.is_on
             and call.attempt == 0
-            and call.level != "atomic"
             and call.continuation is None
             and not (call.record or call.watched or call.pinned)
             and not (call.refs and call.level != "lww" and self.refers_elsewhere(call))

@@ -13,7 +13,6 @@ A failure ends the whole call, unless each of the steps that follow can do witho
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from operator import attrgetter
 from typing import Any
 
@@ -50,6 +49,8 @@ from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
 
 Effects = list[Any]
+Stored = Callable[[Value | Failure, Millis], Effects]
+"""Gets the value of a call once all is stored that it is to store, or why that cannot be."""
 
 PACKED_BYTES_MAX = 4_096
 """A message with a larger value is kept as it is: to copy that takes longer than packing saves."""
@@ -166,38 +167,50 @@ class Endings:
 
     def succeed(self, task: Task, value: Value, now: Millis) -> Effects:
         """A task gave a value: store what is to be stored first, and send it."""
-        if not task.targets and self._operations.levels.level(task) == "atomic":
-            return self._publish(task, value, now)
-        if task.header.output_key is not None and not task.targets:
-            end = partial(self._end, task, value, None, ())
-            return self._store_output(task, value, end, partial(self.fail, task), now)
-        return self._end(task, value, None, task.targets, now)
+        if task.targets:
+            return self._end(task, value, None, task.targets, now)
+
+        def stored(result: Value | Failure, later: Millis) -> Effects:
+            if isinstance(result, Failure):
+                return self.fail(task, result, later)
+            return self._end(task, result, None, (), later)
+
+        return self._store(task, value, stored, now)
 
     def whole(self, task: Task, outcome: Outcome, now: Millis) -> Effects:
-        """A DAG has run as one task: that ends as a plain one, when its output key has what it gave."""
-        if outcome.value is None:
-            return self.plain([task], [outcome])
+        """A DAG has run as one task: that ends as a plain one, when what is to be stored first is."""
 
-        def refused(failure: Failure, later: Millis) -> Effects:
-            steps = unfolded(outcome.steps or [])
-            return self.plain([task], [replace(outcome, value=None, failure=failure, steps=steps)])
+        def end(last: Outcome, later: Millis) -> Effects:
+            return [] if task.cancelled else self.plain([task], [last]) + self._let_go(task, True, later)
 
-        return self._store_output(task, outcome.value, lambda _: self.plain([task], [outcome]), refused, now)
+        def stored(result: Value | Failure, later: Millis) -> Effects:
+            if isinstance(result, Failure):
+                steps = unfolded(outcome.steps or [])
+                return end(replace(outcome, value=None, failure=result, steps=steps), later)
+            return end(replace(outcome, value=result), later)
 
-    def _publish(self, task: Task, value: Value, now: Millis) -> Effects:
+        return end(outcome, now) if outcome.value is None else self._store(task, outcome.value, stored, now)
+
+    def _store(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
+        if self._operations.levels.level(task) == "atomic":
+            return self._publish(task, value, then, now)
+        if task.header.output_key is not None:
+            return self._store_output(task, value, then, now)
+        return then(value, now)
+
+    def _publish(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         """The call is over: its writes are published, all or none, and then its result."""
         assert task.session is not None
         if task.header.output_key is not None:
             task.session.writes[task.header.output_key] = LWW(self._clock.tick(now), self._name, value)
         if not task.session.writes:
-            return self._end(task, value, None, (), now)
+            return then(value, now)
         task.state = "storing"
 
         def published(result: Value | Failure, attempt: int, later: Millis) -> Effects:
-            if isinstance(result, Failure):
-                return self.fail(task, result, later)
-            task.published = None if attempt == task.id.attempt else attempt
-            return self._end(task, result, None, (), later)
+            if not isinstance(result, Failure) and attempt != task.id.attempt:
+                task.published = attempt
+            return then(result, later)
 
         return self._operations.publishing.publish(task, value, published, now)
 
@@ -219,14 +232,7 @@ class Endings:
         task.header = replace(task.header, output_key=None)
         task.hurry(self._name)
 
-    def _store_output(
-        self,
-        task: Task,
-        value: Value,
-        end: Callable[[Millis], Effects],
-        refused: Callable[[Failure, Millis], Effects],
-        now: Millis,
-    ) -> Effects:
+    def _store_output(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         """Write the result under the call's output key first: who has the result finds the write."""
         key, task.state = task.header.output_key, "storing"
         assert key is not None
@@ -235,9 +241,9 @@ class Endings:
             if task.cancelled:
                 return []
             if isinstance(result, Failure):
-                return refused(result, later)
+                return then(result, later)
             levels.wrote(task, key, result)
-            return end(later)
+            return then(value, later)
 
         levels = self._operations.levels
         op = self._operations.begin(stored)

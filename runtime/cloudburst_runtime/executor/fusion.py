@@ -4,8 +4,8 @@ Law: each function runs as it would as a task of its own, with the same argument
 only the messages between them are spared. Whether that is worth it the client decides, from what earlier
 calls took. It may be wrong about this one: so once the functions have taken long, what there is goes back to
 the client, which has the others run apart: side by side, and where there is room. But not if it has read at
-``dsrr``, for only this task has those versions, nor if its functions have used the store in a session.
-It goes back in any case before a function whose references are missing or slow, which are at ``lww``.
+``dsrr`` or ``atomic``, for only this task has those versions, nor if its functions have used the store in a
+session. It goes back in any case before a function whose references are missing or slow: those at ``lww``.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.laps import NUMBERS, course_of, times_of, unfolded
 from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.levels import REPEATABLE
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Intake, Laps, Step, Trail, Trigger
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.scheduler.dag import uses_store
@@ -202,9 +203,9 @@ class Walk:
     def _stays_whole(self) -> bool:
         """Whether its session has something that the functions which are left could not be told."""
         session = self.whole.session
-        if session is None or not self.whole.met:
+        if session is None or not (self.whole.met or session.writes):
             return False
-        return self._fused.uses_store or session.level == "dsrr"
+        return self._fused.uses_store or session.level in REPEATABLE
 
     def value_of(self, node: int) -> Value:
         """What a node has given."""

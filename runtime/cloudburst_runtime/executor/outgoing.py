@@ -111,7 +111,8 @@ def plain_result(task: Task, outcome: Outcome, executor: PeerName, clock: Micros
     number = task.id.number
     if outcome.steps is not None:
         value, steps, failure, given = outcome.value, outcome.steps, outcome.failure, outcome.given
-        return Result(number, 0, value, steps, failure, clock, floor, _told(task.session), given=given)
+        session = _told(task.session)
+        return Result(number, 0, value, steps, failure, clock, floor, session, task.published, given)
     session = None if task.header.session is None else _told(task.session)
     told = task.hits or task.misses or outcome.load_ms  # as in `step_of`
     intake = _intake(task, outcome) if told else None

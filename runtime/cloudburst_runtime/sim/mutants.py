@@ -626,6 +626,9 @@ MUTANTS: dict[str, Mutant] = {
     "executor-drops-output": Mutant(
         "a whole DAG that cannot leave its output does not put it", executor=_Unkeyed, scenario="keyed"
     ),
+    "executor-drops-writes": Mutant(
+        "a whole DAG at atomic publishes nothing", executor=_Unkeyed, scenario="atomic/fused"
+    ),
     "client-misgives": Mutant(
         "all that wait for calls of a row get the first one's value", client=_Misgiving, scenario="webs"
     ),
