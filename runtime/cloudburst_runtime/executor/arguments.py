@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable
+from itertools import repeat
 from operator import attrgetter
 from typing import Any
 
@@ -19,16 +20,26 @@ from cloudburst_runtime.messages import Args
 from cloudburst_runtime.values import Value, decode_own
 
 Derived = Callable[[str, AnyLattice, Callable[[AnyLattice], Any]], Any]
+Lend = Callable[[Value, str], Value]
 Row = tuple[list[Any], dict[str, Any]]
 
 _value = attrgetter("value")
 
 
 class Arguments:
-    """Decodes them; ``derived`` keeps what references without a copy become, as `Shelf.derived` does."""
+    """Decodes them.
 
-    def __init__(self, derived: Derived) -> None:
+    Parameters
+    ----------
+    derived
+        Keeps what references without a copy become, as `Shelf.derived` does.
+    lend
+        Gives a value in shared memory buffers that the function of this name may write to, if it can.
+    """
+
+    def __init__(self, derived: Derived, lend: Lend) -> None:
         self._derived = derived
+        self._lend = lend
 
     def of_task(self, task: Task, fixed: Args | None = None) -> tuple[list[Any], dict[str, Any]]:
         """Fixed arguments with references filled in, then the predecessors' results in order.
@@ -38,16 +49,24 @@ class Arguments:
         if (fixed := fixed or task.args) is None:
             args, kwargs = [], {}
         else:
-            given, kwargs = decode_own(fixed.value)
+            value = fixed.value
+            given, kwargs = decode_own(value if value.shared is None else self._lent(value, task))
             args = [*given]
             if task.resolved:
                 for ref in fixed.refs:
                     if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
-                        value = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
-                        _fill(args, kwargs, ref.slot, value)
+                        found = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
+                        _fill(args, kwargs, ref.slot, found)
             for inline in fixed.inline:
-                _fill(args, kwargs, inline.slot, decode_own(inline.value))
-        return followed_by(args, map(_value, task.inputs)) if task.inputs else args, kwargs
+                _fill(args, kwargs, inline.slot, decode_own(self._lent(inline.value, task)))
+        if task.inputs:
+            args = followed_by(args, map(self._lent, map(_value, task.inputs), repeat(task)))
+        return args, kwargs
+
+    def _lent(self, value: Value, task: Task) -> Value:
+        if value.shared is None or task.function is None:
+            return value
+        return self._lend(value, task.function.name)
 
 
 class Batch:

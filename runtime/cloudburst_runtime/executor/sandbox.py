@@ -84,7 +84,7 @@ class Sandbox:
         Has a large result in shared memory, if the one it is for can have it from there.
     soon
         Is told of a task that has run for long, before its result is encoded.
-    derived
+    derived, lend
         As of `arguments.Arguments`.
 
     Attributes
@@ -109,6 +109,7 @@ class Sandbox:
         share: Callable[[Value, Task], Value | None] = lambda value, task: None,
         soon: Callable[[Task], None] = lambda task: None,
         derived: arguments.Derived = lambda key, lattice, derive: derive(lattice),
+        lend: arguments.Lend = lambda value, function: value,
     ) -> None:
         self.library = library
         self.witnessing = library if witnessing is None else witnessing
@@ -117,7 +118,7 @@ class Sandbox:
         self._dropped = dropped
         self._share = share
         self._soon = soon
-        self._arguments = arguments.Arguments(derived)
+        self._arguments = arguments.Arguments(derived, lend)
         self.in_user_code = self.loading = False
         self.tasks: list[Task] = []
         self.forked = False

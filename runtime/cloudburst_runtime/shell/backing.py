@@ -24,6 +24,7 @@ from cloudburst_runtime.imported import imported
 from cloudburst_runtime.segments import HUGE_BYTES
 from cloudburst_runtime.shell.libc import LIBC
 
+MAP_FIXED = 0x10
 MADV_POPULATE_WRITE = 23
 MADV_COLLAPSE = 25
 STRETCH_BYTES = 1 << 24
@@ -36,6 +37,9 @@ MAPPED_BYTES_MIN = 1 << 23
 
 PLACES_MAX = 10
 """So many places for a mapping are looked at."""
+
+_mmap = LIBC["mmap"]
+_mmap.restype = ctypes.c_void_p
 
 
 def to_map(file_bytes: int, end: int) -> int:
@@ -66,6 +70,27 @@ def mapped(fd: int, length: int, access: int = mmap.ACCESS_DEFAULT) -> mmap.mmap
             fillers.append(mmap.mmap(fd, min(length, _filler_bytes(length) + excess), access=access))
     fillers.clear()
     return mmap.mmap(fd, length, access=access)
+
+
+def private(fd: int, offset: int, size: int) -> tuple[mmap.mmap, int]:
+    """Map a range of a file so that what is written to it is this process's own; and where it begins there.
+
+    Python's own way would keep a descriptor, and split huge pages. So the range takes the place of a part of
+    a mapping without a file, which is a huge page longer, and ends with that.
+
+    Raises
+    ------
+    OSError
+        If there is no room for it.
+    """
+    memory = mmap.mmap(-1, size + HUGE_BYTES, mmap.MAP_PRIVATE)
+    address = _address(memory)
+    begin = (offset - address) % HUGE_BYTES
+    where, length = ctypes.c_void_p(address + begin), ctypes.c_size_t(size)
+    access, flags = mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_PRIVATE | MAP_FIXED
+    if not address or _mmap(where, length, access, flags, fd, ctypes.c_long(offset)) != where.value:
+        raise OSError("shared memory cannot be mapped")
+    return memory, begin
 
 
 def _filler_bytes(length: int) -> int:

@@ -61,6 +61,7 @@ from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.leaving import Leaving
+from cloudburst_runtime.shell.lending import Lending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.polling import Polling
@@ -131,6 +132,7 @@ class ExecutorProcess:
         seeds = None if config.seed is None else Seeds(config.seed)
         served = (self.core, self._perform, self._pump, self._freshen)
         library, witnessing = UserLibrary(*served), WitnessLibrary(*served)
+        self._lending = Lending()
         self.sandbox = Sandbox(
             library,
             self.streams,
@@ -140,6 +142,7 @@ class ExecutorProcess:
             self._share,
             self._soon,
             self.core.cache.derived,
+            self._lending.lend,
         )
         inplace.library, inplace.seen = self.sandbox.library_in_place, self._seen
         self.todo: deque[list[Task]] = deque()
@@ -213,6 +216,7 @@ class ExecutorProcess:
         gc.collect()
         gc.freeze()
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
+        loans = self._lending.loans
         heap.keep()
         while True:
             while not todo:
@@ -222,6 +226,8 @@ class ExecutorProcess:
             self._slate.wipe()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
+            if loans:
+                self._lending.settle()
             if HOLDING.ended:
                 HOLDING.settle()
 

@@ -1,0 +1,102 @@
+"""A function reads large arguments where they lie, and they are its own all the same."""
+
+import os
+
+import numpy as np
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_runtime.shell.lending import LENT_BYTES_MIN
+
+LIMIT = 20.0
+COUNT = LENT_BYTES_MIN // 8 + 1_001
+TOTAL = COUNT * (COUNT - 1) / 2
+
+
+@pytest.fixture(scope="module")
+def one():
+    with cb.up(executors=(1, 1)) as client:
+        yield client
+
+
+@pytest.fixture(scope="module")
+def numbers(one):
+    return one.function(lambda first=0: np.arange(first, first + COUNT, dtype=float), name="numbers")
+
+
+def is_mapped(array):
+    """Whether it lies in a file."""
+    with open("/proc/self/maps") as maps:
+        for span, *_, inode in (line.split()[:5] for line in maps):
+            begin, end = (int(address, 16) for address in span.split("-"))
+            if begin <= array.ctypes.data < end:
+                return inode != "0"
+    raise AssertionError
+
+
+def test_who_only_reads_gets_no_copy_of_a_result_or_an_argument(one, numbers):
+    reads = one.function(lambda array: (is_mapped(array), array.flags.writeable, array.sum()), name="reads")
+    given = numbers()
+    futures = [reads(given), reads(given), reads(np.arange(float(COUNT)))]
+    assert one.gather(futures, timeout=LIMIT) == [(True, True, TOTAL)] * 3
+
+
+def test_of_arguments_that_lie_apart_each_is_what_it_was(one):
+    apart = one.function(lambda *given: [(is_mapped(each), each.sum()) for each in given[1:]], name="apart")
+    large, text = np.arange(float(COUNT)), "x" * LENT_BYTES_MIN
+    futures = [apart(text, large, np.full(100_000, call), large + call) for call in range(6)]
+    for call, (first, second, third) in enumerate(one.gather(futures, timeout=LIMIT)):
+        assert (first, second[1], third) == ((True, TOTAL), 100_000 * call, (True, TOTAL + call * COUNT))
+
+
+def test_what_a_function_writes_nobody_else_sees_and_it_gets_copies_from_then_on(one, numbers):
+    @one.function
+    def writes(array, same):
+        array += 1
+        return is_mapped(array), array.sum(), same.sum()
+
+    given = numbers()
+    found = [writes(given, given).get(LIMIT) for _ in range(3)]
+    assert found == [(mapped, TOTAL + COUNT, TOTAL) for mapped in (True, False, False)]
+    assert given.get(LIMIT).sum() == TOTAL
+
+
+def test_to_write_a_little_is_no_reason_for_copies(one):
+    @one.function
+    def marks(array):
+        array[0] += 1
+        return is_mapped(array), array[0]
+
+    given = one.function(lambda: np.zeros(16 * COUNT), name="zeros")()
+    assert [marks(given).get(LIMIT) for _ in range(3)] == [(True, 1)] * 3
+
+
+def test_what_a_function_keeps_stays_as_it_was_and_it_gets_copies_from_then_on(one, numbers):
+    @one.function
+    class Keeps:
+        def __init__(self):
+            self.kept = []
+
+        def run(self, array):
+            self.kept.append(array[-5:])
+            return [(is_mapped(each), each[-1]) for each in self.kept]
+
+    keeps = Keeps.bind()
+    for first in range(12):  # the memory of results that are gone is used again
+        found = keeps(numbers(first)).get(LIMIT)
+    assert found == [(first == 0, first + COUNT - 1) for first in range(12)]
+
+
+def test_arguments_take_no_descriptors_and_leave_no_mappings(one, numbers):
+    @one.function
+    def counts(*arrays):
+        with open("/proc/self/maps") as maps:
+            mappings = sum(" rw-p " in line and "/shm/" in line for line in maps)
+        return len(os.listdir("/proc/self/fd")), mappings
+
+    given = numbers()
+    counts(given).get(LIMIT)
+    descriptors, mappings = counts(*[given] * 50).get(LIMIT)
+    after = counts().get(LIMIT)
+    assert descriptors < after[0] + 10
+    assert after[1] == mappings - 50
