@@ -711,6 +711,26 @@ def test_tasks_of_another_function_than_the_one_they_wait_for_are_handed_over_fi
     assert [m.header.number for _, m in messages(shed(bench, "e4", "e5"), Handover)] == [4, 2]
 
 
+def test_a_function_is_served_until_it_has_waited_for_long_and_has_not_run_lately(bench):
+    def served_after(ms):
+        bench.now += ms
+        return one(bench.take(Measured(1.0)), Load)[1].served
+
+    def call_g(number):
+        bench.call(number, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
+
+    bench.call(1)
+    call_g(2)
+    bench.call(3)
+    call_g(4)
+    assert served_after(50) == ["g", "f"]
+    assert served_after(50) == []
+    bench.ran()
+    bench.ran()
+    assert served_after(500) == ["g"]
+    assert served_after(500) == [], "it is behind a long run now"
+
+
 def test_a_function_that_long_asks_for_something_may_do_nothing_else(bench):
     def asking(**seen):
         return one(bench.take(Measured(1.0, **seen)), Load)[1].asking

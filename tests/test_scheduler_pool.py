@@ -493,6 +493,17 @@ class TestLoad:
         world.exit("e1")
         assert world.say("c1", Unread("e1", Load(1, "f", ["g"], 1))) == []
 
+    @pytest.mark.parametrize(("served", "executors"), [(["g", "h"], 2), (["g"], 4)])
+    def test_functions_that_take_turns_are_no_reason_to_go_beyond_the_cores(
+        self, world: World, served: list[str], executors: int
+    ) -> None:
+        """Else each graph of calls has twice as many executors as cores, and is the slower for it."""
+        for _ in range(100):
+            for name in ("e1", "e2"):
+                world.say(name, Load(50, "f", ["g", "h"], 50, computing=True, served=served))
+            world.wait(100)
+        assert len(spawned(world.effects)) == executors
+
     def test_ten_functions_that_wait_for_each_other_all_get_to_run(self) -> None:
         world = World(executors_min=2, executors_max=32)
         world.hello("e1", "e2")

@@ -1765,7 +1765,7 @@ class Load(Wire, tag=83):
     another executor has to load what waits, if that is long. ``places``: for how many more there is memory,
     if all that waits is what runs here and that waits for no other function, or comes in rounds. ``runs``:
     how many runs they take, a batch being one; 0: one each. ``along``: the functions that would go `Along`
-    with them.
+    with them. ``served``: those of ``functions`` that have their turns here, though they do not run just now.
     """
 
     queued: int
@@ -1779,6 +1779,7 @@ class Load(Wire, tag=83):
     places: int | None = None
     runs: int = 0
     along: list[str] = []
+    served: list[str] = []
 
 
 class Unread(Wire, tag=90):

@@ -121,6 +121,8 @@ class LoadWatch:
         """How much later than usual the next one is due."""
         self._load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
         """How long it took to load functions for which that is long: another version may be there at once."""
+        self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
+        """When each function last ran here, other than as a quick one."""
 
     def start(self, now: Millis) -> Effects:
         """Begin: the idle timer runs from now."""
@@ -228,7 +230,7 @@ class LoadWatch:
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
-        load.runs = self._runs(runner)
+        load.runs, load.served = self._runs(runner), self._served(load.functions, runner, now)
         load.worth = self._worth(runner, load.runs, now)
         if load.runs > MANY and now < self._drains_until:
             load.computing = True
@@ -238,6 +240,13 @@ class LoadWatch:
             load.places = event.places
         self._pace(load, now)
         return [Send(NODE, load)]
+
+    def _served(self, names: list[str], runner: Runner, now: Millis) -> list[str]:
+        """Those of these that have run lately, or have only just come to wait, as in a graph of calls."""
+        since = now - self._config.pressure_after_ms
+        late = set(function_names(task for task in islice(runner.queue, AHEAD_MAX) if task.ready_at <= since))
+        lately = now - self._config.computing_growth_ms
+        return [name for name in names if name not in late or self.ran_at.get(name, lately) > lately]
 
     def _pace(self, load: Load, now: Millis) -> None:
         """The longer the node has done nothing about reports like this one, the later is the next.

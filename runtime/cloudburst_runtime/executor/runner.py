@@ -228,6 +228,7 @@ class Runner:
         assert function is not None
         if took_ms >= QUICK_MS or function.name not in self.pace.quick:
             self.pace.note(function.name, took_ms / runs, runs)
+            self._load.ran_at[function.name] = self.since
             if self.queue.count and took_ms >= QUICK_MS * runs and not task.batching:
                 self._load.rounds.held(function.name, took_ms, self.since)
         if self.versions.get(function.name) != function.version:

@@ -92,8 +92,10 @@ class Executor:
     """The function that it runs for long, as far as it said."""
     waiting: dict[str, None] = field(default_factory=dict)
     """The functions of the tasks that wait in it."""
+    served: list[str] = field(default_factory=list)
+    """Those of them that have their turns there."""
     along: list[str] = field(default_factory=list)
-    """Those that follow them wherever they go."""
+    """The functions that follow the tasks wherever they go."""
     functions: dict[str, None] = field(default_factory=dict)
     """What was brought to it under load, if it is not regular."""
     avoided_until: Millis | None = None
@@ -272,7 +274,7 @@ class Pool:
         if free:
             return []
         executor.queued, executor.waiting = message.queued, dict.fromkeys(message.functions)
-        executor.along = message.along
+        executor.served, executor.along = message.served, message.along
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing
         executor.runs = message.runs or message.queued
@@ -388,6 +390,7 @@ class Pool:
         running = {
             name for executor in self.executors.values() for name in (executor.running, executor.doing)
         }
+        running.update(name for executor in loaded if executor.waiting for name in executor.served)
         if any(name not in running for executor in loaded for name in executor.waiting):
             return min(self.maximum, 2 * self.config.cores)
         return 0
