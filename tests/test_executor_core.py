@@ -6,6 +6,7 @@ import pytest
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.executor.core import ExecutorCore
+from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
     Execute,
@@ -709,6 +710,17 @@ def test_tasks_of_another_function_than_the_one_they_wait_for_are_handed_over_fi
         bench.call(number)
     bench.call(4, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
     assert [m.header.number for _, m in messages(shed(bench, "e4", "e5"), Handover)] == [4, 2]
+
+
+def test_what_a_function_waits_for_is_told_and_handed_over_from_behind_ever_so_many_that_are_to_stay(bench):
+    bench.core.validate = lambda: None  # it would go through all tasks for each
+    for number in range(1, AHEAD_MAX + 10):
+        bench.call(number)
+    bench.call(9_999, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
+    load = one(bench.take(Measured(0.0, calling=True, called=("g",))), Load)[1]
+    assert (load.functions, load.called) == (["f", "g"], ["g"])
+    handed = messages(bench.tell("node", Shed(["e4", "e5"], but=["f"])), Handover)
+    assert [message.header.number for _, message in handed] == [9_999]
 
 
 def test_a_function_is_served_until_it_has_waited_for_long_and_has_not_run_lately(bench):

@@ -9,6 +9,7 @@ import pytest
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
+    A_DAG,
     Behind,
     ExecutorLost,
     Failed,
@@ -503,6 +504,31 @@ class TestLoad:
                 world.say(name, Load(50, "f", ["g", "h"], 50, computing=True, served=served))
             world.wait(100)
         assert len(spawned(world.effects)) == executors
+
+    @pytest.mark.parametrize(
+        ("called", "maximum", "reserved"),
+        [(["g"], 16, 2), (["g"], 8, 1), (["g"], 7, 0), (["f", "g"], 16, 0), ([A_DAG, "g"], 16, 0)],
+        ids=["two", "one", "too few", "recursion", "a DAG"],
+    )
+    def test_the_last_executors_are_kept_for_what_functions_wait_for(
+        self, called: list[str], maximum: int, reserved: int
+    ) -> None:
+        world = World(executors_min=2, executors_max=maximum)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"))
+        world.register("c1", fn("g"))
+        effects = world.say("e1", Load(99, "f", ["f", "g"], 99, calling=True, called=called))
+        world.wait(100)
+        effects += world.say("e1", Load(99, "f", ["f", "g"], 99, calling=True, called=called))
+        sheds = sent(world.hello(*spawned(effects)), Shed)
+        kept = [name for shed in sheds if shed.but == ["f"] for name in shed.to]
+        assert kept == [f"e{number + 1}" for number in range(maximum - reserved, maximum)]
+        assert all([*world.core.pool.executors[name].functions] == ["g"] for name in kept)
+        world.wait(300)
+        effects = world.say("e1", Load(99, "f", ["f"], 99, calling=True, called=called))
+        given = {name for shed in sent(effects, Shed) for name in shed.to}
+        assert len(given) == maximum - 1 - reserved
+        assert given.isdisjoint(kept)
 
     def test_ten_functions_that_wait_for_each_other_all_get_to_run(self) -> None:
         world = World(executors_min=2, executors_max=32)

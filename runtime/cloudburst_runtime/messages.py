@@ -1755,6 +1755,10 @@ class Fetch(Wire, tag=82):
     plans: list[int] = []
 
 
+A_DAG = ""
+"""Stands for the functions of a DAG, where only its name is known."""
+
+
 class Load(Wire, tag=83):
     """Executor → scheduler: so many tasks wait behind the one that runs; ``functions`` are theirs.
 
@@ -1766,6 +1770,7 @@ class Load(Wire, tag=83):
     if all that waits is what runs here and that waits for no other function, or comes in rounds. ``runs``:
     how many runs they take, a batch being one; 0: one each. ``along``: the functions that would go `Along`
     with them. ``served``: those of ``functions`` that have their turns here, though they do not run just now.
+    ``called``: the functions whose calls the one that runs waits for, or `A_DAG`.
     """
 
     queued: int
@@ -1780,6 +1785,7 @@ class Load(Wire, tag=83):
     runs: int = 0
     along: list[str] = []
     served: list[str] = []
+    called: list[str] = []
 
 
 class Unread(Wire, tag=90):
@@ -1817,9 +1823,11 @@ class Ran(Wire, tag=89):
 
 
 class Shed(Wire, tag=85):
-    """Scheduler → executor: hand waiting tasks over to these executors, one or a batch each, in turn."""
+    """Scheduler → executor: hand waiting tasks over to these executors, one or a batch each, in turn;
+    ``but`` none of these functions."""
 
     to: list[PeerName]
+    but: list[str] = []
 
 
 STOLEN_MAX = 64

@@ -488,3 +488,15 @@ def test_memory_that_functions_have_freed_is_given_back_at_rest():
         pid, _ = function().get(LIMIT)
         after = resident(pid)
         eventually(lambda: resident(pid) < max(after - 60_000_000, 60_000_000))
+
+
+def test_more_calls_that_wait_for_calls_than_there_may_be_executors_all_end():
+    with runtime(executors_min=2, executors_max=8):
+        cb.function(lambda x: x * x, name="inner")(0).get(LIMIT)
+
+        @cb.function
+        def outer(x):
+            return sum(cb.gather(cb.get_function("inner").map([x, x])))
+
+        cb.gather(outer.map(range(4)), timeout=LIMIT)  # now it is known that it waits for calls
+        assert cb.gather(outer.map(range(100)), timeout=2 * LIMIT) == [2 * x * x for x in range(100)]

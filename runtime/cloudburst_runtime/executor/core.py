@@ -343,7 +343,8 @@ class ExecutorCore:
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name and self._can_reach(place), message.to))
-        return self._hand_over(self.runner.give_away(len(places)), places) + self.load.note_shed(places, now)
+        runs = self.runner.give_away(len(places), message.but)
+        return self._hand_over(runs, places) + self.load.note_shed(places, now)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:
         if not self._can_reach(message.thief):

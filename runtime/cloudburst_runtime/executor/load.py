@@ -222,11 +222,12 @@ class LoadWatch:
         return load
 
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
-        functions = _waiting(runner)
+        functions = _waiting(runner, None if event.calling else AHEAD_MAX)  # its calls may be the last ones
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
+        load.called = list(event.called)
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
@@ -387,9 +388,9 @@ def _functions(task: Task) -> list[tuple[str, int]]:
     return [(each.name, each.version) for each in members]
 
 
-def _waiting(runner: Runner) -> dict[tuple[str, int], None]:
+def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> dict[tuple[str, int], None]:
     """Those of the next tasks in the queue."""
-    one_of_each = {id(task.function): task for task in islice(runner.queue, AHEAD_MAX)}
+    one_of_each = {id(task.function): task for task in islice(runner.queue, among)}
     return dict.fromkeys(each for task in one_of_each.values() for each in _functions(task))
 
 

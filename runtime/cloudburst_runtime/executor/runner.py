@@ -12,7 +12,7 @@ Clients are told beforehand what is in a row: once C code keeps the interpreter,
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from itertools import islice, pairwise
 from math import inf
 from operator import attrgetter
@@ -21,7 +21,7 @@ from typing import Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
+from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch, function_names
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
@@ -261,17 +261,21 @@ class Runner:
         its time (C. Polychronopoulos and D. Kuck, "Guided self-scheduling", IEEE Trans. Computers 1987)."""
         return max(1, min(self._batch_max, self.queue.count // self._executors_max))
 
-    def give_away(self, places_max: int) -> list[list[Task]]:
+    def give_away(self, places_max: int, but: Collection[str] = ()) -> list[list[Task]]:
         """Take up to so many runs out of the queue, to go elsewhere: each a task, or a batch.
 
-        Those of other functions than the one that they wait for go first, as they may be quicker.
+        Those of other functions than the one that they wait for go first, as they may be quicker. Those of
+        the functions in ``but`` stay.
         """
+        if but:
+            staying = set(but)
+            return self._take_runs(places_max, lambda task: staying.isdisjoint(function_names([task])), None)
         running = self.running[0].function if self.running else None
         others = self._take_runs(places_max, lambda task: task.function is not running, AHEAD_MAX)
         left = places_max - len(others)
         return others + self._take_runs(left, lambda task: True, left + AHEAD_MAX)
 
-    def _take_runs(self, most: int, fits: Callable[[Task], bool], among: int) -> list[list[Task]]:
+    def _take_runs(self, most: int, fits: Callable[[Task], bool], among: int | None) -> list[list[Task]]:
         runs: list[list[Task]] = []
         filling: dict[int, list[Task]] = {}  # by function, the batch that has room
         for task in filter(fits, islice(self.queue, among)):

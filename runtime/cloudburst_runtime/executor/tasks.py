@@ -333,7 +333,7 @@ class Measured(Record, frozen=True):
     memory for; None: nobody knows. ``load_ms``: how long it took to load what runs, if it was loaded for
     this run and that was long. ``polls``: how often since the last one it has read a key or looked for mail,
     for each millisecond that it has computed; 0 if it has also written something. ``keys``: how many
-    different ones of those it has read by a client."""
+    different ones of those it has read by a client. ``called``: as of `Load`."""
 
     share: float
     calling: bool = False
@@ -343,6 +343,7 @@ class Measured(Record, frozen=True):
     load_ms: float = 0.0
     polls: float = 0.0
     keys: int = 0
+    called: tuple[str, ...] = ()
 
 
 class StillRunning(Record, frozen=True):

@@ -26,6 +26,9 @@ report: so hundreds of tiny calls behind a long one are a matter of milliseconds
 What takes long to load is brought to as many executors at a time as there are cores: once they have it, what
 still waits tells whether more would help. And no more are started than there is memory for, unless functions
 are seen to wait for others: those could wait for ever.
+
+Calls of a function that waits for its own calls would take all executors in the end, and leave none for what
+they wait for. So the last few are not given such a function, unless another one waits for it in turn.
 """
 
 from __future__ import annotations
@@ -37,7 +40,7 @@ from dataclasses import dataclass, field
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import Hello, Load, Shed
+from cloudburst_runtime.messages import A_DAG, Hello, Load, Shed
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare, executors_wanted
 
@@ -55,6 +58,10 @@ DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
 GONE_MAX = 1_000
+NAMES_MAX = 10_000
+"""Of so many functions it is remembered that they call or are called."""
+RESERVE_ONE_IN = 8
+"""Of so many executors that there may be, one is kept for what functions call; no more than the cores."""
 FILL_MS = 1_000.0
 """So long after its start an executor may not have taken the memory yet that its calls need."""
 
@@ -83,6 +90,8 @@ class Executor:
     computing: bool = False
     calling: bool = False
     """What it runs has made calls that have not ended, and does nothing meanwhile."""
+    called: list[str] = field(default_factory=list)
+    """The functions of these calls."""
     asking: bool = False
     """What it runs computes, but may only ask again and again for what another function is to do."""
     silent: bool = False
@@ -130,6 +139,9 @@ class Pool:
         self.gone: OrderedDict[PeerName, None] = OrderedDict()
         self.last_reason = ""
         self._count = 0
+        self._callers: set[str] = set()
+        self._called: set[str] = set()
+        """The functions that were seen to wait for calls, and those of these calls."""
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -277,11 +289,20 @@ class Pool:
         executor.served, executor.along = message.served, message.along
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing
+        executor.called = message.called
+        if executor.calling:
+            self._note_calls(message.running, message.called)
         executor.runs = message.runs or message.queued
         executor.asking = message.asking
         executor.load_ms, executor.places = message.load_ms, message.places
         executor.avoided_until = now + self.config.avoid_busy_ms
         return [SetTimer("avoid", self._earliest_avoided())]
+
+    def _note_calls(self, caller: str, called: list[str]) -> None:
+        if len(self._callers) + len(self._called) > NAMES_MAX:
+            self._callers, self._called = set(), set()
+        self._callers.add(caller)
+        self._called.update(called)
 
     def unheard(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """The same of one that cannot report: a client does."""
@@ -306,17 +327,19 @@ class Pool:
             Functions that only run where there is a GPU.
         """
         gpu_only = dict.fromkeys(needs_gpu)
-        shed: dict[PeerName, list[PeerName]] = {}
+        shed: dict[tuple[PeerName, ...], list[PeerName]] = {}
         gives = False
         for free in self._free(now):
-            loaded = self._most_loaded(free, gpu_only)
+            withheld = self._withheld_from(free)
+            loaded = self._most_loaded(free, gpu_only, withheld)
             if loaded is None:
                 free.share = 1
             else:
-                gives, count = True, self._give(loaded, free, now)
+                but = _staying(loaded, withheld)
+                gives, count = True, self._give(loaded, free, but, now)
                 if not loaded.silent:  # else its client gives them away
-                    shed.setdefault(loaded.name, []).extend([free.name] * count)
-        effects: list[Effect] = [Send(name, Shed(to)) for name, to in shed.items()]
+                    shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
+        effects: list[Effect] = [Send(name, Shed(to, but)) for (name, *but), to in shed.items()]
         return effects if gives else self._grow(now, gpu_only)
 
     def _free(self, now: Millis) -> list[Executor]:
@@ -329,7 +352,16 @@ class Pool:
         ]
         return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
 
-    def _most_loaded(self, free: Executor, gpu_only: dict[str, None]) -> Executor | None:
+    def _withheld_from(self, free: Executor) -> set[str]:
+        """If it is among the last without them: the functions that wait for others, and none for them."""
+        outermost = self._callers - self._called
+        reserve = min(self.config.cores, self.maximum // RESERVE_ONE_IN)
+        if not outermost or free.regular or not outermost.isdisjoint(free.functions):
+            return set()
+        taken = sum(e.regular or not outermost.isdisjoint(e.functions) for e in self.executors.values())
+        return outermost if taken >= self.maximum - reserve else set()
+
+    def _most_loaded(self, free: Executor, gpu_only: dict[str, None], withheld: set[str]) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
         best: Executor | None = None
         for executor in self.ready():
@@ -337,18 +369,21 @@ class Pool:
                 continue
             if not free.gpus and any(name in gpu_only for name in executor.waiting):
                 continue
+            if withheld and executor.waiting.keys() <= set(_staying(executor, withheld)):
+                continue
             if best is None or (not executor.computing, executor.queued) > (not best.computing, best.queued):
                 best = executor
         return best
 
-    def _give(self, loaded: Executor, free: Executor, now: Millis) -> int:
+    def _give(self, loaded: Executor, free: Executor, but: list[str], now: Millis) -> int:
         """Note what goes from one to the other, and return how many runs that are."""
         count = min(free.share, loaded.runs)
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = now
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
-            free.functions.update(dict.fromkeys([*loaded.waiting, *loaded.along]))
+            brought = [name for name in (*loaded.waiting, *loaded.along) if name not in but]
+            free.functions.update(dict.fromkeys(brought))
         return count
 
     def _grow(self, now: Millis, gpu_only: dict[str, None]) -> list[Effect]:
@@ -424,3 +459,8 @@ class Pool:
         own = [e for e in self.executors.values() if e.own and e.phase != DOUBTED]
         assert len(own) <= self.maximum, f"{len(own)} executors, {self.maximum} are allowed"
         assert len(self.gone) <= GONE_MAX
+
+
+def _staying(loaded: Executor, withheld: set[str]) -> list[str]:
+    """Which of these functions it is not to hand over: all, unless what it runs might wait for them."""
+    return [] if A_DAG in loaded.called else sorted(withheld)
