@@ -603,3 +603,9 @@ def test_whatever_travels_together_each_call_runs_once_and_has_the_outcome_that_
         fails = isinstance(argument, int) and argument % 5 == 4
         alone = "user" if fails else [number, argument]
         assert world.outcomes[number] == ("CallCancelled" if number in cancelled else alone)
+
+
+def test_the_call_of_another_client_does_not_wait_for_all_that_came_before(executor):
+    executor.calls(5000, plan=G, client="c2")
+    executor.ran()
+    assert executor.row() == [5000]

@@ -1,8 +1,9 @@
 """The tasks of an executor that are ready, in the order in which they run.
 
-Law: what a call has begun, or what has waited at another executor, goes before calls that have not begun,
-and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited elsewhere; else in
-order of readiness. No operation costs more the more tasks there are.
+Law: clients take turns, a run each: who makes one call is not to wait for the thousands of another. Of one
+client's tasks, what a call has begun, or what has waited at another executor, goes before calls that have not
+begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited elsewhere;
+else in order of readiness. No operation costs more the more tasks there are.
 """
 
 from __future__ import annotations
@@ -11,9 +12,14 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from itertools import chain, filterfalse, islice
 from operator import attrgetter
+from typing import TypeAlias
 
 from cloudburst_runtime.executor.tasks import Task
-from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.ids import Millis, PeerName
+
+Lanes: TypeAlias = tuple[deque[Task], deque[Task], deque[Task]]
+"""The tasks of one client."""
+BEGUN, PREFERRED, FRESH = range(3)
 
 _is_cancelled = attrgetter("cancelled")
 
@@ -29,66 +35,87 @@ class Queue:
         Its length, for those who ask with each task: ``len`` is a call more.
     """
 
-    __slots__ = ("_begun", "_cancelled", "_fresh", "_preferred", "count")
+    __slots__ = ("_cancelled", "_client", "_lanes", "_later", "_served", "count")
 
     def __init__(self) -> None:
-        self._begun: deque[Task] = deque()
-        self._preferred: deque[Task] = deque()
-        self._fresh: deque[Task] = deque()
+        self._client: PeerName = ""
+        """Whose turn it is; ``_lanes`` are its."""
+        self._lanes: Lanes = (deque(), deque(), deque())
+        self._later: dict[PeerName, Lanes] = {}
+        """Those of other clients, in the order of their turns. All have tasks, and ``_client`` too."""
+        self._served: PeerName = ""
+        """Who is to make way; nobody for whom a single task was all that waited: that came first."""
         self._cancelled = self.count = 0
 
     def __len__(self) -> int:
         return self.count
 
     def __iter__(self) -> Iterator[Task]:
-        return filterfalse(_is_cancelled, chain(self._begun, self._preferred, self._fresh))
+        return filterfalse(
+            _is_cancelled, chain(*self._lanes, chain.from_iterable(chain(*self._later.values())))
+        )
 
     @property
     def has_preferred(self) -> bool:
-        return bool(self._preferred)
+        return any(lanes[PREFERRED] for lanes in self._all())
 
     @property
     def waiting_since(self) -> Millis:
-        """When the one became ready that would be next, if sequels passed nobody."""
-        lanes = (self._begun,) if self._begun else (self._preferred, self._fresh)
-        return min(tasks[0].ready_at for tasks in lanes if tasks)
+        """When the one became ready that would be next, if neither sequels nor clients passed anybody."""
+        firsts = [lanes[:PREFERRED] if lanes[BEGUN] else lanes for lanes in self._all()]
+        return min(tasks[0].ready_at for tasks in chain(*firsts) if tasks)
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
         if task.hops and task.opens:  # what the one before it gives is to be used up first
-            self._preferred.append(task)
+            lane = PREFERRED
         elif task.inputs or task.unused or task.hops:
-            self._begun.append(task)
+            lane = BEGUN
         else:
-            (self._preferred if task.is_sequel else self._fresh).append(task)
+            lane = PREFERRED if task.is_sequel else FRESH
+        self._lanes_of(task.id.client)[lane].append(task)
         self.count += 1
 
     def extend(self, tasks: list[Task]) -> None:
-        """These are ready, begin a call each, and are no sequels."""
-        self._fresh += tasks
-        self.count += len(tasks)
+        """These of one client are ready, begin a call each, and are no sequels."""
+        if tasks:
+            self._lanes_of(tasks[0].id.client)[FRESH].extend(tasks)
+            self.count += len(tasks)
 
     def restore(self, tasks: list[Task]) -> None:
         """These were next, and have not run; they begin a call each."""
-        self._fresh.extendleft(reversed(tasks))
-        self.count += len(tasks)
+        for task in reversed(tasks):
+            self._lanes_of(task.id.client)[FRESH].appendleft(task)
+            self.count += 1
+
+    def begin_run(self) -> Task:
+        """Take the one that is next, once the client that was served last has made way for the others."""
+        if self._later and self._client == self._served:
+            self._later[self._client] = self._lanes
+            self._pass_turn()
+        return self.popleft()
 
     def popleft(self) -> Task:
         """Take the one that is next."""
-        task = (self._begun or self._preferred or self._fresh).popleft()
+        begun, preferred, fresh = self._lanes
+        task = (begun or preferred or fresh).popleft()
         self.count -= 1
+        self._served = self._client if self.count > 1 else ""
         if self._cancelled:
-            self._pass_cancelled()
+            self._tidy()
+        elif self._later and not (begun or preferred or fresh):
+            self._pass_turn()
         return task
 
     def drop(self, count: int) -> None:
         """Take out so many that are next."""
-        if self._cancelled or self._begun or self._preferred:
+        begun, preferred, fresh = self._lanes
+        if self._cancelled or begun or preferred or (count >= len(fresh) and self._later):
             for _ in range(count):
                 self.popleft()
             return
         for _ in range(count):
-            self._fresh.popleft()
+            fresh.popleft()
         self.count -= count
 
     def take(self, most: int, fits: Callable[[Task], bool], among: int | None = None) -> list[Task]:
@@ -96,7 +123,7 @@ class Queue:
         taken = list(islice(filter(fits, islice(self, among)), most))
         self.count -= len(taken)
         found = set(map(id, taken))
-        for tasks in (self._begun, self._preferred, self._fresh):
+        for tasks in chain(*self._all()):
             passed = []
             while found and tasks:
                 task = tasks.popleft()
@@ -105,8 +132,7 @@ class Queue:
                 else:
                     passed.append(task)
             tasks.extendleft(reversed(passed))
-        if self._cancelled:
-            self._pass_cancelled()
+        self._tidy()
         return taken
 
     def leave(self, count: int) -> None:
@@ -114,16 +140,33 @@ class Queue:
         self._cancelled += count
         self.count -= count
         if self._cancelled > self.count:
-            self._begun = deque(filterfalse(_is_cancelled, self._begun))
-            self._preferred = deque(filterfalse(_is_cancelled, self._preferred))
-            self._fresh = deque(filterfalse(_is_cancelled, self._fresh))
+            for tasks in chain(*self._all()):
+                wanted = list(filterfalse(_is_cancelled, tasks))
+                tasks.clear()
+                tasks += wanted
             self._cancelled = 0
-        else:
-            self._pass_cancelled()
+        self._tidy()
 
-    def _pass_cancelled(self) -> None:
-        """Let the first one be one that is to run."""
-        for tasks in (self._begun, self._preferred, self._fresh):
+    def _all(self) -> list[Lanes]:
+        return [self._lanes, *self._later.values()]
+
+    def _lanes_of(self, client: PeerName) -> Lanes:
+        if client == self._client or not self.count:
+            self._client = client
+            return self._lanes
+        return self._later.get(client) or self._later.setdefault(client, (deque(), deque(), deque()))
+
+    def _pass_turn(self) -> None:
+        self._client = next(iter(self._later))
+        self._lanes = self._later.pop(self._client)
+
+    def _tidy(self) -> None:
+        """Let the first one of each lane be one that is to run, and only those have a turn who have tasks."""
+        for tasks in chain(*self._all()):
             while tasks and tasks[0].cancelled:
                 tasks.popleft()
                 self._cancelled -= 1
+        if self._later:
+            self._later = {client: lanes for client, lanes in self._later.items() if any(lanes)}
+        if self._later and not any(self._lanes):
+            self._pass_turn()

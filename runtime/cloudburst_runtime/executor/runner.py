@@ -145,7 +145,7 @@ class Runner:
         if not self.queue.count:
             effects = self._load.at_rest(now)
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
-        task = self.queue.popleft()
+        task = self.queue.begin_run()
         self.since = now
         if self.queue.count + 1 >= self._row_queued_min and task.header.plan in self._short.each_ms:
             row = self._row(task)
