@@ -17,7 +17,7 @@ from cloudburst_runtime.client.calls import (
     SubmitAll,
 )
 from cloudburst_runtime.client.core import ClientCore
-from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
+from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN, LATE_MS
 from cloudburst_runtime.client.leases import ALIKE_MAX, ASKING_MAX, REFERRING_MAX
 from cloudburst_runtime.client.recovery import SPARED_MAX, WIDEN_TIMER
 from cloudburst_runtime.config import Config
@@ -292,6 +292,38 @@ def test_brief_calls_do_not_go_behind_one_that_may_be_slow(bench):
     bench.tell("e1", Result(50, 0, encode("v"), [Step(0, "e1", 0.0, 1.0, 1.001)]))
     bench.take(SubmitAll(plain_calls(105, 106)))
     assert busy(bench) == {"e1": 2, "e2": 5}
+
+
+@pytest.mark.parametrize("took_ms", [0.001, 0.1])
+def test_short_calls_avoid_an_executor_that_is_late_with_one_until_it_answers(bench, took_ms):
+    """With other arguments the same function may take long."""
+    run_one_after_the_other(bench, *[took_ms] * BRIEF_MIN)
+    bench.submit(50, plain=True)
+    bench.now += LATE_MS
+    for call in plain_calls(100, 101, 102):
+        bench.take(Submit(call))
+    bench.take(SubmitAll(plain_calls(103, 104)))
+    assert busy(bench) == {"e1": 1, "e2": 5}
+    bench.tell("e1", Result(50, 0, encode("v"), [Step(0, "e1", 0.0, 1.0, 1.0 + took_ms)]))
+    bench.take(SubmitAll(plain_calls(105, 106)))
+    assert busy(bench) == {"e1": 2, "e2": 5}
+
+
+def test_it_is_late_still_when_it_has_handed_another_one_over(bench):
+    run_one_after_the_other(bench, *[0.001] * BRIEF_MIN)
+    bench.submit(50, plain=True), bench.submit(51, plain=True)
+    bench.now += LATE_MS
+    bench.tell("e1", Moved(51, 0, 0, "e2", 1))
+    bench.submit(52, plain=True)
+    assert busy(bench) == {"e1": 1, "e2": 2}
+
+
+def test_slow_calls_are_spread_whoever_is_late(bench):
+    run_one_after_the_other(bench, 5.0, 5.0)
+    bench.submit(50, plain=True)
+    bench.now += LATE_MS
+    bench.take(SubmitAll(plain_calls(100, 101, 102)))
+    assert busy(bench) == {"e1": 2, "e2": 2}
 
 
 def test_nor_behind_one_that_was_handed_over(bench):

@@ -45,6 +45,9 @@ STEPS_MAX = 32
 """So many steps of a call tell what its functions are like."""
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
+LATE_MS = 1.0
+"""An executor that has ended none of its calls for so long may be at a long one, whatever its function took
+before. To a short call it counts as `BEHIND_MAX` more."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
@@ -95,6 +98,8 @@ class Dispatcher:
         self.load: dict[PeerName, int] = {}
         self._occupied: dict[PeerName, None] = {}
         """Those that were sent other calls than brief ones since they last had none."""
+        self._owes_since: dict[PeerName, Millis] = {}
+        """When each was sent the first call since one has run there."""
         self.silence = Silence(self.load, has_read)
 
     def send(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
@@ -134,6 +139,7 @@ class Dispatcher:
         for peer in schedule:
             load[peer] = load.get(peer, 0) + 1
             self._occupied[peer] = None
+            self._owes_since.setdefault(peer, now)
         if not held.simple:
             sends = [*together(sends), Dispatched(call.number, schedule)]
         return [*self.waiting.take(), *sends] if self.waiting.count else sends
@@ -142,7 +148,7 @@ class Dispatcher:
         """The same for a plain call of one node, as most are; it may go with those that follow."""
         if self.silence.doubted:
             self.silence.look()
-        header = self._begin(call, held, floor, now + self._resend_ms)
+        header = self._begin(call, held, floor, now)
         peer, args = header.schedule[0], call.args[None]
         if self.load[peer] > self._together_after:
             return self._let_wait(header, args, now)
@@ -158,7 +164,7 @@ class Dispatcher:
             return None
         return pick(lease.placement[source], self.load, lease.policy, self._uniform, self._turn + 1 + source)
 
-    def _begin(self, call: OwnedCall, held: Held, floor: Vector, probe_at: Millis) -> Header:
+    def _begin(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Header:
         """A plain call of one node is under way, to the executor that suits it."""
         lease, load, near = held.lease, self.load, held.nearest
         self._turn = call.turn = self._turn + 1
@@ -169,14 +175,16 @@ class Dispatcher:
         else:
             peer = near[0]
             if load.get(peer):
-                peer = self._one_for(held, 1) or least(near, load)
+                loads = self._loads_for(held, near, now)
+                peer = self._one_for(held, 1, loads) or least(near, loads)
         if held.brief < BRIEF_MIN:
             self._occupied[peer] = None
         load[peer] = load.get(peer, 0) + 1
+        self._owes_since.setdefault(peer, now)
         plan, last = lease.plan.number, self._clock.last
         call.held = held
         call.probe_after = self._resend_ms
-        call.probe_at = probe_at
+        call.probe_at = now + self._resend_ms
         call.header = header = Header(
             self._name, call.number, 0, plan, [peer], b"", last, floor, None, call.record
         )
@@ -187,7 +195,16 @@ class Dispatcher:
             header.one_chance = call.has_one_chance
         return header
 
-    def _one_for(self, held: Held, count: int) -> PeerName | None:
+    def _loads_for(self, held: Held, near: list[PeerName], now: Millis) -> dict[PeerName, int]:
+        """How much a few more calls would have to wait for at each executor."""
+        loads = self.load
+        if held.short:
+            for peer in near:
+                if self._owes_since.get(peer, now) <= now - LATE_MS:
+                    loads = {**loads, peer: loads.get(peer, 0) + BEHIND_MAX}
+        return loads
+
+    def _one_for(self, held: Held, count: int, loads: dict[PeerName, int]) -> PeerName | None:
         """Who is best sent so many more calls, though others may have fewer: of brief ones, the nearest
         executor that has no others."""
         if held.brief < BRIEF_MIN:
@@ -198,7 +215,7 @@ class Dispatcher:
         assert held.nearest is not None
         for peer in held.nearest:
             if peer not in self._occupied:
-                return peer if self.load.get(peer, 0) + count <= BEHIND_MAX else None
+                return peer if loads.get(peer, 0) + count <= BEHIND_MAX else None
         return None
 
     def _schedule(self, held: Held) -> list[PeerName]:
@@ -233,38 +250,39 @@ class Dispatcher:
         """Begin the calls of a `Volley`; what goes to one executor goes in one message, up to a size."""
         if self.silence.doubted:
             self.silence.look()
-        gathered, probe_at = Gathered(), now + self._resend_ms
+        gathered = Gathered()
         held = min(leases, key=_brief)  # it stands for all: several are loaded on the same executors
         near, warmth = held.nearest, held.warmth
         if near is None or (warmth is not None and not warmth.is_everywhere(near)):
             for call in calls:  # one of them may be to have another executor load the function
-                header = self._begin(call, held, floor, probe_at)
+                header = self._begin(call, held, floor, now)
                 gathered.add(header.schedule[0], header, 0, call.args[None])
         else:
-            for peer, some in self._dealt(calls, held, near):
+            for peer, some in self._dealt(calls, held, near, now):
                 if some:
-                    self._begin_at(peer, some, held, floor, probe_at)
+                    self._begin_at(peer, some, held, floor, now)
                     gathered.add_all(peer, some, len(leases) > 1)
         return [*self.waiting.take(), *gathered.sends]
 
     def _dealt(
-        self, calls: list[OwnedCall], held: Held, near: list[PeerName]
+        self, calls: list[OwnedCall], held: Held, near: list[PeerName], now: Millis
     ) -> Iterable[tuple[PeerName, list[OwnedCall]]]:
         """Who gets which. A few brief ones go to one: split up, the calls that wait for them would be split
         again, and so on."""
-        one = self._one_for(held, len(calls))
+        loads = self._loads_for(held, near, now) if len(calls) <= BEHIND_MAX else self.load
+        one = self._one_for(held, len(calls), loads)
         if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:
-            one = least(near, self.load)
+            one = least(near, loads)
         if one is not None:
             return [(one, calls)]
-        return zip(near, deal(calls, spread(near, self.load, len(calls))), strict=True)
+        return zip(near, deal(calls, spread(near, loads, len(calls))), strict=True)
 
     def _begin_at(
-        self, peer: PeerName, calls: list[OwnedCall], held: Held, floor: Vector, probe_at: Millis
+        self, peer: PeerName, calls: list[OwnedCall], held: Held, floor: Vector, now: Millis
     ) -> None:
         """As `_begin`, of calls that have their leases, to one executor; ``held`` stands for these."""
         name, last, resend_ms = self._name, self._clock.last, self._resend_ms
-        schedule, turn, record = [peer], self._turn, calls[0].record
+        schedule, turn, record, probe_at = [peer], self._turn, calls[0].record, now + resend_ms
         floor, session = _floor_of(calls[0], floor), _session_of(calls[0], held, schedule, floor)
         for call in calls:
             assert call.held is not None
@@ -277,6 +295,7 @@ class Dispatcher:
             )
         self._turn = turn
         self.load[peer] = self.load.get(peer, 0) + len(calls)
+        self._owes_since.setdefault(peer, now)
         if held.brief < BRIEF_MIN:
             self._occupied[peer] = None
 
@@ -284,7 +303,7 @@ class Dispatcher:
         """Tasks of the call went to another executor; returns the new schedule."""
         assert call.header is not None
         schedule = list(call.header.schedule)
-        self.release([schedule[node] for node in nodes])
+        self.release([schedule[node] for node in nodes], has_run=False)
         self.load[executor] = self.load.get(executor, 0) + len(nodes)
         self._occupied[executor] = None
         for node in nodes:
@@ -292,13 +311,15 @@ class Dispatcher:
         call.header = msgspec.structs.replace(call.header, schedule=schedule)
         return schedule
 
-    def release(self, peers: list[PeerName], tasks: int = 1) -> None:
-        """These have so many tasks less, each as often as it is named: attempts have ended."""
+    def release(self, peers: list[PeerName], tasks: int = 1, has_run: bool = True) -> None:
+        """These have so many tasks less, each as often as it is named: attempts have ended, or moved."""
         load = self.load
         for peer in peers:
             count = load.get(peer)
             if count:  # an executor that is lost has none
                 load[peer] = count - tasks if count > tasks else 0
+            if has_run or not load.get(peer):
+                self._owes_since.pop(peer, None)
             if self._occupied and not load.get(peer):
                 self._occupied.pop(peer, None)
 
@@ -310,7 +331,7 @@ class Dispatcher:
         header = call.header
         if header is None:
             return []
-        self.release(header.schedule)
+        self.release(header.schedule, has_run=False)
         effects = cancels(header, call.involved)
         call.header = None
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
