@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Timer
-from cloudburst_runtime.executor.pace import RUNS_AT_FIRST
+from cloudburst_runtime.executor.pace import RUNS_AFTER_SLOW, RUNS_AT_FIRST, SURPRISE_MS_MAX, Pace
 from cloudburst_runtime.executor.stealing import HEAVY_BYTES, OFFER_MS, TIMER
 from cloudburst_runtime.executor.tasks import StillRunning
 from cloudburst_runtime.messages import (
@@ -89,6 +89,23 @@ def test_quick_calls_cost_no_timer_until_one_is_late():
     assert not timers(calls(bench, 4) + end(bench, 0.0))
     bench.now += 30.0
     assert timers(bench.take(StillRunning("", ""))) == [30.0]
+
+
+@pytest.mark.parametrize(("before", "is_watched"), [(with_quick_f, True), (Bench, False)])
+def test_a_function_that_is_slow_now_and_then_is_not_taken_for_quick_in_between(before, is_watched):
+    bench = before()
+    bench.call(1), end(bench, 20.0)
+    for number in range(2, 100):
+        bench.call(number), end(bench, 0.0)
+    bench.call(100)
+    assert bool(timers(bench.call(101))) == is_watched
+
+
+def test_it_is_quick_again_after_a_bounded_number_of_runs():
+    pace = Pace()
+    pace.note("f", 0.01, RUNS_AT_FIRST), pace.note("f", 1e6, 1)
+    pace.note("f", 0.01, int(RUNS_AFTER_SLOW * SURPRISE_MS_MAX))
+    assert "f" in pace.quick
 
 
 @pytest.mark.parametrize("config", [{"policy": "random"}, {"policy": "round-robin"}, {"executors_max": 1}])

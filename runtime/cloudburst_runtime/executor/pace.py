@@ -15,6 +15,10 @@ QUICK_MS = 1.0
 RUNS_AT_FIRST, RUNS_AFTER_SLOW = 3, 16
 """After so many quick runs in a row, so is their function."""
 
+SURPRISE_MS_MAX = 250.0
+"""One that has been quick before may be slow with some arguments only. It owes as many for each millisecond
+of a slow run, up to these: to watch them takes a small share of the time that this one has held others up."""
+
 FUNCTIONS_MAX = 20_000
 PLANS_MAX = 1_000
 
@@ -45,18 +49,20 @@ class Pace:
     def __init__(self) -> None:
         self.quick: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
         self._owed: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
+        self._ever_quick: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
 
     def note(self, function: str, each_ms: Millis, runs: int) -> None:
         """A function has run so often, for so long each time."""
         if each_ms >= QUICK_MS:
             self.quick.pop(function, None)
-            self._owed[function] = RUNS_AFTER_SLOW
+            times = int(min(each_ms, SURPRISE_MS_MAX)) if function in self._ever_quick else 1
+            self._owed[function] = max(times * RUNS_AFTER_SLOW, self._owed.get(function, 0))
         elif function not in self.quick:
             owed = self._owed.pop(function, RUNS_AT_FIRST) - runs
             if owed > 0:
                 self._owed[function] = owed
             else:
-                self.quick[function] = None
+                self.quick[function] = self._ever_quick[function] = None
 
 
 class ShortRuns:
