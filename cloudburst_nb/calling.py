@@ -287,7 +287,8 @@ class Caller(Connection):
             refs += packed.refs
         call.level, call.session = level, session
         call.plain = is_plain(call)
-        future = make(self, call.number, name, self._nodes.get(name, []), now_ms())
+        call.submitted = now_ms()
+        future = make(self, call.number, name, self._nodes.get(name, []), call.submitted)
         if output_key is not None:
             future._key, future._published = output_key, True
         if refs:

@@ -349,3 +349,14 @@ def test_calls_wait_for_company_also_where_no_thread_can_be_started(client, monk
         assert len(futures) < 100_000, "no call has waited for company"
         futures.append(same(len(futures)))
     assert cb.gather(futures, timeout=20) == list(range(len(futures)))
+
+
+@pytest.mark.parametrize("options", [{}, {"timeout": LIMIT}, {"retries": 0}, {"output_key": "looked"}])
+def test_who_makes_call_after_call_reads_what_has_come_whatever_their_options(client, monkeypatch, options):
+    cb.function(abs, name="absolute")(-1).get(LIMIT)
+    looks = []
+    monkeypatch.setattr("cloudburst_runtime.shell.client.LOOK_MS", -1.0)
+    monkeypatch.setattr(client._shell.loop, "glance", lambda: looks.append(1))
+    future = client.call("absolute", (-1,), **options)
+    assert looks
+    assert future.get(LIMIT) == 1
