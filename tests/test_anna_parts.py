@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import gc
+
 import pytest
 
 from cloudburst_runtime.anna.freshness import Freshness
 from cloudburst_runtime.anna.outbox import Change, Outbox, Reading, Request
 from cloudburst_runtime.anna.shelf import GENERATIONS_MAX, Shelf
 from cloudburst_runtime.anna.totals import Totals
-from cloudburst_runtime.lattices import AnyLattice, Bool, Counter, Grow, MapLattice, Max, Mixed
+from cloudburst_runtime.lattices import LWW, AnyLattice, Bool, Counter, Grow, MapLattice, Max, Mixed
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Delete, Entry
+from cloudburst_runtime.values import Value
 
 
 def test_totals_continue_under_another_name_when_tallies_were_dropped() -> None:
@@ -110,3 +113,10 @@ def test_outbox_takes_only_the_kind_asked_for() -> None:
     assert outbox.take_as(Request, 6) is None
     assert outbox.take_as(Change, 5) is not None
     assert (outbox.take_as(Change, 5), outbox.due) == (None, None)
+
+
+def test_a_shelf_leaves_no_object_for_each_plain_value_to_the_garbage_collector() -> None:
+    shelf, before = Shelf(10**6), len(gc.get_objects())
+    for number in range(1_000):
+        shelf.put(f"k{number}", Entry(0, LWW(1, "c1", Value(b"as it is decoded", []))))
+    assert len(gc.get_objects()) - before < 100
