@@ -10,7 +10,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
+from math import inf
 from typing import TYPE_CHECKING, Any
+
+from cloudburst_runtime.shell.clock import now_ms
 
 if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
@@ -20,6 +23,8 @@ MANY = 4
 """While less is awaited, each further future is looked for at once: its call may be short."""
 BEAT_SECONDS = 0.1
 """An interrupt of a notebook's top-level await is only noticed when the event loop turns."""
+SOONEST_SECONDS = 0.001
+"""The event loop is not to spin while a timer is overdue that another thread, which reads, will fire."""
 
 
 class Watch:
@@ -33,6 +38,8 @@ class Watch:
         """Whether the event loop reads, and so is awake: a signal handler may read while it sleeps."""
         self._watching = -1
         self._beat: asyncio.TimerHandle | None = None
+        self._beats_for = inf
+        """The time of the client's next timer, when the beat was set."""
         self._looks_soon = False
 
     def begin(self) -> None:
@@ -41,7 +48,7 @@ class Watch:
         if self.count > 1:
             self._look_soon()
         else:
-            self._beat = self._events.call_later(BEAT_SECONDS, self._again)
+            self._set_beat()
             fd = self._loop.hub.fileno()
             if fd >= 0:
                 with contextlib.suppress(NotImplementedError, OSError):
@@ -81,12 +88,22 @@ class Watch:
             self._loop.glance()
         finally:
             self.reads = False
+        if self._loop.due < self._beats_for and self.count:
+            self._set_beat()
 
     def _again(self) -> None:
         """Turn the event loop, and let the client's timers fire, now and then."""
         self._loop.glance()
         if self.count:
-            self._beat = self._events.call_later(BEAT_SECONDS, self._again)
+            self._set_beat()
+
+    def _set_beat(self) -> None:
+        """In time for the client's next timer, too, which may be the time-out of what is awaited."""
+        if self._beat is not None:
+            self._beat.cancel()
+        self._beats_for = self._loop.due
+        seconds = max((self._beats_for - now_ms()) / 1000, SOONEST_SECONDS)
+        self._beat = self._events.call_later(min(seconds, BEAT_SECONDS), self._again)
 
 
 _watches: dict[tuple[int, int], Watch] = {}

@@ -8,6 +8,8 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb import awaiting
+from cloudburst_nb.errors import CallTimeout
+from cloudburst_runtime.shell.loop import Loop
 
 pytestmark = pytest.mark.processes
 
@@ -16,6 +18,7 @@ LIMIT = 30
 
 def test_it_is_woken_when_a_signal_handler_has_read_the_result(monkeypatch):
     monkeypatch.setattr(awaiting, "BEAT_SECONDS", 10 * LIMIT)
+    monkeypatch.setattr(awaiting, "SOONEST_SECONDS", 10 * LIMIT)  # nor do the client's timers wake it
     sender = threading.Timer(0.01, signal.pthread_kill, [threading.get_ident(), signal.SIGUSR2])
     overslept = []
 
@@ -44,3 +47,22 @@ def test_it_is_woken_when_a_signal_handler_has_read_the_result(monkeypatch):
         finally:
             sender.join()
             signal.signal(signal.SIGUSR2, before)
+
+
+@pytest.mark.parametrize("beside_another", [False, True])
+def test_it_is_woken_when_the_time_of_a_call_is_over(monkeypatch, beside_another):
+    monkeypatch.setattr(awaiting, "BEAT_SECONDS", 10 * LIMIT)
+    monkeypatch.setattr(Loop, "_stand_in", lambda loop: None)
+
+    async def wait(client):
+        if beside_another:
+            other = asyncio.ensure_future(client.call("same", (cb.ref("never"),)))
+            await asyncio.sleep(0)
+        with pytest.raises(CallTimeout):
+            await asyncio.wait_for(client.call("same", (cb.ref("never"),), timeout=0.05), LIMIT)
+        if beside_another:
+            other.cancel()
+
+    with cb.up(executors=1) as client:
+        cb.function(lambda x: x, name="same")(0).get(LIMIT)
+        asyncio.run(wait(client))

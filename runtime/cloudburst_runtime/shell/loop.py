@@ -255,6 +255,11 @@ class Loop:
         for key in self._timers.take(now):
             self.perform(self.core.handle(Timer(key), now))
 
+    @property
+    def due(self) -> float:
+        """When the next timer is to be fired, on the monotonic clock; infinite if there is none."""
+        return self._timers.earliest
+
     def _has_due(self) -> bool:
         """Whether a timer is to be fired, by whoever reads next."""
         return self._timers.earliest <= now_ms()
