@@ -1,6 +1,7 @@
 """A function reads large arguments where they lie, and they are its own all the same."""
 
 import os
+import pickle
 
 import numpy as np
 import pytest
@@ -85,6 +86,39 @@ def test_what_a_function_keeps_stays_as_it_was_and_it_gets_copies_from_then_on(o
     for first in range(12):  # the memory of results that are gone is used again
         found = keeps(numbers(first)).get(LIMIT)
     assert found == [(first == 0, first + COUNT - 1) for first in range(12)]
+
+
+def test_an_array_that_a_class_lays_over_its_buffer_stays_as_it_was(one):
+    class Image:
+        def __init__(self, buffer):
+            self.array = np.ndarray(COUNT, float, buffer)  # it keeps what the buffer is a view of
+
+        def __reduce_ex__(self, protocol):
+            return Image, (pickle.PickleBuffer(self.array),)
+
+    @one.function
+    class Album:
+        def run(self, image):
+            return vars(self).setdefault("first", image.array)[0]
+
+    album, image = Album.bind(), one.function(lambda n: Image(np.full(COUNT, float(n))), name="image")
+    assert album(image(1)).get(LIMIT) == 1
+    others = [image(n) for n in range(2, 30)]  # they take all memory that is free
+    assert one.gather([album(other) for other in others], timeout=LIMIT) == [1] * 28
+
+
+def test_the_object_behind_a_buffer_has_its_bytes_alone(one):
+    class Blob(bytearray):  # as in the documentation of pickle
+        def __reduce_ex__(self, protocol):
+            return Blob.rebuilt, (pickle.PickleBuffer(self),)
+
+        @classmethod
+        def rebuilt(cls, buffer):
+            return cls(memoryview(buffer).obj)
+
+    blobs = one.function(lambda: [Blob(COUNT * 8), Blob(100_000)], name="blobs")
+    lengths = one.function(lambda given: [*map(len, given)], name="lengths")
+    assert lengths(blobs()).get(LIMIT) == [COUNT * 8, 100_000]
 
 
 def test_arguments_take_no_descriptors_and_leave_no_mappings(one, numbers):

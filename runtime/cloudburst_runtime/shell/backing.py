@@ -72,7 +72,13 @@ def mapped(fd: int, length: int, access: int = mmap.ACCESS_DEFAULT) -> mmap.mmap
     return mmap.mmap(fd, length, access=access)
 
 
-def private(fd: int, offset: int, size: int) -> tuple[mmap.mmap, int]:
+class Private(mmap.mmap):
+    """A mapping that keeps the ``hold`` on what it shows: however an array is made of it, that keeps it."""
+
+    hold: object
+
+
+def private(fd: int, offset: int, size: int) -> tuple[Private, int]:
     """Map a range of a file so that what is written to it is this process's own; and where it begins there.
 
     Python's own way would keep a descriptor, and split huge pages. So the range takes the place of a part of
@@ -83,7 +89,7 @@ def private(fd: int, offset: int, size: int) -> tuple[mmap.mmap, int]:
     OSError
         If there is no room for it.
     """
-    memory = mmap.mmap(-1, size + HUGE_BYTES, mmap.MAP_PRIVATE)
+    memory = Private(-1, size + HUGE_BYTES, mmap.MAP_PRIVATE)
     address = _address(memory)
     begin = (offset - address) % HUGE_BYTES
     where, length = ctypes.c_void_p(address + begin), ctypes.c_size_t(size)

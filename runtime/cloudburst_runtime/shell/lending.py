@@ -58,17 +58,17 @@ class Lending:
         return Value(value.data, buffers)
 
     def _views(self, shared: Shared, function: str) -> list[memoryview] | None:
-        hold = shared.held
-        if not isinstance(hold, Hold) or imported("numpy", "frombuffer") is None:
+        """Each of an array that has just its bytes, as a copy is: user code may ask for their ``obj``."""
+        hold, numpy = shared.held, imported("numpy", "frombuffer")
+        if not isinstance(hold, Hold) or numpy is None:
             return None
-        from cloudburst_runtime.shell.window import window  # it needs NumPy
-
         starts, size = spans(shared.lengths)
         with contextlib.suppress(OSError):  # no room for a mapping: perhaps there is for a copy
             mapping, begin = backing.private(hold.mapped.fd, shared.offset, size)
+            mapping.hold = hold
             self.loans.append((function, mapping))
-            view = window(mapping, begin, size, hold, writable=True)
-            return [view[at : at + length] for at, length in zip(starts, shared.lengths, strict=True)]
+            places = zip(starts, shared.lengths, strict=True)
+            return [memoryview(numpy.frombuffer(mapping, "B", length, begin + at)) for at, length in places]
         return None
 
     def settle(self) -> None:

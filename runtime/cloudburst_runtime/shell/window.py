@@ -18,8 +18,8 @@ class Window(np.ndarray[Any, np.dtype[np.uint8]]):
     hold: object
 
 
-def window(memory: mmap.mmap, offset: int, size: int, hold: object, writable: bool = False) -> memoryview:
-    """A view of ``size`` bytes; ``hold`` lives as long as it, and as any view of it, does.
+def window(memory: mmap.mmap, offset: int, size: int, hold: object) -> memoryview:
+    """A read-only view of ``size`` bytes; ``hold`` lives as long as it, and as any view of it, does.
 
     Examples
     --------
@@ -31,5 +31,4 @@ def window(memory: mmap.mmap, offset: int, size: int, hold: object, writable: bo
     """
     made: Window = np.frombuffer(memory, np.uint8, size, offset).view(Window)
     made.hold = hold
-    view = memoryview(made)  # type: ignore[arg-type]  # the stubs think of newer Pythons
-    return view if writable else view.toreadonly()
+    return memoryview(made).toreadonly()  # type: ignore[arg-type]  # the stubs think of newer Pythons
