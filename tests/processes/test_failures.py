@@ -476,6 +476,19 @@ def test_the_memory_limit_is_a_memory_error_and_the_executor_works_on(alone):
         assert allocate(50).get(LIMIT) == (size, pid)
 
 
+def test_a_small_array_that_is_kept_of_a_large_argument_counts_alone_towards_the_memory_limit(alone):
+    with cb.up(executors=1, memory_limit=400_000_000):
+
+        @cb.function
+        class Keeps:
+            def run(self, arrays):
+                return len(vars(self).setdefault("small", arrays[0]))
+
+        keeps = Keeps.bind()
+        given = cb.function(lambda: [np.ones(9_999), np.ones(200_000_000, np.uint8)], name="arrays")()
+        assert [keeps(given).get(LIMIT) for _ in range(2)] == [9_999] * 2
+
+
 def test_values_in_messages_that_go_beyond_the_memory_limit_end_no_executor(alone):
     """As where /dev/shm is small."""
     with runtime(executors_min=1, executors_max=1, executor_memory_bytes=128 << 20, arena_bytes_max=0):

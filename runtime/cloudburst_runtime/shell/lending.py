@@ -6,12 +6,16 @@ it writes, and nothing that others do changes them, for they keep the hold on th
 The system copies a page when it is first written to, which takes five to fifteen times as long as to copy it
 beforehand. And an array that is kept keeps all of its segment. So a function that was seen to do either gets
 copies from then on. Most only read, and many only a part.
+
+Nothing is lent under a limit on the process's memory: a mapping counts whole, also if it is kept for a small
+array, and for as long as the row of its call goes on.
 """
 
 from __future__ import annotations
 
 import contextlib
 import mmap
+import resource
 import sys
 
 from cloudburst_runtime import streams
@@ -48,7 +52,7 @@ class Lending:
         """The same value, which lies in shared memory, over writable buffers where these need no copy."""
         shared = value.shared
         assert shared is not None
-        if shared.nbytes < LENT_BYTES_MIN or function in self._copied_for or sys.platform != "linux":
+        if shared.nbytes < LENT_BYTES_MIN or function in self._copied_for or not _may_map():
             return value
         buffers: list[memoryview] = []
         pieces = streams.pieces_in(value.data)  # of a long pickle: they are not copied anyway
@@ -77,6 +81,11 @@ class Lending:
             function, mapping = self.loans.pop()
             if not _was_only_read(mapping):
                 self._copied_for[function] = None
+
+
+def _may_map() -> bool:
+    limits = {resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_DATA, resource.RLIMIT_AS)}
+    return sys.platform == "linux" and limits == {resource.RLIM_INFINITY}
 
 
 def _was_only_read(mapping: mmap.mmap) -> bool:
