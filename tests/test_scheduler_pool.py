@@ -31,7 +31,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.core import ORPHANED, ORPHANED_MS
 from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked
-from cloudburst_runtime.scheduler.pool import SILENT_MS
+from cloudburst_runtime.scheduler.pool import RESERVE_MS, SILENT_MS
 from tests.scheduling import World, dag, fn, killed, receivers, sent, spawned
 
 
@@ -529,6 +529,26 @@ class TestLoad:
         given = {name for shed in sent(effects, Shed) for name in shed.to}
         assert len(given) == maximum - 1 - reserved
         assert given.isdisjoint(kept)
+
+    @pytest.mark.parametrize("calling", [True, False])
+    def test_no_executor_is_kept_once_nobody_has_waited_for_calls_for_a_while(self, calling: bool) -> None:
+        world = World(executors_min=2, executors_max=8)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"))
+        waits = Load(99, "f", ["f"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", waits) + world.say("e1", waits)))
+
+        def given_within(ms: float, load: Load) -> set[str]:
+            effects = []
+            for _ in range(int(ms / 100)):
+                world.wait(100)
+                effects += world.say("e1", load)
+            return {name for shed in sent(effects, Shed) for name in shed.to}
+
+        world.wait(60_000)  # a time without load does not count
+        load = waits if calling else Load(99, "f", ["f"], 99)
+        assert len(given_within(RESERVE_MS - 100, load)) == 6
+        assert len(given_within(1_000, load)) == (6 if calling else 7)
 
     def test_ten_functions_that_wait_for_each_other_all_get_to_run(self) -> None:
         world = World(executors_min=2, executors_max=32)

@@ -500,3 +500,19 @@ def test_more_calls_that_wait_for_calls_than_there_may_be_executors_all_end():
 
         cb.gather(outer.map(range(4)), timeout=LIMIT)  # now it is known that it waits for calls
         assert cb.gather(outer.map(range(100)), timeout=2 * LIMIT) == [2 * x * x for x in range(100)]
+
+
+def test_calls_that_wait_for_each_other_get_all_executors_though_their_function_has_made_calls(tmp_path):
+    with runtime(executors_min=2, executors_max=8):
+        cb.function(lambda: time.sleep(0.5), name="inner")
+
+        @cb.function
+        def meets(number, count):
+            if not count:
+                cb.get_function("inner")().get()
+            (tmp_path / f"{count}-{number}").touch()
+            while len([*tmp_path.glob(f"{count}-*")]) < count:
+                time.sleep(0.02)
+
+        cb.gather([meets(number, 0) for number in range(4)], timeout=LIMIT)
+        cb.gather([meets(number, 8) for number in range(8)], timeout=LIMIT)

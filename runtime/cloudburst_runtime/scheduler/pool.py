@@ -62,6 +62,8 @@ NAMES_MAX = 10_000
 """Of so many functions it is remembered that they call or are called."""
 RESERVE_ONE_IN = 8
 """Of so many executors that there may be, one is kept for what functions call; no more than the cores."""
+RESERVE_MS = 3_000.0
+"""None is kept if for so long no function was seen to wait for calls: they may wait for each other."""
 FILL_MS = 1_000.0
 """So long after its start an executor may not have taken the memory yet that its calls need."""
 
@@ -142,6 +144,7 @@ class Pool:
         self._callers: set[str] = set()
         self._called: set[str] = set()
         """The functions that were seen to wait for calls, and those of these calls."""
+        self._reserve_until: Millis = 0.0
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -278,6 +281,8 @@ class Pool:
     def loaded(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """Note a report: whoever has tasks that wait, or is in a long call, is avoided for a while."""
         executor = self.executors[name]
+        if message.calling or self.is_calm():
+            self._reserve_until = now + RESERVE_MS
         free = not message.queued and not message.running
         soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
         executor.share = 2 * executor.share if free and soon else 1
@@ -330,7 +335,7 @@ class Pool:
         shed: dict[tuple[PeerName, ...], list[PeerName]] = {}
         gives = False
         for free in self._free(now):
-            withheld = self._withheld_from(free)
+            withheld = self._withheld_from(free) if now < self._reserve_until else set()
             loaded = self._most_loaded(free, gpu_only, withheld)
             if loaded is None:
                 free.share = 1
