@@ -222,7 +222,9 @@ class LoadWatch:
         return load
 
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
-        functions = _waiting(runner, None if event.calling else AHEAD_MAX)  # its calls may be the last ones
+        functions = _waiting(runner)
+        if event.calling and set(event.called).isdisjoint(_names(functions)):
+            functions = _waiting(runner, None)  # its calls may be the last ones
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
         load = self._press(runner, functions)
