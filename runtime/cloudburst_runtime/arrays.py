@@ -11,6 +11,7 @@ from __future__ import annotations
 import pickle
 from collections.abc import Sequence
 from functools import partial
+from mmap import mmap
 from typing import Any
 
 from cloudburst_runtime.imported import imported
@@ -21,6 +22,9 @@ FORMS_MAX = 1_000
 """So many are known at a time."""
 FORM_BYTES_MAX = 256
 """Longer pickles are not of mere arrays."""
+
+_MESSAGES = (bytes, bytearray, mmap)
+"""What messages are read into."""
 
 _forms: dict[bytes, tuple[Any, ...]] = {}
 """By pickle: what makes arrays, their type of elements, their shape unless that says it, their order.
@@ -45,10 +49,29 @@ def load(data: bytes, buffers: Sequence[Any]) -> Any:
         array_over, elements, shape, order = form
         array = array_over(buffers[0], elements)
         return array if shape is None else array.reshape(shape, order=order)
-    value = pickle.loads(data, buffers=buffers)
+    count = pieces_in(data)  # user code does not get these
+    value = pickle.loads(data, buffers=[*buffers[:count], *map(by_itself, buffers[count:])])
     if len(data) <= FORM_BYTES_MAX and len(buffers) == 1:
         _learn(data, value)
     return value
+
+
+def by_itself(buffer: Any) -> Any:
+    """The same bytes, as no part of a message: a class may take the object behind its buffer for these, as
+    the documentation of pickle does.
+
+    Examples
+    --------
+    >>> bytes(by_itself(memoryview(b"head, body")[6:]).obj)
+    b'body'
+    """
+    whole = getattr(buffer, "obj", None)
+    if type(whole) not in _MESSAGES or len(whole) == buffer.nbytes:  # type: ignore[arg-type]
+        return buffer
+    numpy = imported("numpy", "frombuffer")
+    if numpy is not None:
+        return memoryview(numpy.frombuffer(buffer, "B"))
+    return memoryview(bytes(buffer) if buffer.readonly else bytearray(buffer))
 
 
 def _learn(data: bytes, value: Any) -> None:

@@ -269,7 +269,9 @@ def decode_own(value: Value) -> Any:
         return pickle.loads(value.data)
     count = streams.pieces_in(value.data)  # all that comes of these is new
     own = [_copy(buffer) if buffer.readonly else buffer for buffer in buffers[count:]]
-    return streams.load(*buffers[:count], buffers=own) if count else arrays.load(value.data, own)
+    if count:
+        return streams.load(*buffers[:count], buffers=[*map(arrays.by_itself, own)])
+    return arrays.load(value.data, own)
 
 
 def as_bytes(value: Value) -> bytes:

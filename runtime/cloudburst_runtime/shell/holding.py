@@ -130,21 +130,17 @@ class Hold:
     def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
         """Read-only views of the buffers that lie there; each of them keeps this hold, or is a copy."""
         starts, size = spans(lengths)
+        places = list(zip(starts, lengths, strict=True))
         try:
-            view = self._view(offset, size, self.copies(sum(lengths)))
+            memory, begin = self.mapped.memory(offset, size)
+            if self.copies(sum(lengths)):
+                return [memoryview(memory[begin + at : begin + at + length]) for at, length in places]
+            from cloudburst_runtime.shell.window import window  # not every client has NumPy loaded
         except (OSError, ImportError) as error:  # a mapping takes a descriptor, and so does an import
             if not is_shortage(error):
                 raise
-            view = self.mapped.read(offset, size)
-        return [view[start : start + length] for start, length in zip(starts, lengths, strict=True)]
-
-    def _view(self, offset: int, size: int, copies: bool) -> memoryview:
-        memory, begin = self.mapped.memory(offset, size)
-        if copies:
-            return memoryview(memory[begin : begin + size])
-        from cloudburst_runtime.shell.window import window  # not every client has NumPy loaded
-
-        return window(memory, begin, size, self)
+            return [self.mapped.read(offset + at, length) for at, length in places]
+        return [window(memory, begin + at, length, self) for at, length in places]
 
     def copies(self, nbytes: int) -> bool:
         """Whether the views of so many bytes are copies."""

@@ -29,6 +29,7 @@ def window(memory: mmap.mmap, offset: int, size: int, hold: object) -> memoryvie
     ...     view.release()
     (10, True)
     """
-    made: Window = np.frombuffer(memory, np.uint8, size, offset).view(Window)
+    # Not as a view of an array: NumPy would let an array that is laid over this one keep that instead.
+    made = Window((size,), np.uint8, memory, offset)
     made.hold = hold
     return memoryview(made).toreadonly()  # type: ignore[arg-type]  # the stubs think of newer Pythons

@@ -1,0 +1,53 @@
+"""Classes that pickle their memory beside the stream, and do more with it than NumPy does."""
+
+import pickle
+
+import numpy as np
+import pytest
+
+import cloudburst_nb as cb
+
+LIMIT = 20.0
+
+
+@pytest.fixture(scope="module")
+def one():
+    with cb.up(executors=(1, 1)) as client:
+        yield client
+
+
+@pytest.mark.parametrize("size", [5_000, 100_000, 3_000_000])
+def test_the_object_behind_a_buffer_of_a_stored_value_has_its_bytes_alone(one, size):
+    class Blob(bytearray):  # as in the documentation of pickle
+        def __reduce_ex__(self, protocol):
+            return Blob.rebuilt, (pickle.PickleBuffer(self),)
+
+        @classmethod
+        def rebuilt(cls, buffer):
+            return cls(memoryview(buffer).obj)
+
+    blobs = [Blob(b"a" * size), Blob(b"b" * (size + 1))]
+    one.put("blobs", blobs)
+    same = one.function(lambda given: [*map(bytes, given)], name="same")
+    gets = one.function(lambda cloudburst: [*map(bytes, cloudburst.get("blobs"))], name="gets")
+    found = [one.get("blobs"), same(cb.ref("blobs")).get(LIMIT), gets().get(LIMIT)]
+    assert [each == blobs for each in found] == [True] * 3
+
+
+def test_an_array_that_a_class_lays_over_stored_memory_stays_as_it_was(one):
+    count = 1 << 19
+
+    class Image:
+        def __init__(self, buffer):
+            self.array = np.ndarray(count, float, buffer)  # it keeps what the buffer is a view of
+
+        def __reduce_ex__(self, protocol):
+            return Image, (pickle.PickleBuffer(self.array),)
+
+    one.put("image", Image(np.ones(count)))
+    first = one.get("image").array
+    for number in range(2, 30):
+        one.put("image", Image(np.full(count, float(number))))
+        assert one.get("image").array[0] == number
+        one.put(f"other/{number}", np.full(count, float(number)))  # these take all memory that is free
+    assert (first[0], first[-1], first.flags.writeable) == (1, 1, False)
