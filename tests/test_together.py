@@ -1,5 +1,7 @@
 """What travels together: calls of one client, results, inputs of one task. By events, effects and laws."""
 
+from itertools import pairwise
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -609,3 +611,27 @@ def test_the_call_of_another_client_does_not_wait_for_all_that_came_before(execu
     executor.calls(5000, plan=G, client="c2")
     executor.ran()
     assert executor.row() == [5000]
+
+
+def test_short_calls_have_as_much_time_as_the_long_call_of_another_client_before_them():
+    executor, numbers = Executor(), iter(range(5000, 6000))
+    executor.calls(next(numbers), plan=G, client="c2")
+    executor.calls(*range(1, 101))
+    for _ in range(3):  # one at a time, as by the worker of a web server
+        executor.ran(50.0)
+        executor.calls(next(numbers), plan=G, client="c2")
+        began = executor.now
+        while executor.row()[0] < 5000:
+            executor.ran(2.0)
+        assert 45 <= executor.now - began <= 50
+
+
+def test_clients_whose_calls_take_about_as_long_run_one_each():
+    executor, clients = Executor(), []
+    executor.calls(*range(1, 9))
+    executor.calls(*range(1, 9), plan=G, client="c2")
+    executor.ran(10.0)
+    for run_ms in [9.0, 11.0] * 4:
+        clients.append(executor.core.running[0].id.client)
+        executor.ran(run_ms)
+    assert all(one != other for one, other in pairwise(clients[1:]))

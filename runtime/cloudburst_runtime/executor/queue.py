@@ -1,9 +1,10 @@
 """The tasks of an executor that are ready, in the order in which they run.
 
-Law: clients take turns, a run each: who makes one call is not to wait for the thousands of another. Of one
-client's tasks, what a call has begun, or what has waited at another executor, goes before calls that have not
-begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited elsewhere;
-else in order of readiness. No operation costs more the more tasks there are.
+Law: clients take turns: who makes one call is not to wait for the thousands of another. A turn is one run, or
+as many as fit in the longest that the client has waited for: nor are thousands to wait for a long call each.
+Of one client's tasks, what a call has begun, or what has waited at another executor, goes before calls that
+have not begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited
+elsewhere; else in order of readiness. No operation costs more the more tasks there are.
 """
 
 from __future__ import annotations
@@ -35,7 +36,17 @@ class Queue:
         Its length, for those who ask with each task: ``len`` is a call more.
     """
 
-    __slots__ = ("_cancelled", "_client", "_lanes", "_later", "_served", "count")
+    __slots__ = (
+        "_cancelled",
+        "_client",
+        "_lanes",
+        "_later",
+        "_owed_ms",
+        "_run_ms",
+        "_served",
+        "_turn_ends",
+        "count",
+    )
 
     def __init__(self) -> None:
         self._client: PeerName = ""
@@ -45,6 +56,9 @@ class Queue:
         """Those of other clients, in the order of their turns. All have tasks, and ``_client`` too."""
         self._served: PeerName = ""
         """Who is to make way; nobody for whom a single task was all that waited: that came first."""
+        self._owed_ms: dict[PeerName, Millis] = {}
+        """How long the next turn of each may be."""
+        self._turn_ends = self._run_ms = 0.0
         self._cancelled = self.count = 0
 
     def __len__(self) -> int:
@@ -88,11 +102,20 @@ class Queue:
             self._lanes_of(task.id.client)[FRESH].appendleft(task)
             self.count += 1
 
-    def begin_run(self) -> Task:
+    def held(self, client: PeerName, took_ms: Millis) -> None:
+        """All have waited for a run of this client, whose next one may take as long."""
+        owed = self._owed_ms
+        others = (name for name in (self._client, *self._later) if name != client)
+        self._owed_ms = {name: max(owed.get(name, 0.0), took_ms) for name in others}
+        self._run_ms = took_ms
+
+    def begin_run(self, now: Millis = 0.0) -> Task:
         """Take the one that is next, once the client that was served last has made way for the others."""
-        if self._later and self._client == self._served:
+        if self._later and self._client == self._served and now + self._run_ms >= self._turn_ends:
             self._later[self._client] = self._lanes
             self._pass_turn()
+        if self._owed_ms and self._client in self._owed_ms:
+            self._turn_ends, self._run_ms = now + self._owed_ms.pop(self._client), 0.0
         return self.popleft()
 
     def popleft(self) -> Task:
@@ -157,7 +180,7 @@ class Queue:
         return self._later.get(client) or self._later.setdefault(client, (deque(), deque(), deque()))
 
     def _pass_turn(self) -> None:
-        self._client = next(iter(self._later))
+        self._client, self._turn_ends = next(iter(self._later)), 0.0
         self._lanes = self._later.pop(self._client)
 
     def _tidy(self) -> None:

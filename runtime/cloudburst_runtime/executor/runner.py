@@ -145,7 +145,7 @@ class Runner:
         if not self.queue.count:
             effects = self._load.at_rest(now)
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
-        task = self.queue.begin_run()
+        task = self.queue.begin_run(now)
         self.since = now
         if self.queue.count + 1 >= self._row_queued_min and task.header.plan in self._short.each_ms:
             row = self._row(task)
@@ -229,8 +229,10 @@ class Runner:
         if took_ms >= QUICK_MS or function.name not in self.pace.quick:
             self.pace.note(function.name, took_ms / runs, runs)
             self._load.ran_at[function.name] = self.since
-            if self.queue.count and took_ms >= QUICK_MS * runs and not task.batching:
-                self._load.rounds.held(function.name, took_ms, self.since)
+            if self.queue.count and took_ms >= QUICK_MS:
+                self.queue.held(task.id.client, took_ms)
+                if took_ms >= QUICK_MS * runs and not task.batching:
+                    self._load.rounds.held(function.name, took_ms, self.since)
         if self.versions.get(function.name) != function.version:
             self.versions[function.name] = function.version
         if task.plain:
