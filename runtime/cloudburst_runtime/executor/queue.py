@@ -10,7 +10,7 @@ elsewhere; else in order of readiness. No operation costs more the more tasks th
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, filterfalse, islice
 from operator import attrgetter
 from typing import TypeAlias
@@ -125,8 +125,8 @@ class Queue:
         self.count -= 1
         self._served = self._client if self.count > 1 else ""
         if self._cancelled:
-            self._tidy()
-        elif self._later and not (begun or preferred or fresh):
+            self._pass_cancelled(self._lanes)
+        if self._later and not (begun or preferred or fresh):
             self._pass_turn()
         return task
 
@@ -183,12 +183,16 @@ class Queue:
         self._client, self._turn_ends = next(iter(self._later)), 0.0
         self._lanes = self._later.pop(self._client)
 
-    def _tidy(self) -> None:
-        """Let the first one of each lane be one that is to run, and only those have a turn who have tasks."""
-        for tasks in chain(*self._all()):
+    def _pass_cancelled(self, lanes: Iterable[deque[Task]]) -> None:
+        """Let the first one of each of these be one that is to run."""
+        for tasks in lanes:
             while tasks and tasks[0].cancelled:
                 tasks.popleft()
                 self._cancelled -= 1
+
+    def _tidy(self) -> None:
+        """The same of all lanes; and let only those have a turn who have tasks."""
+        self._pass_cancelled(chain(*self._all()))
         if self._later:
             self._later = {client: lanes for client, lanes in self._later.items() if any(lanes)}
         if self._later and not any(self._lanes):
