@@ -75,7 +75,7 @@ SHOWN_BY = {
     "gossip-on-any-base": 341,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 42,
-    "snapshot-reverted": 101070,
+    "snapshot-reverted": 20932,
     "store-acknowledges-alone": 2,
     "store-reads-behind": 34,
     "store-waits-for-nobody": 56,
