@@ -31,7 +31,7 @@ from cloudburst_runtime.lattices.wrap import is_lost
 from cloudburst_runtime.messages import Compare, Compared, Earlier, Entry, Want, Wanted
 from cloudburst_runtime.unanswered import at_rest
 
-HASHED_MAX, PAUSE_MS = 500, 10.0
+HASHED_MAX, PAUSE_MS = 150, 10.0
 """So many keys are hashed for a comparison at rest; then requests have so long, here and elsewhere."""
 
 TURNS_MAX = 10
