@@ -62,23 +62,23 @@ VOLLEYS_SEEDS = 3
 FUSED_SEEDS = 3
 
 SHOWN_BY = {
-    "atomic-record-early": 661,
+    "atomic-record-early": 31,
     "atomic-twice": 11,
-    "block-late": 10,
-    "cache-overlooks-gap": 2,
-    "client-overlooks-along": 36,
-    "client-reads-the-old": 38,
-    "client-snatches": 14,
+    "block-late": 17,
+    "cache-overlooks-gap": 14,
+    "client-overlooks-along": 96,
+    "client-reads-the-old": 7,
+    "client-snatches": 3,
     "executor-misfills": 1,
     "executor-withholds": 1,
-    "executor-yields": 107,
+    "executor-yields": 11,
     "gossip-on-any-base": 341,
     "repair-skips-a-part": 21,
-    "scheduler-rushes": 42,
+    "scheduler-rushes": 114,
     "snapshot-reverted": 20932,
     "store-acknowledges-alone": 2,
     "store-reads-behind": 34,
-    "store-waits-for-nobody": 56,
+    "store-waits-for-nobody": 8,
     "types-drop-one": 9,
 }
 """A seed that is known to show a defect, where none of the first does; the others are tried after it."""
