@@ -117,7 +117,18 @@ def test_clients_take_turns(lane: int) -> None:
     for client, count in [("c1", 4), ("c2", 1), ("c3", 2)]:
         for number in range(count):
             queue.append(task_of(client, number, lane if client == "c1" else FRESH))
-    assert [queue.begin_run().id.client for _ in range(7)] == ["c1", "c2", "c3", "c1", "c3", "c1", "c1"]
+    assert [queue.begin_run(0.0).id.client for _ in range(7)] == ["c1", "c2", "c3", "c1", "c3", "c1", "c1"]
+
+
+def test_a_long_turn_is_over_when_nothing_waits() -> None:
+    queue = Queue()
+    queue.append(task_of("c2", 0))
+    queue.note_long_run("c1", 1e6)
+    queue.begin_run(0.0)
+    for client, count in [("c3", 5), ("c1", 1)]:
+        for number in range(count):
+            queue.append(task_of(client, number))
+    assert [queue.begin_run(1.0).id.client for _ in range(2)] == ["c3", "c1"]
 
 
 class SharedQueues(RuleBasedStateMachine):
@@ -144,7 +155,7 @@ class SharedQueues(RuleBasedStateMachine):
     @precondition(lambda self: self.queue)
     @rule(more=st.integers(0, 5), back=st.integers(0, 5))
     def run(self, more: int, back: int) -> None:
-        row = [self.queue.begin_run(), *islice(self.queue, more)]
+        row = [self.queue.begin_run(0.0), *islice(self.queue, more)]
         self.queue.drop(len(row) - 1)
         assert row[0] is next(iter(self.own[row[0].id.client]))
         for client, own in self.own.items():

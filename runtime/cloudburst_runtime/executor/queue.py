@@ -42,8 +42,8 @@ class Queue:
         "_lanes",
         "_later",
         "_owed_ms",
+        "_ran_last",
         "_run_ms",
-        "_served",
         "_turn_ends",
         "count",
     )
@@ -54,7 +54,7 @@ class Queue:
         self._lanes: Lanes = (deque(), deque(), deque())
         self._later: dict[PeerName, Lanes] = {}
         """Those of other clients, in the order of their turns. All have tasks, and ``_client`` too."""
-        self._served: PeerName = ""
+        self._ran_last: PeerName = ""
         """Who is to make way; nobody for whom a single task was all that waited: that came first."""
         self._owed_ms: dict[PeerName, Millis] = {}
         """How long the next turn of each may be."""
@@ -65,6 +65,7 @@ class Queue:
         return self.count
 
     def __iter__(self) -> Iterator[Task]:
+        """Client by client; first the one whose turn it is."""
         return filterfalse(
             _is_cancelled, chain(*self._lanes, chain.from_iterable(chain(*self._later.values())))
         )
@@ -102,16 +103,16 @@ class Queue:
             self._lanes_of(task.id.client)[FRESH].appendleft(task)
             self.count += 1
 
-    def held(self, client: PeerName, took_ms: Millis) -> None:
+    def note_long_run(self, client: PeerName, took_ms: Millis) -> None:
         """All have waited for a run of this client, whose next one may take as long."""
         owed = self._owed_ms
         others = (name for name in (self._client, *self._later) if name != client)
         self._owed_ms = {name: max(owed.get(name, 0.0), took_ms) for name in others}
         self._run_ms = took_ms
 
-    def begin_run(self, now: Millis = 0.0) -> Task:
+    def begin_run(self, now: Millis) -> Task:
         """Take the one that is next, once the client that was served last has made way for the others."""
-        if self._later and self._client == self._served and now + self._run_ms >= self._turn_ends:
+        if self._later and self._client == self._ran_last and now + self._run_ms >= self._turn_ends:
             self._later[self._client] = self._lanes
             self._pass_turn()
         if self._owed_ms and self._client in self._owed_ms:
@@ -123,7 +124,7 @@ class Queue:
         begun, preferred, fresh = self._lanes
         task = (begun or preferred or fresh).popleft()
         self.count -= 1
-        self._served = self._client if self.count > 1 else ""
+        self._ran_last = self._client if self.count > 1 else ""
         if self._cancelled:
             self._pass_cancelled(self._lanes)
         if self._later and not (begun or preferred or fresh):
@@ -174,8 +175,9 @@ class Queue:
         return [self._lanes, *self._later.values()]
 
     def _lanes_of(self, client: PeerName) -> Lanes:
-        if client == self._client or not self.count:
-            self._client = client
+        if not self.count:
+            self._client, self._turn_ends = client, 0.0
+        if client == self._client:
             return self._lanes
         return self._later.get(client) or self._later.setdefault(client, (deque(), deque(), deque()))
 

@@ -230,7 +230,7 @@ class Runner:
             self.pace.note(function.name, took_ms / runs, runs)
             self._load.ran_at[function.name] = self.since
             if self.queue.count and took_ms >= QUICK_MS:
-                self.queue.held(task.id.client, took_ms)
+                self.queue.note_long_run(task.id.client, took_ms)
                 if took_ms >= QUICK_MS * runs and not task.batching:
                     self._load.rounds.held(function.name, took_ms, self.since)
         if self.versions.get(function.name) != function.version:
