@@ -157,8 +157,8 @@ def count_gpus() -> int:
     if (visible := os.environ.get("CUDA_VISIBLE_DEVICES")) is None:
         return shown
     # CUDA reads the list up to the first entry that is no device, such as the usual -1.
-    names = (name.strip() for name in visible.split(","))
-    devices = takewhile(lambda name: name.isdigit() or name.startswith(("GPU-", "MIG-")), names)
+    names, indices = (name.strip() for name in visible.split(",")), set(map(str, range(shown)))
+    devices = takewhile(lambda name: name in indices or name.startswith(("GPU-", "MIG-")), names)
     return min(shown, len(list(devices)))
 
 

@@ -87,7 +87,17 @@ def test_a_program_without_an_interpreter_is_told_what_to_do(
 
 @pytest.mark.parametrize(
     ("visible", "count"),
-    [(None, 3), ("", 0), ("-1", 0), ("2", 1), ("0, 2", 2), ("0,-1,1", 1), ("GPU-8932f9", 1), ("0,1,2,3", 3)],
+    [
+        (None, 3),
+        ("", 0),
+        ("-1", 0),
+        ("2", 1),
+        ("3", 0),
+        ("0, 2", 2),
+        ("0,-1,1", 1),
+        ("GPU-8932f9", 1),
+        ("0,1,2,3", 3),
+    ],
 )
 def test_gpus_that_are_hidden_from_cuda_are_not_counted(monkeypatch, visible, count):
     monkeypatch.setattr(os, "listdir", lambda _: ["null", "nvidiactl", "nvidia0", "nvidia1", "nvidia2"])
