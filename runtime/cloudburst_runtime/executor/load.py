@@ -247,9 +247,10 @@ class LoadWatch:
     def _served(self, names: list[str], runner: Runner, now: Millis) -> list[str]:
         """Those of these that have run lately, or have only just come to wait, as in a graph of calls."""
         since = now - self._config.pressure_after_ms
-        late = set(function_names(task for task in islice(runner.queue, AHEAD_MAX) if task.ready_at <= since))
+        ahead = list(islice(runner.queue, AHEAD_MAX))
+        new = set(function_names(ahead)).difference(function_names(t for t in ahead if t.ready_at <= since))
         lately = now - self._config.computing_growth_ms
-        return [name for name in names if name not in late or self.ran_at.get(name, lately) > lately]
+        return [name for name in names if name in new or self.ran_at.get(name, lately) > lately]
 
     def _pace(self, load: Load, now: Millis) -> None:
         """The longer the node has done nothing about reports like this one, the later is the next.
