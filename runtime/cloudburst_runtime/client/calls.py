@@ -259,7 +259,12 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         assert header is not None
         if held.multiexec or len(set(header.schedule)) > 1 or any(n.batching for n in held.lease.plan.nodes):
             return False
-        return self.level != "atomic" and not (self.refs or self.output_key)
+        return not (self.refs or self.stores_first)
+
+    @property
+    def stores_first(self) -> bool:
+        """Whether something may have to be in the store before its result leaves."""
+        return self.output_key is not None or self.level == "atomic"
 
     @property
     def involved(self) -> list[PeerName]:
@@ -322,8 +327,7 @@ def is_plain(call: OwnedCall) -> bool:
     False
     """
     return (
-        call.level != "atomic"
-        and call.output_key is None
+        not call.stores_first
         and call.continuation is None
         and not (call.watched or call.pinned)
         and len(call.args) == 1

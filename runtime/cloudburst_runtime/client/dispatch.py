@@ -46,8 +46,8 @@ STEPS_MAX = 32
 BEHIND_MAX = 16
 """So many of them go to one executor before another one gets some."""
 LATE_MS = 1.0
-"""An executor that has ended none of its calls for so long may be at a long one, whatever its function took
-before. To a short call it counts as `BEHIND_MAX` more."""
+"""An executor that has answered nothing since it was sent a call so long ago may be at a long one, whatever
+its function took before. To a short call it counts as `BEHIND_MAX` more."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""

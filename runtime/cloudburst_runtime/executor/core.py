@@ -120,7 +120,7 @@ _is_plain = attrgetter("plain")
 
 
 class ExecutorCore:
-    """Runs tasks one at a time, in the order in which they became ready.
+    """Runs tasks one at a time, in the order of its `queue`.
 
     Parameters
     ----------
