@@ -21,6 +21,7 @@ from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable
 from tests.processes.watching import (
     PATIENCE,
     alive,
+    computed,
     directory_of,
     eventually,
     runtime,
@@ -442,6 +443,8 @@ def test_calls_go_past_an_executor_where_cancelled_c_code_holds_the_interpreter(
         where = cb.function(os.getpid, name="where")
         future = native()
         pid = eventually(lambda: cb.get("failures/native", None))
+        before = computed(pid)
+        eventually(lambda: computed(pid) > before + 0.1)  # between the put and the sum it can be interrupted
         future.cancel()
         pids = {where().get(LIMIT) for _ in range(5)} | set(
             cb.gather([where() for _ in range(20)], timeout=LIMIT)

@@ -55,6 +55,12 @@ def started(pid: int) -> tuple[int, int]:
         return int(file.read().rpartition(")")[2].split()[19]), pid
 
 
+def computed(pid: int) -> float:
+    """For how many seconds a process has used a processor outside of the system."""
+    with open(f"/proc/{pid}/stat") as file:
+        return int(file.read().rpartition(")")[2].split()[11]) / os.sysconf("SC_CLK_TCK")
+
+
 def processes_of(directory: str) -> list[int]:
     """The live processes of a runtime: its directory is an argument of all of them."""
     found = []
