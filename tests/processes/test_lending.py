@@ -1,13 +1,13 @@
 """A function reads large arguments where they lie, and they are its own all the same."""
 
 import os
-import pickle
 
 import numpy as np
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime.shell.lending import LENT_BYTES_MIN
+from tests.processes.test_own_buffers import Blob, Image
 
 LIMIT = 20.0
 COUNT = LENT_BYTES_MIN // 8 + 1_001
@@ -89,13 +89,6 @@ def test_what_a_function_keeps_stays_as_it_was_and_it_gets_copies_from_then_on(o
 
 
 def test_an_array_that_a_class_lays_over_its_buffer_stays_as_it_was(one):
-    class Image:
-        def __init__(self, buffer):
-            self.array = np.ndarray(COUNT, float, buffer)  # it keeps what the buffer is a view of
-
-        def __reduce_ex__(self, protocol):
-            return Image, (pickle.PickleBuffer(self.array),)
-
     @one.function
     class Album:
         def run(self, image):
@@ -108,14 +101,6 @@ def test_an_array_that_a_class_lays_over_its_buffer_stays_as_it_was(one):
 
 
 def test_the_object_behind_a_buffer_has_its_bytes_alone(one):
-    class Blob(bytearray):  # as in the documentation of pickle
-        def __reduce_ex__(self, protocol):
-            return Blob.rebuilt, (pickle.PickleBuffer(self),)
-
-        @classmethod
-        def rebuilt(cls, buffer):
-            return cls(memoryview(buffer).obj)
-
     blobs = one.function(lambda: [Blob(COUNT * 8), Blob(100_000)], name="blobs")
     lengths = one.function(lambda given: [*map(len, given)], name="lengths")
     assert lengths(blobs()).get(LIMIT) == [COUNT * 8, 100_000]

@@ -10,6 +10,25 @@ import cloudburst_nb as cb
 LIMIT = 20.0
 
 
+class Blob(bytearray):  # as in the documentation of pickle
+    def __reduce_ex__(self, protocol):
+        return Blob.rebuilt, (pickle.PickleBuffer(self),)
+
+    @classmethod
+    def rebuilt(cls, buffer):
+        return cls(memoryview(buffer).obj)
+
+
+class Image:
+    """Its array keeps what the buffer is a view of, and not the buffer."""
+
+    def __init__(self, buffer):
+        self.array = np.ndarray(memoryview(buffer).nbytes // 8, float, buffer)
+
+    def __reduce_ex__(self, protocol):
+        return Image, (pickle.PickleBuffer(self.array),)
+
+
 @pytest.fixture(scope="module")
 def one():
     with cb.up(executors=(1, 1)) as client:
@@ -18,14 +37,6 @@ def one():
 
 @pytest.mark.parametrize("size", [5_000, 100_000, 3_000_000])
 def test_the_object_behind_a_buffer_of_a_stored_value_has_its_bytes_alone(one, size):
-    class Blob(bytearray):  # as in the documentation of pickle
-        def __reduce_ex__(self, protocol):
-            return Blob.rebuilt, (pickle.PickleBuffer(self),)
-
-        @classmethod
-        def rebuilt(cls, buffer):
-            return cls(memoryview(buffer).obj)
-
     blobs = [Blob(b"a" * size), Blob(b"b" * (size + 1))]
     one.put("blobs", blobs)
     same = one.function(lambda given: [*map(bytes, given)], name="same")
@@ -36,13 +47,6 @@ def test_the_object_behind_a_buffer_of_a_stored_value_has_its_bytes_alone(one, s
 
 def test_an_array_that_a_class_lays_over_stored_memory_stays_as_it_was(one):
     count = 1 << 19
-
-    class Image:
-        def __init__(self, buffer):
-            self.array = np.ndarray(count, float, buffer)  # it keeps what the buffer is a view of
-
-        def __reduce_ex__(self, protocol):
-            return Image, (pickle.PickleBuffer(self.array),)
 
     one.put("image", Image(np.ones(count)))
     first = one.get("image").array
