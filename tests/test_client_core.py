@@ -25,6 +25,7 @@ from cloudburst_runtime.effects import PeerLost, Received, Send, Timer, Unreache
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.messages import (
+    A_DAG,
     Args,
     AskCallsEnded,
     Astray,
@@ -1053,3 +1054,11 @@ def test_it_costs_a_retry_if_a_part_of_the_call_may_have_run(bench):
     effects = bench.take(Unreached("e2", "why", ("node", "e1")))
     assert {peer for peer, _ in messages(effects, Call)} == {"e1"}
     assert bench.core.calls[1].retried == 1
+
+
+def test_calls_without_an_outcome_are_told_by_their_functions_and_dags_as_such(bench):
+    assert bench.core.called() == set()
+    bench.submit(1, "f")
+    assert bench.core.called() == {"f"}
+    bench.submit(2, "wide")
+    assert bench.core.called() == {"f", A_DAG}

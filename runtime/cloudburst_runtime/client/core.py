@@ -62,6 +62,7 @@ from cloudburst_runtime.effects import PeerLost, Received, SetTimer, Timer, Told
 from cloudburst_runtime.ids import NODE, CallId, HybridClock, Millis, PeerName, is_store
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
+    A_DAG,
     AskCallsEnded,
     AskPlansDone,
     Astray,
@@ -193,6 +194,11 @@ class ClientCore:
     def held(self, keys: list[str]) -> list[AnyLattice | None] | None:
         """What is read of keys without a session, if it is known here (`Requests.held`)."""
         return self.requests.held(keys, self.floor)
+
+    def called(self) -> set[str]:
+        """What the calls are of that have no outcome, as a `Load` tells it."""
+        calls = [*self.calls.values()]  # another thread may end some meanwhile
+        return {call.target if call.kind == "function" and not call.continuation else A_DAG for call in calls}
 
     def begin_block(self, block: Block) -> None:
         """An atomic session is entered; calls that were made in it may have yet to be sent, or sent again."""

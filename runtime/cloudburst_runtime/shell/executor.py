@@ -52,7 +52,7 @@ from cloudburst_runtime.executor.tasks import (
 from cloudburst_runtime.executor.witness import WitnessLibrary
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices.wrap import detached, is_view
-from cloudburst_runtime.messages import A_DAG, Failure, Hello
+from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
@@ -521,7 +521,8 @@ class ExecutorProcess:
         looking, self._looks_known = looks != self._looks_known, looks
         calling = any(client.has_calls for client in clients)
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
-        keys, called = self._polls.keys(), _called(clients)
+        keys = self._polls.keys()
+        called = tuple(sorted({name for client in clients for name in client.core.called()}))
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called)
         self.loop.perform(self.core.handle(measured, now_ms()))
 
@@ -557,13 +558,6 @@ class ExecutorProcess:
         self.hub.disown()
         self.arena.disown()
         sys.stdout = open(1, "w", closefd=False)  # noqa: SIM115  (for the child's lifetime)
-
-
-def _called(clients: list[Any]) -> tuple[str, ...]:
-    """What the calls of these are of that have no outcome, as in `Load`."""
-    calls = [call for client in clients for call in [*client.core.calls.values()]]  # other threads end some
-    names = {call.target if call.kind == "function" and not call.continuation else A_DAG for call in calls}
-    return tuple(sorted(names))
 
 
 def _no_debugger(*args: object, **kwargs: object) -> NoReturn:
