@@ -31,7 +31,8 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.core import ORPHANED, ORPHANED_MS
 from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked
-from cloudburst_runtime.scheduler.pool import RESERVE_MS, SILENT_MS
+from cloudburst_runtime.scheduler.pool import SILENT_MS
+from cloudburst_runtime.scheduler.reserve import RESERVE_MS
 from tests.scheduling import World, dag, fn, killed, receivers, sent, spawned
 
 

@@ -25,10 +25,8 @@ report: so hundreds of tiny calls behind a long one are a matter of milliseconds
 
 What takes long to load is brought to as many executors at a time as there are cores: once they have it, what
 still waits tells whether more would help. And no more are started than there is memory for, unless functions
-are seen to wait for others: those could wait for ever.
-
-Calls of a function that waits for its own calls would take all executors in the end, and leave none for what
-they wait for. So the last few are not given such a function, unless another one waits for it in turn.
+are seen to wait for others: those could wait for ever. The last ones are kept for what they wait for
+(`reserve`).
 """
 
 from __future__ import annotations
@@ -43,6 +41,7 @@ from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import A_DAG, Hello, Load, Shed
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare, executors_wanted
+from cloudburst_runtime.scheduler.reserve import Reserve
 
 STARTING, READY, DOUBTED, LEAVING = "starting", "ready", "doubted", "leaving"
 
@@ -58,12 +57,6 @@ DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
 GONE_MAX = 1_000
-NAMES_MAX = 10_000
-"""Of so many functions it is remembered that they call or are called."""
-RESERVE_ONE_IN = 8
-"""Of so many executors that there may be, one is kept for what functions call; no more than the cores."""
-RESERVE_MS = 3_000.0
-"""None is kept if for so long no function was seen to wait for calls: they may wait for each other."""
 FILL_MS = 1_000.0
 """So long after its start an executor may not have taken the memory yet that its calls need."""
 
@@ -141,10 +134,7 @@ class Pool:
         self.gone: OrderedDict[PeerName, None] = OrderedDict()
         self.last_reason = ""
         self._count = 0
-        self._callers: set[str] = set()
-        self._called: set[str] = set()
-        """The functions that were seen to wait for calls, and those of these calls."""
-        self._reserve_until: Millis = 0.0
+        self._reserve = Reserve(self.maximum, config.cores)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -282,7 +272,7 @@ class Pool:
         """Note a report: whoever has tasks that wait, or is in a long call, is avoided for a while."""
         executor = self.executors[name]
         if message.calling or self.is_calm():
-            self._reserve_until = now + RESERVE_MS
+            self._reserve.renew(now)
         free = not message.queued and not message.running
         soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
         executor.share = 2 * executor.share if free and soon else 1
@@ -296,18 +286,12 @@ class Pool:
         executor.calling = message.calling and not message.computing
         executor.called = message.called
         if executor.calling:
-            self._note_calls(message.running, message.called)
+            self._reserve.note_calls(message.running, message.called)
         executor.runs = message.runs or message.queued
         executor.asking = message.asking
         executor.load_ms, executor.places = message.load_ms, message.places
         executor.avoided_until = now + self.config.avoid_busy_ms
         return [SetTimer("avoid", self._earliest_avoided())]
-
-    def _note_calls(self, caller: str, called: list[str]) -> None:
-        if len(self._callers) + len(self._called) > NAMES_MAX:
-            self._callers, self._called = set(), set()
-        self._callers.add(caller)
-        self._called.update(called)
 
     def unheard(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """The same of one that cannot report: a client does."""
@@ -335,7 +319,7 @@ class Pool:
         shed: dict[tuple[PeerName, ...], list[PeerName]] = {}
         gives = False
         for free in self._free(now):
-            withheld = self._withheld_from(free) if now < self._reserve_until else set()
+            withheld = self._reserve.withheld_from(free, self.executors.values(), now)
             loaded = self._most_loaded(free, gpu_only, withheld)
             if loaded is None:
                 free.share = 1
@@ -356,15 +340,6 @@ class Pool:
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
         ]
         return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
-
-    def _withheld_from(self, free: Executor) -> set[str]:
-        """If it is among the last without them: the functions that wait for others, and none for them."""
-        outermost = self._callers - self._called
-        reserve = min(self.config.cores, self.maximum // RESERVE_ONE_IN)
-        if not outermost or free.regular or not outermost.isdisjoint(free.functions):
-            return set()
-        taken = sum(e.regular or not outermost.isdisjoint(e.functions) for e in self.executors.values())
-        return outermost if taken >= self.maximum - reserve else set()
 
     def _most_loaded(self, free: Executor, gpu_only: dict[str, None], withheld: set[str]) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
