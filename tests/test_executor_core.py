@@ -719,6 +719,7 @@ def test_what_a_function_waits_for_is_told_and_handed_over_from_behind_ever_so_m
     bench.call(9_999, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
     load = one(bench.take(Measured(0.0, calling=True, called=("g",))), Load)[1]
     assert (load.functions, load.called) == (["f", "g"], ["g"])
+    assert load.counts == [AHEAD_MAX + 8, 1]
     load = one(bench.take(Measured(0.0, calling=True, called=("f",))), Load)[1]
     assert load.functions == ["f"]  # that is among the next: it need not go through all
     handed = messages(bench.tell("node", Shed(["e4", "e5"], but=["f"])), Handover)

@@ -11,6 +11,7 @@ from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     A_DAG,
     Behind,
+    Doing,
     ExecutorLost,
     Failed,
     Hello,
@@ -32,7 +33,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.scheduler.core import ORPHANED, ORPHANED_MS
 from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked
 from cloudburst_runtime.scheduler.pool import SILENT_MS
-from cloudburst_runtime.scheduler.reserve import RESERVE_MS
+from cloudburst_runtime.scheduler.reserve import PATIENCE_MS, RESERVE_MS
 from tests.scheduling import World, dag, fn, killed, receivers, sent, spawned
 
 
@@ -550,6 +551,35 @@ class TestLoad:
         load = waits if calling else Load(99, "f", ["f"], 99)
         assert len(given_within(RESERVE_MS - 100, load)) == 6
         assert len(given_within(1_000, load)) == (6 if calling else 7)
+
+    @pytest.mark.parametrize(
+        ("waiting", "doing", "given_up"),
+        [(3, "f", [1, 2, 3, 3, 3]), (4, "f", [0, 0, 0, 0, 0]), (3, "", [0, 0, 0, 0, 0])],
+        ids=["room for all", "too many", "short calls"],
+    )
+    def test_kept_executors_are_given_up_one_by_one_if_all_callers_fit(
+        self, waiting: int, doing: str, given_up: list[int]
+    ) -> None:
+        world = World(executors_min=2, executors_max=32, cores=4)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"), fn("g"))
+        many = Load(99, "f", ["f", "g"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", many) + world.say("e1", many)))
+        executors = world.core.pool.executors
+        kept = [each for each in executors.values() if [*each.functions] == ["g"]]
+        assert len(kept) == 4
+        for name in executors.keys() - {each.name for each in kept}:
+            world.say(name, Doing(doing))
+        few = Load(waiting + 9, "f", ["f", "g"], 12, calling=True, called=["g"], counts=[waiting, 9])
+        seen, effects = [], []
+        for _ in given_up:
+            for _ in range(int(PATIENCE_MS / 100)):
+                world.wait(100)
+                world.say("e1", Load(0, "f"))  # as when they are on their way to another
+                effects += world.say("e1", few)
+            seen.append(sum("f" in each.functions for each in kept))
+        assert seen == given_up
+        assert any(shed.but == ["g"] for shed in sent(effects, Shed)) == any(given_up)
 
     def test_ten_functions_that_wait_for_each_other_all_get_to_run(self) -> None:
         world = World(executors_min=2, executors_max=32)

@@ -1770,7 +1770,8 @@ class Load(Wire, tag=83):
     if all that waits is what runs here and that waits for no other function, or comes in rounds. ``runs``:
     how many runs they take, a batch being one; 0: one each. ``along``: the functions that would go `Along`
     with them. ``served``: those of ``functions`` that have their turns here, though they do not run just now.
-    ``called``: the functions whose calls the one that runs waits for, or `A_DAG`.
+    ``called``: the functions whose calls the one that runs waits for, or `A_DAG`. ``counts``: how many of the
+    next tasks are of each of ``functions``; none: all may be.
     """
 
     queued: int
@@ -1786,6 +1787,7 @@ class Load(Wire, tag=83):
     along: list[str] = []
     served: list[str] = []
     called: list[str] = []
+    counts: list[int] = []
 
 
 class Unread(Wire, tag=90):

@@ -516,3 +516,19 @@ def test_calls_that_wait_for_each_other_get_all_executors_though_their_function_
 
         cb.gather([meets(number, 0) for number in range(4)], timeout=LIMIT)
         cb.gather([meets(number, 8) for number in range(8)], timeout=LIMIT)
+
+
+def test_calls_that_meet_while_they_make_calls_get_all_executors_but_one(tmp_path):
+    with runtime(executors_min=2, executors_max=16, cores=2):
+        cb.function(lambda: time.sleep(0.1), name="inner")
+
+        @cb.function
+        def meets(number, count):
+            (tmp_path / f"{count}-{number}").touch()
+            cb.get_function("inner")().get()
+            while len([*tmp_path.glob(f"{count}-*")]) < count:
+                cb.get_function("inner")().get()
+            return number
+
+        cb.gather([meets(number, 1) for number in range(4)], timeout=LIMIT)  # now it is known to make calls
+        assert cb.gather([meets(number, 15) for number in range(15)], timeout=2 * LIMIT) == [*range(15)]

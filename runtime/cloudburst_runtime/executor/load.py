@@ -229,7 +229,7 @@ class LoadWatch:
             return self._calm(runner, now)
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
-        load.called = list(event.called)
+        load.called, load.counts = list(event.called), _counts(functions)
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
@@ -391,14 +391,27 @@ def _functions(task: Task) -> list[tuple[str, int]]:
     return [(each.name, each.version) for each in members]
 
 
-def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> dict[tuple[str, int], None]:
-    """Those of the next tasks in the queue."""
-    one_of_each = {id(task.function): task for task in islice(runner.queue, among)}
-    return dict.fromkeys(each for task in one_of_each.values() for each in _functions(task))
+def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> Counter[tuple[str, int]]:
+    """Those of the next tasks in the queue, and how many tasks each has."""
+    tasks = list(islice(runner.queue, among))
+    kinds = [id(task.function) for task in tasks]
+    one_of_each = dict(zip(kinds, tasks, strict=True))
+    counts: Counter[tuple[str, int]] = Counter()
+    for kind, count in Counter(kinds).items():
+        counts.update(dict.fromkeys(_functions(one_of_each[kind]), count))
+    return counts
 
 
 def _names(functions: Iterable[tuple[str, int]]) -> list[str]:
     return list(dict.fromkeys(name for name, _ in functions))
+
+
+def _counts(functions: Counter[tuple[str, int]]) -> list[int]:
+    """As `Load.counts`: in the order of `_names`, whatever the versions."""
+    by_name: Counter[str] = Counter()
+    for (name, _), count in functions.items():
+        by_name[name] += count
+    return list(by_name.values()) if len(by_name) > 1 else []
 
 
 def function_names(tasks: Iterable[Task]) -> list[str]:

@@ -94,8 +94,8 @@ class Executor:
     running: str = ""
     doing: str = ""
     """The function that it runs for long, as far as it said."""
-    waiting: dict[str, None] = field(default_factory=dict)
-    """The functions of the tasks that wait in it."""
+    waiting: dict[str, int] = field(default_factory=dict)
+    """How many tasks of which functions wait in it."""
     served: list[str] = field(default_factory=list)
     """Those of them that have their turns there."""
     along: list[str] = field(default_factory=list)
@@ -280,7 +280,8 @@ class Pool:
         executor.running = message.running
         if free:
             return []
-        executor.queued, executor.waiting = message.queued, dict.fromkeys(message.functions)
+        counts = message.counts or [message.queued] * len(message.functions)
+        executor.queued, executor.waiting = message.queued, dict(zip(message.functions, counts, strict=False))
         executor.served, executor.along = message.served, message.along
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing
@@ -318,13 +319,12 @@ class Pool:
         gpu_only = dict.fromkeys(needs_gpu)
         shed: dict[tuple[PeerName, ...], list[PeerName]] = {}
         gives = False
+        self._reserve.look(self.executors.values(), now)
         for free in self._free(now):
-            withheld = self._reserve.withheld_from(free, self.executors.values(), now)
-            loaded = self._most_loaded(free, gpu_only, withheld)
+            loaded, but = self._source(free, gpu_only, now)
             if loaded is None:
                 free.share = 1
             else:
-                but = _staying(loaded, withheld)
                 gives, count = True, self._give(loaded, free, but, now)
                 if not loaded.silent:  # else its client gives them away
                     shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
@@ -332,14 +332,26 @@ class Pool:
         return effects if gives else self._grow(now, gpu_only)
 
     def _free(self, now: Millis) -> list[Executor]:
-        """Those with no report of load that were not given a task just now; new ones first."""
+        """Those with no report of load that were not given a task just now.
+
+        New ones come first, and those in a long call last.
+        """
         soon = 2 * self.config.pressure_after_ms
         free = [
             e
             for e in self.ready()
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
         ]
-        return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
+        return sorted(free, key=lambda e: (bool(e.doing), e.regular, e.given_at is not None))
+
+    def _source(
+        self, free: Executor, gpu_only: dict[str, None], now: Millis
+    ) -> tuple[Executor | None, list[str]]:
+        """Who is to give it tasks, and those of which functions are to stay."""
+        for withheld in self._reserve.withheld_from(free, self.executors.values(), now):
+            if loaded := self._most_loaded(free, gpu_only, withheld):
+                return loaded, _staying(loaded, withheld)
+        return None, []
 
     def _most_loaded(self, free: Executor, gpu_only: dict[str, None], withheld: set[str]) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""

@@ -5,6 +5,10 @@ Law: this file looks at executors and changes none; it says which functions one 
 Calls of a function that waits for its own calls would take all executors in the end, and leave none for what
 they wait for. So the last few are not given an *outermost* function: one that waits for calls, while no other
 waits for it in turn.
+
+But such calls may also wait for each other, as workers do that meet at a barrier and ask a third function
+whether all are there. So if all of them can run with one executor to spare, and yet some have waited for
+seconds, these get executors: one at a time, since each that is taken slows what they call.
 """
 
 from __future__ import annotations
@@ -21,6 +25,10 @@ ONE_IN = 8
 """Of so many executors that there may be, one is kept; no more than the cores."""
 RESERVE_MS = 3_000.0
 """None is kept if for so long no function was seen to wait for calls: they may wait for each other."""
+PATIENCE_MS = 2_000.0
+"""So long outermost calls wait though there is room for all, until one more gets a kept executor."""
+UNSEEN_MS = 1_000.0
+"""A call that waits may go unseen for so long, on its way from one busy executor to another."""
 NAMES_MAX = 10_000
 """Of so many functions it is remembered that they call or are called."""
 
@@ -43,6 +51,10 @@ class Reserve:
         self._called: set[str] = set()
         """The functions that were seen to wait for calls, and those of these calls."""
         self._until: Millis = 0.0
+        self._fit_since: Millis = 0.0
+        """Since when outermost calls wait, and there is room for all of them."""
+        self._waited_at: Millis = 0.0
+        """When one was last seen to wait."""
 
     def renew(self, now: Millis) -> None:
         """A function waits for calls, or load begins."""
@@ -55,15 +67,38 @@ class Reserve:
         self._callers.add(caller)
         self._called.update(called)
 
-    def withheld_from(self, free: Executor, executors: Collection[Executor], now: Millis) -> set[str]:
-        """The outermost functions, if this executor is among the last without them."""
-        if now >= self._until:
-            return set()
-        outermost = self._callers - self._called
-        if not outermost or _takes(free, outermost):
-            return set()
-        taken = sum(_takes(executor, outermost) for executor in executors)
-        return outermost if taken >= self._maximum - self._size else set()
+    def look(self, executors: Collection[Executor], now: Millis) -> None:
+        """See whether there is room for all outermost calls: before anything is given to anyone."""
+        outermost = self._outermost(now)
+        waiting = sum(count for e in executors for name, count in e.waiting.items() if name in outermost)
+        running = sum((e.running or e.doing) in outermost for e in executors)
+        lasts = any(e.doing in outermost for e in executors)  # short ones are not seen, nor do they meet
+        if not lasts or running + waiting >= self._maximum or now - self._waited_at > UNSEEN_MS:
+            self._fit_since = now
+        if waiting:
+            self._waited_at = now
+
+    def withheld_from(self, free: Executor, executors: Collection[Executor], now: Millis) -> list[set[str]]:
+        """Which functions this executor is not to be given; and if that leaves nothing for it, which then.
+
+        The outermost ones, if it is among the last without them. But when those are overdue, first all
+        others: these would go before them, and there may always be some.
+        """
+        outermost = self._outermost(now)
+        if not outermost:
+            return [set()]
+        left = self._maximum - sum(_takes(executor, outermost) for executor in executors)
+        is_kept = left <= self._size and not _takes(free, outermost)
+        usual = outermost if is_kept else set()
+        is_overdue = self._waited_at == now and now - self._fit_since >= PATIENCE_MS
+        if not is_overdue or free.doing in outermost or (is_kept and left <= 1):
+            return [usual]
+        if is_kept:
+            self._fit_since = now
+        return [{name for executor in executors for name in executor.waiting} - outermost, usual]
+
+    def _outermost(self, now: Millis) -> set[str]:
+        return self._callers - self._called if now < self._until else set()
 
 
 def _takes(executor: Executor, functions: set[str]) -> bool:
