@@ -16,6 +16,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.holding import RETURNING
+from cloudburst_runtime.shell.lending import LENT_BYTES_MIN
 from tests.processes.watching import (
     DEADLINE,
     PATIENCE,
@@ -412,6 +413,26 @@ def test_what_does_not_fit_travels_in_the_messages():
             cb.delete(f"k{n}")
         cb.put("again", np.zeros(1_900_000, np.uint8))
         assert int(cb.get("again").sum()) == 0
+
+
+@pytest.mark.usefixtures("alone")
+def test_arguments_that_are_mapped_and_kept_stay_as_they_were_while_the_memory_is_full():
+    count = LENT_BYTES_MIN // 8 + 1_001
+    with runtime(executors_min=1, executors_max=1, arena_bytes_max=8 * LENT_BYTES_MIN) as client:
+        filled = client.function(lambda number: np.full(count, float(number)), name="filled")
+
+        class Keeps:
+            def run(self, array):
+                kept = vars(self).setdefault("kept", array)
+                return kept.min(), kept.max(), array.min(), array.max()
+
+        # A function that was seen to keep an argument gets copies, so each is another.
+        keepers = [client.function(Keeps, name=f"keeps{number}").bind() for number in range(12)]
+        for turn in range(4):
+            given = [filled(12 * turn + number) for number in range(12)]
+            calls = [keeps(each) for keeps, each in zip(keepers, given, strict=True)]
+            found = client.gather(calls, timeout=PATIENCE)
+            assert found == [(n, n, 12 * turn + n, 12 * turn + n) for n in range(12)]
 
 
 @pytest.mark.usefixtures("alone")
