@@ -44,7 +44,9 @@ class Grow(Lattice, tag="grow", frozen=True, array_like=True, gc=False):
         )
 
     def reveal(self) -> Number:
-        return sum(self.totals[writer] for writer in sorted(self.totals))
+        if type(whole := sum(self.totals.values())) is int:
+            return whole
+        return sum(self.totals[writer] for writer in sorted(self.totals))  # all replicas round alike
 
     @property
     def nbytes(self) -> int:
