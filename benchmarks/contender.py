@@ -12,7 +12,7 @@ import importlib.metadata
 import importlib.util
 from typing import ClassVar
 
-from benchmarks.measure import Probe, for_each_more
+from benchmarks.measure import Probe, for_each_more, in_turn
 
 CONTENDERS = {
     "machine": "benchmarks.machine:Machine",
@@ -118,6 +118,27 @@ class Contender:
 
     def uneven(self, *seconds: float) -> Probe | None:
         """Calls at once that compute for so long each, by what the system has to balance its load."""
+        return None
+
+    def in_rounds(self, *rounds: list[float]) -> Probe | None:
+        """The same several times; a round begins when all calls of the one before have ended."""
+        probes = [probe for seconds in rounds if (probe := self.uneven(*seconds))]
+        return in_turn(probes) if probes else None
+
+    def refilled(self, in_flight: int, *seconds: float) -> Probe | None:
+        """Such calls with so many in flight: the next one is made when any has ended."""
+        return None
+
+    def shuffle(self, width: int, size: int) -> Probe | None:
+        """So many calls of `programs.split`, and as many that each merge one part of every one."""
+        return None
+
+    def tree(self, widths: list[int], seconds: float) -> Probe | None:
+        """A call makes ``widths[0]`` calls and waits, each of them ``widths[1]``, …; the last compute."""
+        return None
+
+    def beside_map(self, count: int, seconds: float) -> Probe | None:
+        """No-op calls while another client process has so many calls computed, for so long each."""
         return None
 
     def mapped(self, count: int) -> Probe | None:

@@ -24,7 +24,7 @@ from typing import ClassVar
 
 import numpy
 
-from benchmarks import work
+from benchmarks import programs, work
 from benchmarks.forks import Forks
 from benchmarks.measure import Probe, all_but, for_each_more, timed
 
@@ -185,7 +185,15 @@ for child in children:
 
     def half_of_it(self, seconds: float) -> Probe:
         """Half of the computing in this process: what two take that share it perfectly."""
-        return timed(lambda: work.compute(seconds / 2))
+        return self.computing(seconds / 2)
+
+    def computing(self, seconds: float) -> Probe:
+        """So much computing in this process."""
+        return timed(lambda: work.compute(seconds))
+
+    def half_a_shuffle(self, width: int, size: int) -> Probe:
+        """Half of the time that the whole takes in this process, where no part has to be moved."""
+        return timed(lambda: programs.shuffle_by(map, width, size), each=2)
 
     def in_process(self, size: int, state: str) -> Probe:
         """The sum of ten arrays in this process: kept ones, or ones in memory that is mapped for each sum."""

@@ -151,6 +151,42 @@ def for_each_more(less: Probe, more: Probe, count_more: int) -> Probe:
     return block
 
 
+def in_turn(probes: Sequence[Probe]) -> Probe:
+    """What several probes take together, one after the other.
+
+    Examples
+    --------
+    >>> in_turn([lambda count, seconds: [1.0], lambda count, seconds: [7.0]])(2, 60.0)
+    [8.0, 8.0]
+    """
+
+    def block(count: int, seconds: float) -> list[float]:
+        samples: list[float] = []
+        enough = time.perf_counter() + seconds
+        while (len(samples) < count and time.perf_counter() < enough) or not samples:
+            samples.append(sum(probe(1, seconds)[0] for probe in probes))
+        return samples
+
+    return block
+
+
+def rehearsed(probe: Probe) -> Probe:
+    """Each block begins with a sample that nobody keeps: for systems that end idle processes between blocks.
+
+    Examples
+    --------
+    >>> took = iter([9.0, 1.0])
+    >>> rehearsed(lambda count, seconds: [next(took)])(1, 1.0)
+    [1.0]
+    """
+
+    def block(count: int, seconds: float) -> list[float]:
+        probe(1, 0.0)
+        return probe(count, seconds)
+
+    return block
+
+
 def all_but(call: Callable[[], float]) -> Probe:
     """A probe that takes the time of a call, without the seconds that it returns.
 

@@ -15,9 +15,9 @@ from functools import partial
 from typing import Any, ClassVar
 
 from benchmarks import dags, large_put, pauses, stores, work
-from benchmarks.clients import close_all, shared
-from benchmarks.contender import Contender
+from benchmarks.clients import beside, close_all, shared
 from benchmarks.measure import Probe, all_but, timed
+from benchmarks.our_programs import Programs
 from benchmarks.writers import Writers
 
 Call = Callable[[], Any]
@@ -26,13 +26,15 @@ Staged = Callable[[int, float], list[dict[str, float]]]
 """Takes a block of samples, as a probe does, each of which is the time of all stages."""
 
 
-class Cloudburst(Contender):
+class Cloudburst(Programs):
     """This project.
 
     Parameters
     ----------
     executors, policy, trace, spin_us
         As for `cloudburst_nb.up`; the number of executors is fixed, since that of the peers is.
+    grows
+        Whether it is not fixed, but only the first, as by default.
     stores
         How many processes keep keys.
     durable
@@ -67,12 +69,13 @@ cb.down()
         durable: bool = False,
         stores: int = 1,
         spin_us: int | None = None,
+        grows: bool = False,
     ) -> None:
         self._spin_us = spin_us
         self._state_dir = tempfile.mkdtemp(prefix="bench-state-", dir=".") if durable else None
         self._trace = trace
         self._stores = stores
-        self._executors = executors
+        self._executors = executors if grows else (executors, executors)
         self._policy = policy
         self._only_for = only_for
         self._names = itertools.count()
@@ -85,7 +88,7 @@ cb.down()
 
         self.cb = cb
         self.client = cb.up(
-            executors=(self._executors, self._executors),
+            executors=self._executors,
             policy=self._policy,
             name=self._only_for or "local",
             trace=self._trace,
@@ -401,6 +404,9 @@ cb.down()
     def from_clients(self, clients: int, count: int) -> Probe | None:
         """So many calls from several client processes at once; the time of one."""
         return shared(self, "cloudburst", self._stations, clients, count)
+
+    def beside_map(self, count: int, seconds: float) -> Probe | None:
+        return beside(self, "cloudburst", self._stations, self.noop(), [seconds] * count)
 
     # ------------------------------------------------------------ arrays and state
 

@@ -16,8 +16,11 @@ from benchmarks import digest, latency_page, runs
 from benchmarks.cases.growth import GROUP as GROWTH
 from benchmarks.cases.growth import PEERS_FLIGHT_MAX
 from benchmarks.cases.levels import GROUP as LEVELS
+from benchmarks.cases.programs import BESIDE
+from benchmarks.cases.programs import GROUP as PROGRAMS
 from benchmarks.cases.stages import GROUP as STAGES
 from benchmarks.chosen import ours
+from benchmarks.clients import PAUSE_SECONDS
 from benchmarks.table import HEADINGS, cells, ratio_text, title
 
 PICTURE = "images/benchmarks.png"
@@ -84,6 +87,28 @@ the DAGs have five shapes; and one client makes one call after the other. With s
 while a DAG runs, and more versions have to be fetched.
 """
 
+PROGRAMS_NOTE = """\
+A sample is the whole program, whose result is checked. The limit is half of the work in one process; for a
+round of calls, its longest call if that is more.
+
+- The *shuffle* sorts random numbers: each map task makes a part for each reduce task. The pools and
+  ipyparallel have no other way than to pass all parts through the client. Ray's map tasks have a result
+  for each part. This project's and Dask's have one, and every reduce task is given all of these.
+- *Uneven calls* compute for 1 to 30 ms, by Pareto's law, and nobody is told beforehand for how long.
+- Where *calls make calls* and wait for them, this project may fork more than two executors, as it does by
+  default, Ray starts more processes, and Dask more threads. To start processes is not counted. The pools and
+  ipyparallel have no such thing.
+"""
+
+BESIDE_NOTE = f"""\
+One client process has both workers compute, and another one makes a short call every
+{PAUSE_SECONDS * 1e3:g} ms meanwhile, each in a thread of its own: one that is held up does not keep the next
+from being made. The figures are those of the short calls; see p99, too, as **× best peer** compares medians.
+What they cost the map is not shown. A pool cannot be shared between processes.
+"""
+
+NOTES = {LEVELS: LEVELS_NOTE, PROGRAMS: PROGRAMS_NOTE, BESIDE: BESIDE_NOTE}
+
 
 def main(arguments: list[str] | None = None) -> None:
     """Read the figures; write the pages, the picture, and the README's table."""
@@ -148,8 +173,8 @@ def takers(result: dict[str, Any]) -> str:
 def tables(group: str, cases: list[dict[str, Any]]) -> Iterator[str]:
     """A table for each case of a group."""
     yield f"## {group}\n"
-    if group == LEVELS:
-        yield LEVELS_NOTE
+    if group in NOTES:
+        yield NOTES[group]
     for case in cases:
         yield f"### {title(case)}\n"
         yield from _markdown(HEADINGS, [cells(row, case["unit"]) for row in case["rows"]])

@@ -53,6 +53,12 @@ def compute(seconds: float) -> float:
     return seconds
 
 
+def leaf(seconds: float) -> int:
+    """The same at the end of a tree of calls, whose leaves are counted."""
+    compute(seconds)
+    return 1
+
+
 def total(*arrays: Any) -> float:
     """The sum of all elements of some arrays."""
     return float(sum(array.sum() for array in arrays))

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any, ClassVar
 
-from benchmarks import work
-from benchmarks.clients import close_all, shared
+from benchmarks import programs, work
+from benchmarks.clients import beside, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
 
@@ -22,13 +23,25 @@ class Count:
         return self.value
 
 
+def branch(widths: list[int], seconds: float) -> int:
+    """A node of a tree of tasks; one that waits gives up its worker's thread meanwhile."""
+    import distributed
+
+    if not widths:
+        return work.leaf(seconds)
+    with distributed.worker_client() as client:
+        below = client.map(branch, [widths[1:]] * widths[0], seconds=seconds, pure=False)
+        return int(sum(client.gather(below)))
+
+
 class Dask(Contender):
     """A `LocalCluster` and its client."""
 
     label: ClassVar[str] = "Dask distributed"
     how: ClassVar[str] = (
         "LocalCluster of two single-threaded processes without dashboard, a client that talks to the workers "
-        "directly; results are passed as futures, arrays scattered to a worker, the counter is an actor"
+        "directly; results are passed as futures, arrays scattered to a worker, the counter is an actor; "
+        "tasks make tasks by worker_client(), and a short one beside a map has a higher priority"
     )
     module: ClassVar[str] = "distributed"
     distribution: ClassVar[str] = "distributed"
@@ -129,6 +142,39 @@ cluster.close()
         return timed(
             lambda: client.gather(client.map(work.compute, seconds, pure=False)), expect=list(seconds)
         )
+
+    def refilled(self, in_flight: int, *seconds: float) -> Probe:
+        import distributed
+
+        ending = distributed.as_completed(with_results=True, loop=self.client.loop)
+        return programs.refilling(
+            lambda each: ending.add(self.client.submit(work.compute, each, pure=False)),
+            lambda: next(ending)[1],
+            in_flight,
+            seconds,
+        )
+
+    def shuffle(self, width: int, size: int) -> Probe:
+        """A reduce task is given all that the map tasks have made: with a task that picks each part, as
+        ``delayed(nout=…)`` makes, it takes two to seven times as long on one machine."""
+        client = self.client
+
+        def once() -> Any:
+            outputs = client.map(programs.split, range(width), size=size, width=width, pure=False)
+            return client.gather(
+                [client.submit(programs.merge_at, index, *outputs, pure=False) for index in range(width)]
+            )
+
+        return timed(once, expect=programs.shuffled(width, size))
+
+    def tree(self, widths: list[int], seconds: float) -> Probe:
+        submit = self.client.submit
+        return timed(lambda: submit(branch, widths, seconds, pure=False).result(), expect=math.prod(widths))
+
+    def beside_map(self, count: int, seconds: float) -> Probe | None:
+        """Without a priority, a task waits for all that were submitted before it."""
+        short = timed(lambda: self.client.submit(work.same, 1, pure=False, priority=1).result(), expect=1)
+        return beside(self, "dask", self._stations, short, [seconds] * count)
 
     def mapped(self, count: int) -> Probe:
         client = self.client

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
+from functools import partial
 from typing import Any, ClassVar
 
-from benchmarks import work
-from benchmarks.clients import close_all, shared
+from benchmarks import programs, work
+from benchmarks.clients import beside, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
 
@@ -122,6 +123,19 @@ cluster.stop_cluster_sync()
     def uneven(self, *seconds: float) -> Probe:
         view = self.client.load_balanced_view()
         return timed(lambda: list(view.map_sync(work.compute, seconds)), expect=list(seconds))
+
+    def refilled(self, in_flight: int, *seconds: float) -> Probe:
+        view = self.client.load_balanced_view()
+        return programs.refilling_futures(partial(view.apply_async, work.compute), in_flight, seconds)
+
+    def shuffle(self, width: int, size: int) -> Probe:
+        view = self.client.load_balanced_view()
+        return timed(
+            lambda: programs.shuffle_by(view.map_sync, width, size), expect=programs.shuffled(width, size)
+        )
+
+    def beside_map(self, count: int, seconds: float) -> Probe | None:
+        return beside(self, "ipyparallel", self._stations, self.noop(), [seconds] * count)
 
     def mapped(self, count: int) -> Probe:
         view = self.client.load_balanced_view()

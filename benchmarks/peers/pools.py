@@ -6,9 +6,10 @@ Law: a pool has no store: arrays are sent with each call, and every link of a ch
 from __future__ import annotations
 
 from concurrent.futures import Executor
+from functools import partial
 from typing import Any
 
-from benchmarks import work
+from benchmarks import programs, work
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
 
@@ -67,6 +68,14 @@ class Pool(Contender):
 
     def uneven(self, *seconds: float) -> Probe:
         return timed(lambda: list(self.pool.map(work.compute, seconds)), expect=list(seconds))
+
+    def refilled(self, in_flight: int, *seconds: float) -> Probe:
+        return programs.refilling_futures(partial(self.pool.submit, work.compute), in_flight, seconds)
+
+    def shuffle(self, width: int, size: int) -> Probe:
+        return timed(
+            lambda: programs.shuffle_by(self.pool.map, width, size), expect=programs.shuffled(width, size)
+        )
 
     def mapped(self, count: int) -> Probe:
         chunk = max(1, count // (self.workers * CHUNKS_PER_WORKER))

@@ -5,13 +5,15 @@ from __future__ import annotations
 import contextlib
 import glob
 import logging
+import math
 import os
+from functools import partial
 from typing import Any, ClassVar
 
-from benchmarks import work
-from benchmarks.clients import close_all, shared
+from benchmarks import programs, work
+from benchmarks.clients import beside, close_all, shared
 from benchmarks.contender import Contender
-from benchmarks.measure import Probe, timed, warm_up
+from benchmarks.measure import Probe, rehearsed, timed, warm_up
 from benchmarks.processes import children_of
 
 NAMESPACE = "benchmarks"
@@ -61,12 +63,19 @@ class Worker:
 
 
 class Ray(Contender):
-    """A Ray instance of two processors with two actors."""
+    """A Ray instance of two processors with two actors.
+
+    Parameters
+    ----------
+    actors
+        Without them the processors are free for tasks, and only the probes ``…_of_tasks`` can be had.
+    """
 
     label: ClassVar[str] = "Ray"
     how: ClassVar[str] = (
         "two actors, which Ray advises for repeated small calls; results are passed as references, arrays "
-        "lie in its object store; “compiled graph” is its experimental form for fixed graphs of actors"
+        "lie in its object store; “compiled graph” is its experimental form for fixed graphs of actors; "
+        "“tasks” are remote functions in an instance without actors, with a result for each part of a shuffle"
     )
     module: ClassVar[str] = "ray"
     distribution: ClassVar[str] = "ray"
@@ -87,15 +96,16 @@ say(start, imported)
 ray.shutdown()
 """
 
-    def __init__(self, workers: int = 2) -> None:
+    def __init__(self, workers: int = 2, actors: bool = True) -> None:
         super().__init__(workers)
+        self._actors_count = workers if actors else 0
         self._stations: list[Any] = []
 
     def start(self) -> None:
         self._init(num_cpus=self.workers, include_dashboard=False)
         kind = self.ray.remote(Worker)
         self.actors = [
-            kind.options(name=f"worker{index}", num_cpus=1).remote() for index in range(self.workers)
+            kind.options(name=f"worker{index}", num_cpus=1).remote() for index in range(self._actors_count)
         ]
         self.ray.get([actor.same.remote(1) for actor in self.actors])
 
@@ -199,6 +209,35 @@ ray.shutdown()
             lambda: sorted(pool.map_unordered(lambda actor, each: actor.compute.remote(each), seconds)),
             expect=sorted(seconds),
         )
+
+    def refilled(self, in_flight: int, *seconds: float) -> Probe:
+        pool = self.ray.util.ActorPool(self.actors)
+        submit = partial(pool.submit, lambda actor, each: actor.compute.remote(each))
+        return programs.refilling(submit, pool.get_next_unordered, in_flight, seconds)
+
+    def shuffle_of_tasks(self, width: int, size: int) -> Probe:
+        """Each part is a result of its own, as in the shuffle of Ray's documentation."""
+        split, merge = self.ray.remote(num_returns=width)(programs.split), self.ray.remote(programs.merge)
+
+        def once() -> Any:
+            outputs = [split.remote(seed, size, width) for seed in range(width)]
+            return self.ray.get([merge.remote(*parts) for parts in zip(*outputs, strict=True)])
+
+        return timed(once, expect=programs.shuffled(width, size))
+
+    def tree_of_tasks(self, widths: list[int], seconds: float) -> Probe:
+        ray = self.ray
+
+        def branch(widths: list[int], seconds: float) -> int:
+            if not widths:
+                return work.leaf(seconds)
+            return int(sum(ray.get([task.remote(widths[1:], seconds) for _ in range(widths[0])])))
+
+        task = ray.remote(branch)
+        return rehearsed(timed(lambda: ray.get(task.remote(widths, seconds)), expect=math.prod(widths)))
+
+    def beside_map(self, count: int, seconds: float) -> Probe | None:
+        return beside(self, "ray", self._stations, self.noop(), [seconds] * count)
 
     def burst(self, count: int) -> Probe:
         first, second = self.actors

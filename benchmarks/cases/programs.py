@@ -1,0 +1,86 @@
+"""Whole programs of some tenths of a second, and short calls beside another client's work.
+
+They come last, and this project's in a runtime of their own: what they leave behind disturbs no other case.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+from benchmarks import programs
+from benchmarks.case import Case, Effort, Row, cases_of
+
+GROUP, BESIDE = "Whole programs", "Beside another client"
+OWN = {"only_for": "programs"}
+GROWING = {"only_for": "trees", "grows": True}
+"""A function that waits keeps its executor."""
+TASKS, NO_ACTORS = "Ray, tasks", {"actors": False}
+SHUFFLES = ((16, 4_000_000, "4 MB"), (32, 32_000, "32 KB"))
+"""How many map tasks there are, and as many reduce tasks; the bytes that each of the former makes."""
+ROUNDS, ROUNDS_QUICK, ROUND_CALLS = 10, 4, 8
+REFILLED, IN_FLIGHT = 80, 4
+TREES = (
+    ("8 calls that each make 25 calls of 2 ms", (8, 25), 0.002),
+    ("calls that make two calls, three deep, and 8 of 20 ms at the end", (2, 2, 2), 0.02),
+)
+MAP, MAP_QUICK, MAP_CALL_SECONDS = 500, 300, 0.002
+
+
+@cases_of
+def shuffles(effort: Effort) -> list[Case]:
+    """With large parts it is the bytes that count, with small ones their number."""
+    return [_shuffle(effort, *each) for each in SHUFFLES[: 1 if effort.quick else None]]
+
+
+def _shuffle(effort: Effort, width: int, size: int, text: str) -> Case:
+    name, args = f"a shuffle of {width} × {width} parts, {text} from each map task", (width, size)
+    rows = (Row("ray", "shuffle_of_tasks", args, TASKS, NO_ACTORS),)
+    limit = ("half_a_shuffle", args)
+    return Case(GROUP, name, "shuffle", args, limit=limit, rows=rows, options=OWN, **_long(effort))
+
+
+@cases_of
+def uneven_rounds(effort: Effort) -> list[Case]:
+    """The longest call of a round is waited for, so it matters which calls are behind it."""
+    count = ROUNDS_QUICK if effort.quick else ROUNDS
+    seconds = programs.lengths(count * ROUND_CALLS)
+    rounds = tuple(seconds[at : at + ROUND_CALLS] for at in range(0, len(seconds), ROUND_CALLS))
+    name = f"{count} rounds of {ROUND_CALLS} uneven calls"
+    limit = ("computing", (sum(map(programs.least_of_two, rounds)),))
+    return [Case(GROUP, name, "in_rounds", rounds, limit=limit, options=OWN)]
+
+
+@cases_of
+def refilled(effort: Effort) -> list[Case]:
+    """As a search does, which chooses its next trial when one has ended."""
+    seconds = programs.lengths(REFILLED)
+    name = f"{REFILLED} uneven calls, {IN_FLIGHT} in flight: the next when one ends"
+    limit = ("half_of_it", (sum(seconds),))
+    case = Case(GROUP, name, "refilled", (IN_FLIGHT, *seconds), limit=limit, options=OWN)
+    return [] if effort.quick else [case]
+
+
+@cases_of
+def trees(effort: Effort) -> list[Case]:
+    """More calls wait for others than there are workers."""
+    return [_tree(effort, *each) for each in TREES[1 if effort.quick else 0 :]]
+
+
+def _tree(effort: Effort, name: str, widths: tuple[int, ...], seconds: float) -> Case:
+    args, limit = (widths, seconds), ("half_of_it", (math.prod(widths) * seconds,))
+    rows = (Row("ray", "tree_of_tasks", args, TASKS, NO_ACTORS),)
+    return Case(GROUP, name, "tree", args, limit=limit, rows=rows, options=GROWING, **_long(effort))
+
+
+@cases_of
+def beside(effort: Effort) -> list[Case]:
+    """What counts here is the p99."""
+    count = MAP_QUICK if effort.quick else MAP
+    name = f"a no-op while another client maps {count:,} calls of {MAP_CALL_SECONDS * 1e3:g} ms"
+    return [Case(BESIDE, name, "beside_map", (count, MAP_CALL_SECONDS), options=OWN, **_long(effort))]
+
+
+def _long(effort: Effort) -> dict[str, Any]:
+    """Of cases in which a sample takes some peers a second or more."""
+    return {"peers": False} if effort.quick else {"rounds": effort.rounds_min}

@@ -1,0 +1,51 @@
+"""Whole programs, as they are written for this project.
+
+Law: the part of `benchmarks.ours` that needs nothing of it but the package and a way to register functions.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Any
+
+from benchmarks import programs, work
+from benchmarks.contender import Contender
+from benchmarks.measure import Probe, rehearsed, timed
+
+
+def branch(widths: list[int], seconds: float) -> int:
+    """A node of a tree of calls; how many leaves have computed."""
+    import cloudburst_nb as cb
+
+    if not widths:
+        return work.leaf(seconds)
+    below = cb.get_function("branch")
+    return int(sum(cb.gather([below(widths[1:], seconds) for _ in range(widths[0])])))
+
+
+class Programs(Contender):
+    """What this project's contender is made of."""
+
+    cb: Any
+
+    def _function(self, name: str, raw: Callable[..., Any]) -> Any:
+        raise NotImplementedError
+
+    def shuffle(self, width: int, size: int) -> Probe:
+        """A call has one result: a reduce task is given the futures of all map tasks, and picks its parts."""
+        split, merge = self._function("split", programs.split), self._function("merge_at", programs.merge_at)
+
+        def once() -> Any:
+            outputs = [split(seed, size, width) for seed in range(width)]
+            return self.cb.gather([merge(index, *outputs) for index in range(width)])
+
+        return timed(once, expect=programs.shuffled(width, size))
+
+    def refilled(self, in_flight: int, *seconds: float) -> Probe:
+        compute = self._function("compute", work.compute)
+        return programs.refilling_futures(compute, in_flight, seconds, self.cb.wait)
+
+    def tree(self, widths: list[int], seconds: float) -> Probe:
+        root = self._function("branch", branch)
+        return rehearsed(timed(lambda: root(widths, seconds).get(), expect=math.prod(widths)))

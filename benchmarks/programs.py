@@ -1,0 +1,120 @@
+"""Whole programs: what their calls compute, and what is the same in them whoever runs them.
+
+Law: knows no system; every worker can import it. Lengths and data are drawn from fixed seeds, so that all
+contenders, and all runs, have the same work.
+"""
+
+from __future__ import annotations
+
+import functools
+import itertools
+import random
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import FIRST_COMPLETED, wait
+from typing import Any
+
+import numpy
+
+from benchmarks.measure import Probe, timed
+
+Map = Callable[..., Iterable[Any]]
+"""As the built-in ``map``."""
+Summary = tuple[int, float, float, float]
+LENGTH_MAX_SECONDS = 0.03
+
+# ---------------------------------------------------------------- a shuffle: random numbers are sorted
+
+
+def split(seed: int, size: int, width: int) -> list[Any]:
+    """A map task: so many bytes of numbers between 0 and 1, in a part for each of so many equal ranges."""
+    numbers = numpy.random.default_rng(seed).random(size // 8)
+    numbers.sort()
+    return numpy.split(numbers, numpy.searchsorted(numbers, numpy.arange(1, width) / width))
+
+
+def merge(*parts: Any) -> Summary:
+    """A reduce task: sorts the parts of one range; how many numbers, the first, the middle and the last."""
+    numbers = numpy.concatenate(parts)
+    numbers.sort()
+    return len(numbers), float(numbers[0]), float(numbers[len(numbers) // 2]), float(numbers[-1])
+
+
+def merge_at(index: int, *outputs: list[Any]) -> Summary:
+    """The same, given all that each map task has made."""
+    return merge(*[output[index] for output in outputs])
+
+
+def shuffle_by(mapped: Map, width: int, size: int) -> list[Summary]:
+    """The whole shuffle, where all parts pass through the caller.
+
+    Examples
+    --------
+    >>> sum(count for count, *_ in shuffle_by(map, 3, 800))
+    300
+    """
+    outputs = list(mapped(split, range(width), [size] * width, [width] * width))
+    return list(mapped(merge, *outputs))
+
+
+@functools.cache
+def shuffled(width: int, size: int) -> list[Summary]:
+    """What a contender's ``shuffle`` gives."""
+    return shuffle_by(map, width, size)
+
+
+# ---------------------------------------------------------------- calls of uneven lengths
+
+
+def lengths(count: int) -> tuple[float, ...]:
+    """The seconds of so many calls, by Pareto's law: 1 ms at least, half of them under 2, a few of 30."""
+    draw = random.Random(3)
+    return tuple(round(min(LENGTH_MAX_SECONDS, draw.paretovariate(1.1) / 1e3), 5) for _ in range(count))
+
+
+def least_of_two(seconds: Sequence[float]) -> float:
+    """No two workers have these calls done sooner.
+
+    Examples
+    --------
+    >>> least_of_two([1.0, 1.0, 2.0, 2.0]), least_of_two([1.0, 5.0])
+    (3.0, 5.0)
+    """
+    return max(sum(seconds) / 2, *seconds)
+
+
+def refilling(
+    submit: Callable[[float], object], take: Callable[[], float], in_flight: int, seconds: Sequence[float]
+) -> Probe:
+    """So many calls are in flight, and for each that ends the next one is made.
+
+    Parameters
+    ----------
+    submit, take
+        Makes a call of `work.compute`; waits for whichever ends first, and gives its result.
+    """
+
+    def once() -> list[float]:
+        left, results = iter(seconds), []
+        for each in itertools.islice(left, in_flight):
+            submit(each)
+        for _ in seconds:
+            results.append(take())
+            for each in itertools.islice(left, 1):
+                submit(each)
+        return sorted(results)
+
+    return timed(once, expect=sorted(seconds))
+
+
+def refilling_futures(
+    call: Callable[[float], Any], in_flight: int, seconds: Sequence[float], wait: Callable[..., Any] = wait
+) -> Probe:
+    """`refilling` by futures, and a ``wait``, like those of ``concurrent.futures``."""
+    flying: list[Any] = []
+
+    def take() -> float:
+        future = next(iter(wait(flying, return_when=FIRST_COMPLETED)[0]))
+        flying.remove(future)
+        return float(future.result())
+
+    return refilling(lambda each: flying.append(call(each)), take, in_flight, seconds)
