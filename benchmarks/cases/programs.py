@@ -18,7 +18,8 @@ GROWING = {"only_for": "trees", "grows": True}
 TASKS, NO_ACTORS = "Ray, tasks", {"actors": False}
 SHUFFLES = ((16, 4_000_000, "4 MB"), (32, 32_000, "32 KB"))
 """How many map tasks there are, and as many reduce tasks; the bytes that each of the former makes."""
-ROUNDS, ROUNDS_QUICK, ROUND_CALLS = 10, 4, 8
+SHUFFLES_QUICK = ((8, 4_000_000, "4 MB"),)
+ROUNDS, ROUNDS_QUICK, ROUND_CALLS = 10, 2, 8
 REFILLED, IN_FLIGHT = 80, 4
 TREES = (
     ("8 calls that each make 25 calls of 2 ms", (8, 25), 0.002),
@@ -30,7 +31,7 @@ MAP, MAP_QUICK, MAP_CALL_SECONDS = 500, 300, 0.002
 @cases_of
 def shuffles(effort: Effort) -> list[Case]:
     """With large parts it is the bytes that count, with small ones their number."""
-    return [_shuffle(effort, *each) for each in SHUFFLES[: 1 if effort.quick else None]]
+    return [_shuffle(effort, *each) for each in (SHUFFLES_QUICK if effort.quick else SHUFFLES)]
 
 
 def _shuffle(effort: Effort, width: int, size: int, text: str) -> Case:
