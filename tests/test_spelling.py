@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime import spelling
 from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN, spelled
+from cloudburst_runtime.streams import FEW
 from cloudburst_runtime.values import Value, decode, decode_own, encode
 
 TYPES = "?", "i1", "u2", "i4", "i8", "u8", "f2", "f4", "f8", "g", "c16", ">f8", "M8[ns]", "S3", "U2", "i4,f8"
@@ -87,6 +88,29 @@ def test_a_value_comes_back_as_from_its_own_pickle(value: Any) -> None:
         assert facts(decode_own(ours)) == facts(pickle.loads(own.data, buffers=own.buffers))
 
 
+@given(st.lists(nested, min_size=FEW, max_size=FEW + 1))
+def test_so_does_each_of_many(parts: list[Any]) -> None:
+    value = [np.ones(2), *parts]
+    ours, theirs = encode(value).copied(), pickled(value).copied()
+    assert facts(decode(ours)) == facts(pickle.loads(theirs.data, buffers=theirs.buffers))
+    assert facts(decode_own(ours)) == facts(decode_own(theirs))
+
+
+@pytest.mark.parametrize(
+    "shaped",
+    [list, tuple, lambda many: dict(enumerate(many)), lambda many: [(each, 1) for each in many]],
+    ids=["list", "tuple", "dict", "rows"],
+)
+def test_many_arrays_are_made_without_a_detour_and_what_was_one_stays_one(shaped: Any) -> None:
+    many = [np.ones((size, 2)) for size in (1, 1_000) * FEW]
+    value = encode(((shaped(many), many[0]), {}))
+    assert b"_frombuffer" not in value.data + encode(((shaped(many),), {})).data
+    assert len(value.buffers) == FEW
+    (there, first), _ = decode_own(value)
+    assert facts(there) == facts(shaped(many))
+    assert first is (there[0][0] if type(there[0]) is tuple else there[0])
+
+
 @pytest.mark.parametrize(
     "value",
     [
@@ -129,6 +153,7 @@ def test_a_text_that_is_there_many_times_travels_once() -> None:
 def test_an_array_that_numpy_warns_to_write_to_is_sent_in_silence() -> None:
     row, _ = np.broadcast_arrays(np.arange(3), np.ones((1, 3)))
     assert facts(decode(encode(row))) == facts(decode(pickled(row)))
+    assert facts(decode(encode([row] * 99))) == facts(decode(pickled([row] * 99)))
 
 
 def test_a_list_that_is_in_itself_stays_so() -> None:
@@ -149,6 +174,8 @@ def test_a_list_that_is_in_itself_stays_so() -> None:
 )
 def test_what_is_out_of_the_ordinary_loses_nothing(value: Any) -> None:
     assert facts(decode(encode(value))) == facts(pickle.loads(pickle.dumps(value, 5)))
+    many = [np.ones(2)] * FEW + [value]
+    assert facts(decode(encode(many))) == facts(pickle.loads(pickle.dumps(many, 5)))
 
 
 def test_anybody_with_numpy_reads_it() -> None:

@@ -4,18 +4,20 @@ Law: ``pickle.loads`` makes of them what it makes of NumPy's own, and they name 
 
 NumPy and pickle import five modules to write one array, and two to read it; of a call with a small array that
 is nearly half. Only what is most common is spelled: arrays of numbers in C's order, and single numbers, by
-themselves or among a few simple values in tuples, lists and dicts, as arguments and results are.
+themselves or among a few simple values in tuples, lists and dicts, as arguments and results are. Where
+there are many, pickle writes them, and is told how by `REDUCERS`.
 """
 
 from __future__ import annotations
 
 import pickle
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import chain
 from typing import Any
 
 from .imported import imported
 from .streams import DEEP, FEW
+from .tensors import Reducers
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""
@@ -28,6 +30,8 @@ NUMBERS = frozenset((type(None), bool, int, float))
 """Types whose pickle has neither names nor buffers."""
 KINDS: dict[type, bytes] = {}
 """NumPy's types that are spelled, and what names the function that makes each; see `learn`."""
+REDUCERS: Reducers = {}
+"""For a pickler's ``dispatch_table``; see `learn`."""
 
 _SCALARS = "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float32 float64"
 _BEGIN = pickle.PROTO + b"\5"
@@ -36,11 +40,12 @@ _ENDS: dict[type, bytes] = {tuple: pickle.TUPLE, list: pickle.LIST, dict: pickle
 
 
 def learn() -> None:
-    """Fill `KINDS`, if NumPy is imported."""
+    """Fill `KINDS` and `REDUCERS`, if NumPy is imported."""
     numpy = imported("numpy", "ndarray")
     names = _SCALARS.split()
     if all(hasattr(numpy, name) for name in names):
         scalars = {getattr(numpy, name): pickle.GLOBAL + f"numpy\n{name}\n".encode() for name in names}
+        REDUCERS[numpy.ndarray] = partial(_reduced, numpy.frombuffer)
         KINDS.update(scalars | {numpy.ndarray: _ARRAY})
 
 
@@ -100,25 +105,45 @@ def _spell(value: Any, parts: list[bytes], buffers: list[memoryview], met: set[i
 
 
 def _spell_array(array: Any, parts: list[bytes], buffers: list[memoryview]) -> bool:
-    elements, size = array.dtype, array.nbytes
-    is_plain = elements.kind in "biufc" and elements.isnative and elements.metadata is None
-    if not (is_plain and array.flags.c_contiguous and array.ndim and 0 < size <= ARRAY_BYTES_MAX):
+    if not _is_plain(array):
         return False
-    raw = pickle.PickleBuffer(array).raw()
+    raw, size = pickle.PickleBuffer(array).raw(), array.nbytes
     if size >= OUT_OF_BAND_BYTES_MIN:
         buffers.append(raw)
         parts += _ARRAY, pickle.NEXT_BUFFER, pickle.READONLY_BUFFER if raw.readonly else b""
     else:
         kind = pickle.BINBYTES8 if raw.readonly else pickle.BYTEARRAY8
         parts += _ARRAY, kind, size.to_bytes(8, "little"), raw.tobytes()
-    parts.append(_rows(elements, array.shape[1:]))
+    parts.append(_end(array.dtype, array.shape[1:]))
     return True
 
 
+def _reduced(array_over: Any, array: Any) -> Any:
+    """An array as pickle takes objects apart, to be made as one that was spelled."""
+    if not _is_plain(array):
+        return array.__reduce_ex__(5)
+    view = array.data
+    is_copied = view.nbytes < OUT_OF_BAND_BYTES_MIN and not view.readonly
+    data = bytearray(view) if is_copied else pickle.PickleBuffer(array)
+    return array_over, (data, _row(array.dtype, array.shape[1:]))
+
+
+def _is_plain(array: Any) -> Any:
+    elements = array.dtype
+    is_of_numbers = elements.kind in "biufc" and elements.isnative and elements.metadata is None
+    return is_of_numbers and array.flags.c_contiguous and array.ndim and 0 < array.nbytes <= ARRAY_BYTES_MAX
+
+
 @lru_cache(maxsize=1_000)
-def _rows(elements: Any, shape: tuple[int, ...]) -> bytes:
-    """The end of an array's pickle: its rows are elements of this type, or have this shape of them."""
-    return _bare((elements.str, shape) if shape else elements.str) + pickle.TUPLE2 + pickle.REDUCE
+def _row(elements: Any, shape: tuple[int, ...]) -> Any:
+    """The type of an array's rows: elements of this type, or this shape of them."""
+    return (elements.str, shape) if shape else elements.str
+
+
+@lru_cache(maxsize=1_000)
+def _end(elements: Any, shape: tuple[int, ...]) -> bytes:
+    """The end of the pickle of an array with such rows."""
+    return _bare(_row(elements, shape)) + pickle.TUPLE2 + pickle.REDUCE
 
 
 def _bare(value: object) -> bytes:

@@ -21,7 +21,7 @@ PIECES_MAX = 15
 """In more pieces a pickle is not sent."""
 
 FEW = 8
-"""Longer tuples, lists and dicts are not looked into."""
+"""Longer tuples, lists and dicts are not gone through."""
 DEEP = 3
 """How deep to look: arguments are in a tuple in a tuple."""
 
@@ -42,7 +42,7 @@ def has_long(value: Any) -> bool:
 
 def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int = DEEP) -> bool:
     """Whether a value `has_long`, an object of one of these types, or many objects of which the first is of
-    a class in this module: most have none of it, and one look."""
+    a class in this module: most have none of it, and one look. Of many, the first alone is looked at."""
     kind = type(value)
     if kind in _LONG:
         return len(value) >= LONG_BYTES_MIN
@@ -50,7 +50,9 @@ def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int 
         return kind in kinds
     if len(value) > FEW:
         first = next(iter(value.values() if kind is dict else value), None)
-        return bool(module) and getattr(type(first), "__module__", None) == module
+        if type(first) in _LOOKED_INTO:  # rows, which are likely to be alike
+            return bool(kinds and first and len(first) <= FEW) and stands_out(first, kinds, "", 1)
+        return type(first) in kinds or (bool(module) and getattr(type(first), "__module__", None) == module)
     for part in value.values() if kind is dict else value:  # each value that is sent comes by here
         kind = type(part)
         if kind in _LONG:

@@ -17,6 +17,9 @@ from typing import Any
 
 from .imported import imported
 
+Reducers = dict[type, Callable[[Any], Any]]
+_NONE: Reducers = {}
+
 MARK = b"torch._utils"
 """Where the functions are that PyTorch's own pickles name."""
 
@@ -37,19 +40,22 @@ def are_in(data: bytes) -> bool:
     return met
 
 
-def dumps(value: object, collect: Callable[[pickle.PickleBuffer], Any]) -> bytes:
-    """What ``pickle.dumps`` gives, but for tensors."""
+def dumps(value: object, collect: Callable[[pickle.PickleBuffer], Any], reducers: Reducers = _NONE) -> bytes:
+    """What ``pickle.dumps`` gives, but for tensors, and for the types that have ``reducers``."""
     file = io.BytesIO()
-    pickler(file, collect).dump(value)
+    pickler(file, collect, reducers).dump(value)
     return file.getvalue()
 
 
-def pickler(file: Any, collect: Callable[[pickle.PickleBuffer], Any]) -> pickle.Pickler:
+def pickler(
+    file: Any, collect: Callable[[pickle.PickleBuffer], Any], reducers: Reducers = _NONE
+) -> pickle.Pickler:
     """What ``dumps`` writes to a file with."""
     new = pickle.Pickler(file, 5, buffer_callback=collect)
     torch = imported("torch", "Tensor")
-    if torch is not None:  # for this pickle alone: others, such as those of `torch.save`, are read elsewhere
-        new.dispatch_table = {**copyreg.dispatch_table, torch.Tensor: reduced}
+    own = {} if torch is None else {torch.Tensor: reduced}
+    if own or reducers:  # for this pickle alone: others, such as those of `torch.save`, are read elsewhere
+        new.dispatch_table = {**reducers, **copyreg.dispatch_table, **own}
     return new
 
 

@@ -28,7 +28,7 @@ from .makeup import Unsteady
 from .named import refers_to
 from .segments import HUGE_BYTES
 from .shared import Shared
-from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, learn, spelled
+from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, learn, spelled
 from .streams import LONG_BYTES_MIN, has_long, stands_out
 
 NAMED = pickle.STACK_GLOBAL[0]
@@ -126,6 +126,8 @@ def encode(value: object) -> Value:
         if is_notable and has_long(value):
             pieces = streams.pieces(value, _collector(buffers))
             data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
+        elif is_notable:
+            data = tensors.dumps(value, _collector(buffers), REDUCERS)
         else:
             data = _dumps(value, buffers)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
