@@ -42,6 +42,15 @@ class Programs(Contender):
 
         return timed(once, expect=programs.shuffled(width, size))
 
+    def shuffle_by_client(self, width: int, size: int) -> Probe:
+        """As the pools do it."""
+        functions = {raw: self._function(raw.__name__, raw) for raw in (programs.split, programs.merge)}
+
+        def mapped(raw: Callable[..., Any], *columns: Any) -> Any:
+            return self.cb.gather(functions[raw].map(*columns))
+
+        return timed(lambda: programs.shuffle_by(mapped, width, size), expect=programs.shuffled(width, size))
+
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)
         return programs.refilling_futures(compute, in_flight, seconds, self.cb.wait)

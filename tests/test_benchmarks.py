@@ -592,7 +592,7 @@ def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
     result = run.Bench(TINY, ["futures"], lambda line: None).run(wanted)
     assert [case["notes"] for case in result["cases"]] == [{}] * len(SMALL)
     roles = [" ".join(row["role"] for row in case["rows"]) for case in result["cases"]]
-    assert roles == [*["limit ours peer"] * 3, "limit ours", "ours"]
+    assert roles == ["limit ours ours peer", *["limit ours peer"] * 2, "limit ours", "ours"]
     page = report.page(result)
     assert report.PROGRAMS_NOTE in page
     assert report.BESIDE_NOTE in page

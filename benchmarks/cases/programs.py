@@ -36,7 +36,10 @@ def shuffles(effort: Effort) -> list[Case]:
 
 def _shuffle(effort: Effort, width: int, size: int, text: str) -> Case:
     name, args = f"a shuffle of {width} × {width} parts, {text} from each map task", (width, size)
-    rows = (Row("ray", "shuffle_of_tasks", args, TASKS, NO_ACTORS),)
+    rows = (
+        Row("cloudburst", "shuffle_by_client", args, "cloudburst-nb, parts through the client", OWN),
+        Row("ray", "shuffle_of_tasks", args, TASKS, NO_ACTORS),
+    )
     limit = ("half_a_shuffle", args)
     return Case(GROUP, name, "shuffle", args, limit=limit, rows=rows, options=OWN, **_long(effort))
 
