@@ -377,6 +377,10 @@ def test_a_task_that_ran_again_among_all_that_ran():
     _, executions = real("calls")
     assert checkers.once(list(executions)) == []
     assert len(checkers.once([*executions, executions[7]])) == 1
+    back = executions[7]._replace(given_back=True)
+    assert checkers.once([back, *executions]) == []
+    assert len(checkers.once([back, *executions, executions[7]])) == 1
+    assert len(checkers.once([*executions, back])) == 1
 
 
 def test_a_type_that_is_lost():

@@ -381,7 +381,7 @@ def mail(history: History) -> list[str]:
 
 
 def once(executions: list[Execution]) -> list[str]:
-    """No task runs twice, wherever."""
+    """No task runs twice, wherever. One that was given back has not run: its client may send it again."""
     seen: dict[tuple[Any, int], str] = {}
     violations = []
     for execution in executions:
@@ -390,7 +390,8 @@ def once(executions: list[Execution]) -> list[str]:
             violations.append(
                 f"once: task {execution.task} ran on {seen[key]} and again on {execution.executor}"
             )
-        seen[key] = execution.executor
+        if not execution.given_back:
+            seen[key] = execution.executor
     return violations
 
 

@@ -69,11 +69,15 @@ if TYPE_CHECKING:
 
 
 class Execution(NamedTuple):
-    """That an executor ran a task; ``source`` is the input taken, for a MULTIEXEC node."""
+    """That an executor was to run a task; ``source`` is the input taken, for a MULTIEXEC node.
+
+    ``given_back``: its client has reclaimed it, and its function never began.
+    """
 
     executor: PeerName
     task: TaskId
     source: int
+    given_back: bool = False
 
 
 class Process:

@@ -35,6 +35,8 @@ class UserCode:
         self.tasks = tasks
         self._asker = asker
         self.spot = spot_of(tasks[0], process.name, self.world.executions)
+        self._noted = len(self.world.executions) - len(tasks)
+        """Where its tasks are among the executions."""
         self.level = process.core.operations.levels.level(asker)
         self.started = self.world.now
         self._steps: programs.Steps | None = None
@@ -74,6 +76,9 @@ class UserCode:
     def interrupt(self) -> None:
         """Some task was cancelled: stop if nobody wants this any more."""
         if not self._over and self.process.alive and all(task.cancelled for task in self.tasks):
+            if not self.has_begun and self.tasks[0].id[:3] in self.process.core.past.reclaimed:
+                runs = self.world.executions
+                runs[self._noted] = runs[self._noted]._replace(given_back=True)
             self._finish([(None, Failure("CallCancelled", "the call was cancelled"))] * len(self.tasks))
 
     # ------------------------------------------------------------ steps
