@@ -4,9 +4,19 @@ import pytest
 
 from cloudburst_runtime.client.calls import SendNow, SubmitAll
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
-from cloudburst_runtime.messages import Cancel, FunctionSpec, Pin, Reclaim, Reclaimed, Revoke, Shed
+from cloudburst_runtime.messages import (
+    Cancel,
+    DagNode,
+    FunctionSpec,
+    Pin,
+    Plan,
+    Reclaim,
+    Reclaimed,
+    Revoke,
+    Shed,
+)
 from tests.test_silence import PLANS, Client
-from tests.test_together import Executor
+from tests.test_together import Executor, sent, shapes
 
 PLAN = PLANS["again"]
 
@@ -164,3 +174,30 @@ def test_a_call_is_not_taken_over_where_it_had_been_before_either():
     scene.carry("e2", scene.executors["e2"].tell(Shed(["e1"]), "node"))
     scene.read("e1")
     assert scene.executors["e1"].queue() == [3]
+
+
+def test_calls_of_a_row_that_has_not_begun_are_given_back():
+    executor = Executor().settled(6)
+    row = executor.core.running
+    executor.core.upcoming = lambda: [row]
+    numbers, attempts = executor.row(), [Cancel("c1", task.id.number, 0, 1) for task in row[1:3]]
+    assert sent(executor.tell(Reclaim(attempts))) == [("c1", Reclaimed("e1", attempts))]
+    assert [task.cancelled for task in row] == [False, True, True, False, False, False]
+    assert shapes(executor.ran()) == [("c1", "Results", [numbers[0], *numbers[3:]])]
+
+
+def test_calls_of_a_row_that_has_begun_are_not():
+    executor = Executor().settled(6)
+    attempt = Cancel("c1", executor.row()[-1], 0, 1)
+    assert executor.tell(Reclaim([attempt])) == [Send("c1", Reclaimed("e1", []))]
+
+
+def test_nor_is_one_of_a_batch_which_would_run_with_the_others():
+    executor, plan = Executor(), Plan(9, "all", [DagNode("all", batching=True)], [1], [])
+    executor.tell(Pin([FunctionSpec("all", 1, b"", batching=True)], [plan]), "node")
+    executor.calls(7)
+    executor.calls(1, 2, plan=plan.number)
+    executor.ran()
+    executor.core.upcoming = lambda: [executor.core.running]
+    assert executor.row() == [1, 2]
+    assert executor.tell(Reclaim([Cancel("c1", 2, 0, 1)])) == [Send("c1", Reclaimed("e1", []))]

@@ -19,7 +19,7 @@ finished task has its outcome sent again. A task in the queue can be handed over
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
 from operator import attrgetter
 from typing import Any
@@ -154,7 +154,7 @@ class ExecutorCore:
         self.clock = clock
         self.tasks: dict[TaskId, Task] = {}
         self.past = Past(config.outputs_kept_max)
-        self.upcoming: Callable[[], Container[list[Task]]] = list
+        self.upcoming: Callable[[], Sequence[list[Task]]] = list
         """Set by the shell: what it was told to `Execute` and has not begun, for it reads first."""
         self._own: deque[Message] = deque()
         """Messages to itself that `_deliver` has yet to take."""

@@ -5,7 +5,7 @@ Law: only attempts of which nothing has begun here or gone elsewhere. This file 
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Sequence
 
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.tasks import Task
@@ -14,7 +14,7 @@ from cloudburst_runtime.messages import Cancel
 
 
 def unbegun(
-    attempt: Cancel, tasks: dict[TaskId, Task], past: Past, upcoming: Container[list[Task]]
+    attempt: Cancel, tasks: dict[TaskId, Task], past: Past, upcoming: Sequence[list[Task]]
 ) -> list[Task] | None:
     """The tasks of an attempt that are here, perhaps none; None if it is too late to give it back."""
     ids = [TaskId(attempt.client, attempt.number, attempt.attempt, node) for node in range(attempt.nodes)]
@@ -22,4 +22,11 @@ def unbegun(
     if len(ids) > 1 and any(past.reply(each) is not None for each in ids):
         return None
     here = [tasks[each] for each in ids if each in tasks]
-    return here if all(task.state in ("waiting", "queued") or [task] in upcoming for task in here) else None
+    return here if all(_may_be_left_out(task, upcoming) for task in here) else None
+
+
+def _may_be_left_out(task: Task, upcoming: Sequence[list[Task]]) -> bool:
+    """A row passes over what is cancelled; a batch does not, unless that is all of it."""
+    if task.state in ("waiting", "queued"):
+        return True
+    return [task] in upcoming if task.batching else any(task in run for run in upcoming)

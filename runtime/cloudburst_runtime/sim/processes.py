@@ -313,6 +313,8 @@ class ExecutorProcess(Process):
         )
         self.core.upcoming = self._upcoming
         self.code: UserCode | None = None
+        self._run: list[Task] = []
+        """What the core said last to execute."""
         self._row = Row(())
         self._rest: Iterator[Task] = iter(())
         self._walk: Walk | None = None
@@ -336,11 +338,11 @@ class ExecutorProcess(Process):
             self.code.look()
 
     def _upcoming(self) -> list[list[Task]]:
-        if self.code is None or self.code.has_begun:
+        """A row is so as a whole, and only until its first task begins."""
+        if self.code is None or self.code.has_begun or (self._walk is not None and self._walk.values):
             return []
-        if self._walk is None:
-            return [self.code.tasks]
-        return [] if self._walk.values else [[self._walk.whole]]
+        next_task = self.code.tasks[0] if self._walk is None else self._walk.whole
+        return [self._run] if next_task is self._run[0] else []
 
     def _measured(self, share: float) -> Measured:
         """Often there is memory for few more."""
@@ -356,6 +358,7 @@ class ExecutorProcess(Process):
         return span
 
     def _execute(self, effect: Execute) -> None:
+        self._run = list(effect.tasks)
         if effect.tasks[0].batching:
             self._row = Row(())
             self._begin(effect.tasks)
@@ -371,6 +374,7 @@ class ExecutorProcess(Process):
             self._turns = iter(self._walk)
             next(self._turns)
             tasks = [self._walk.member()]
+            tasks[0].cancelled = self._walk.whole.cancelled  # while it waited in a row
         for task in tasks:
             source = task.inputs[0].source if task.is_race and task.inputs else -1
             self.world.executions.append(Execution(self.name, task.id, source))
