@@ -8,6 +8,8 @@ from cloudburst_runtime.messages import (
     Cancel,
     DagNode,
     FunctionSpec,
+    Handover,
+    Moved,
     Pin,
     Plan,
     Reclaim,
@@ -59,9 +61,12 @@ class Scene:
         """Let the client's time pass until it sends something there."""
         count = len(self.mail[name])
         while len(self.mail[name]) == count:
-            key = min(self.timers, key=self.timers.get)
-            self.now = self.timers.pop(key)
-            self.tell(Timer(key))
+            self.wait_for_timer()
+
+    def wait_for_timer(self):
+        key = min(self.timers, key=self.timers.get)
+        self.now = self.timers.pop(key)
+        self.tell(Timer(key))
 
     def take_mail(self, name, start=0):
         mail, self.mail[name] = self.mail[name][start:], self.mail[name][:start]
@@ -201,3 +206,38 @@ def test_nor_is_one_of_a_batch_which_would_run_with_the_others():
     executor.core.upcoming = lambda: [executor.core.running]
     assert executor.row() == [1, 2]
     assert executor.tell(Reclaim([Cancel("c1", 2, 0, 1)])) == [Send("c1", Reclaimed("e1", []))]
+
+
+def test_a_call_that_was_handed_over_and_begins_before_an_earlier_one_stays():
+    """It passes what has not begun; its client took it for waiting behind that."""
+    scene = Scene(3)
+    e1, e2 = scene.executors.values()
+    e2.calls(7, client="c2")
+    scene.client.executors, scene.client.serial = ["e2"], 3
+    scene.tell(Received("node", Revoke(2, [PLAN.number], 2)))
+    scene.numbers.append(4)
+    scene.tell(SubmitAll([scene.client.made("again")]))
+    scene.tell(SendNow())
+    scene.carry("e1", e1.tell(Shed(["e2"]), "node"))
+    scene.read("e2")
+    scene.read("c1")
+    scene.carry("e2", [each for each in e2.ran() if getattr(each, "peer", "") != "c2"])
+    scene.begin("e2")
+    assert (e2.row(), e2.queue()) == ([2], [4])
+    scene.client.executors, scene.client.serial = ["e1", "e2"], 4
+    scene.tell(Received("node", Revoke(3, [PLAN.number], 3)))
+    while scene.now < 2_000.0:  # e2 reads nothing
+        scene.read("e1")
+        scene.run("e1", 3)
+        scene.read("c1")
+        scene.wait_for_timer()
+    scene.assert_each_runs_once()
+
+
+def test_an_executor_says_once_that_a_call_runs_which_was_handed_over():
+    victim, thief = Executor(), Executor("e2")
+    victim.calls(1, 2, 3)
+    [(_, first), (_, second)] = sent(victim.tell(Shed(["e2"] * 2), "node"), Handover)
+    assert sent(thief.tell(first, "e1"), Moved) == [("c1", Moved(2, 0, 0, "e2", 1, True, True))]
+    assert sent(thief.tell(second, "e1"), Moved) == [("c1", Moved(3, 0, 0, "e2", 1, False, True))]
+    assert sent(thief.ran(), Moved) == [("c1", Moved(3, 0, 0, "e2", 1, True, True))]

@@ -1453,7 +1453,8 @@ class Moved(Wire, tag=64):
     """Executor → client: a waiting task went to another executor, by its handover number ``hops``.
 
     Both executors say so: C code may take the interpreter from the first between its two messages. The second
-    says that the task has ``arrived``, and whether it ``runs`` at once. The nodes ``along`` went with it.
+    says that the task has ``arrived``, and whether it ``runs`` at once; of a call's only task that had to
+    wait, it says so again when that begins. The nodes ``along`` went with it.
     """
 
     number: int

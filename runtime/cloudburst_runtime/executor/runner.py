@@ -7,7 +7,8 @@ To ask the core after each call what to run next costs more than a tiny call its
 each result. So calls of functions whose last several runs were all short are run as a *row*, in their order:
 as many as should take no longer than results may wait. For one that turns out to take long there is a timer,
 which the shell fires even while user code runs: then the row ends with that one, and the others wait again.
-Clients are told beforehand what is in a row: once C code keeps the interpreter, it is too late.
+Clients are told beforehand what is in a row, and that a call runs which was handed over: once C code
+keeps the interpreter, it is too late.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import InRow
+from cloudburst_runtime.messages import InRow, Moved
 
 Effects = list[Any]
 
@@ -162,10 +163,19 @@ class Runner:
             if member.unused and member.is_race:
                 member.inputs = [member.unused.pop(0)]
         self.running = batch
+        effects = [*self._tell_of_moved(), Execute(batch)] if task.hops or task.batching else [Execute(batch)]
         if not self.queue.count:
-            return [Execute(batch)]
-        effects = [news(task, self._name), Execute(batch)] if task.is_sequel else [Execute(batch)]
+            return effects
+        if task.is_sequel:
+            effects.insert(0, news(task, self._name))
         return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
+
+    def _tell_of_moved(self) -> Effects:
+        """What was handed over passes others: its client cannot tell by their order that it runs."""
+        moved = [task for task in self.running if task.hops and task.is_all_of_call]
+        return [
+            Send(task.id.client, Moved(*task.id[1:], self._name, task.hops, True, True)) for task in moved
+        ]
 
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""

@@ -181,6 +181,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
+    def is_all_of_call(self) -> bool:
+        """Whether its call has no other task."""
+        return len(self.header.schedule) == 1
+
+    @property
     def opens(self) -> bool:
         """Whether this one, which is ready, is a source that other steps follow."""
         return not (self.plain or self.triggers) and bool(self.targets)
