@@ -70,7 +70,7 @@ SHOWN_BY = {
     "client-reads-the-old": 7,
     "client-snatches": 3,
     "executor-misfills": 1,
-    "executor-withholds": 1,
+    "executor-withholds": 2,
     "executor-yields": 11,
     "gossip-on-any-base": 341,
     "repair-skips-a-part": 21,
