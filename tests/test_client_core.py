@@ -794,6 +794,19 @@ def test_a_result_that_is_no_longer_kept_is_made_again(bench):
     assert one(bench.tell("e1", Gone(1, 0, 0)), Call)[1].header.attempt == 1
 
 
+@pytest.mark.parametrize(("retired", "arrived"), [(True, False), (True, True), (False, False)])
+def test_a_task_that_was_sent_to_an_executor_that_had_left_costs_no_retry(bench, retired, arrived):
+    """Its sender obeyed an old `Shed`, and says when it is asked that nothing is known of the task."""
+    bench.running(1, retries=0)
+    bench.tell("node", ExecutorLost("e9", "gone", retired))
+    bench.tell("e1", Moved(1, 0, 0, "e9", 1, arrived=arrived))
+    effects = bench.tell("e1", Gone(1, 0, 0))
+    if retired and not arrived:
+        assert one(effects, Call)[1].header.attempt == 1
+    else:
+        assert outcomes(effects) == [(1, "ExecutorLost")]
+
+
 def test_without_a_runtime_everything_fails_at_once_and_later(bench):
     bench.running(1)
     bench.submit(2, "slow")

@@ -108,6 +108,7 @@ LEVEL_REGRESSIONS = (
     (SILENT, 9420),  # a task that came back by way of an executor that had left since was taken for lost
     (SILENT, 1216),  # an executor that a client's last call had gone past was taken for silent from then on
     (SILENT, 1062),  # the checker took a task for run that was given back before it began
+    (SILENT, 51400),  # a task that was sent to an executor that had left cost its call a retry
     (SILENT, 900142),  # a pinned input hid that a task's handover was lost, and its call never ended
     ("atomic/stores", 2067),  # after a put that changed nothing, its writer read what was before it
     ("atomic/stores", 1161),  # the checker took what a losing attempt had read back for published

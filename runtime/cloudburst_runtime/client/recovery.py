@@ -317,11 +317,14 @@ class Recovery:
         return next((call.number for call in first if call.needs(executor)), 0)
 
     def on_gone(self, message: Gone, now: Millis) -> Effects:
-        """A task has ended, and what it gave is lost."""
+        """A task has ended, and what it gave is lost; or it was sent to an executor that had left by then."""
         found = self._under_way(message)
         if found is None or found[0].awaits_legs:
             return []
-        return self._try_again(found[0], "the result did not arrive and is no longer kept", False, now)
+        call, header = found
+        if message.node in call.senders and (word := self._told.get(header.place(message.node))) is not None:
+            return self._lost(word, now)
+        return self._try_again(call, "the result did not arrive and is no longer kept", False, now)
 
     def on_unknown(self, message: Unknown, now: Millis) -> Effects:
         """The `Call` was lost on its way: send it again. If it was what brings inputs, start again."""
