@@ -37,7 +37,7 @@ def shared(contender: Contender, name: str, opened: list[Station], clients: int,
     return timed(lambda: together(opened[:clients], "burst", share), each=share[0] * clients)
 
 
-def beside(
+def amid_map(
     contender: Contender, name: str, opened: list[Station], short: Probe, seconds: list[float]
 ) -> Probe | None:
     """Samples of a short call during one map of another client process, however many are asked for.

@@ -25,7 +25,7 @@ def branch(widths: list[int], seconds: float) -> int:
 
 
 class Programs(Contender):
-    """What this project's contender is made of."""
+    """The probes of whole programs, apart from the many others of `benchmarks.ours.Cloudburst`."""
 
     cb: Any
 
@@ -49,7 +49,7 @@ class Programs(Contender):
         def mapped(raw: Callable[..., Any], *columns: Any) -> Any:
             return self.cb.gather(functions[raw].map(*columns))
 
-        return timed(lambda: programs.shuffle_by(mapped, width, size), expect=programs.shuffled(width, size))
+        return programs.shuffling_by(mapped, width, size)
 
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)

@@ -15,7 +15,7 @@ from functools import partial
 from typing import Any, ClassVar
 
 from benchmarks import dags, large_put, pauses, stores, work
-from benchmarks.clients import beside, close_all, shared
+from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.measure import Probe, all_but, timed
 from benchmarks.our_programs import Programs
 from benchmarks.writers import Writers
@@ -34,7 +34,7 @@ class Cloudburst(Programs):
     executors, policy, trace, spin_us
         As for `cloudburst_nb.up`; the number of executors is fixed, since that of the peers is.
     grows
-        Whether it is not fixed, but only the first, as by default.
+        Whether more executors may be forked, as by default; ``executors`` is the minimum then.
     stores
         How many processes keep keys.
     durable
@@ -406,7 +406,7 @@ cb.down()
         return shared(self, "cloudburst", self._stations, clients, count)
 
     def beside_map(self, count: int, seconds: float) -> Probe | None:
-        return beside(self, "cloudburst", self._stations, self.noop(), [seconds] * count)
+        return amid_map(self, "cloudburst", self._stations, self.noop(), [seconds] * count)
 
     # ------------------------------------------------------------ arrays and state
 

@@ -62,6 +62,11 @@ def shuffled(width: int, size: int) -> list[Summary]:
     return shuffle_by(map, width, size)
 
 
+def shuffling_by(mapped: Map, width: int, size: int) -> Probe:
+    """`shuffle_by`, timed and checked."""
+    return timed(lambda: shuffle_by(mapped, width, size), expect=shuffled(width, size))
+
+
 # ---------------------------------------------------------------- calls of uneven lengths
 
 

@@ -629,7 +629,7 @@ def test_short_calls_beside_a_map_wait_for_no_other_and_are_bounded(monkeypatch:
 
     monkeypatch.setattr(clients, "SHORT_CALLS_MAX", 5)
     monkeypatch.setattr(clients, "together", lambda *_: over.wait(60) and time.sleep(0.05))
-    probe = clients.beside(SimpleNamespace(address=lambda: "here"), "x", [None], short, [0.0])
+    probe = clients.amid_map(SimpleNamespace(address=lambda: "here"), "x", [None], short, [0.0])
     assert probe is not None
     assert probe(1, 0.0) == [1.0] * 5
 

@@ -25,7 +25,7 @@ TREES = (
     ("8 calls that each make 25 calls of 2 ms", (8, 25), 0.002),
     ("calls that make two calls, three deep, and 8 of 20 ms at the end", (2, 2, 2), 0.02),
 )
-MAP, MAP_QUICK, MAP_CALL_SECONDS = 500, 300, 0.002
+MAP, MAP_QUICK, MAP_CALL_SECONDS = 1_500, 300, 0.002
 
 
 @cases_of
@@ -38,7 +38,9 @@ def _shuffle(effort: Effort, width: int, size: int, text: str) -> Case:
     name, args = f"a shuffle of {width} × {width} parts, {text} from each map task", (width, size)
     rows = (
         Row("cloudburst", "shuffle_by_client", args, "cloudburst-nb, parts through the client", OWN),
+        Row("dask", "shuffle_by_client", args, "Dask, parts through the client"),
         Row("ray", "shuffle_of_tasks", args, TASKS, NO_ACTORS),
+        Row("ray", "shuffle_by_client", args, f"{TASKS}, parts through the client", NO_ACTORS),
     )
     limit = ("half_a_shuffle", args)
     return Case(GROUP, name, "shuffle", args, limit=limit, rows=rows, options=OWN, **_long(effort))
@@ -61,7 +63,9 @@ def refilled(effort: Effort) -> list[Case]:
     seconds = programs.lengths(REFILLED)
     name = f"{REFILLED} uneven calls, {IN_FLIGHT} in flight: the next when one ends"
     limit = ("half_of_it", (sum(seconds),))
-    case = Case(GROUP, name, "refilled", (IN_FLIGHT, *seconds), limit=limit, options=OWN)
+    args = (IN_FLIGHT, *seconds)
+    rows = (Row("ray", "refilled_tasks", args, TASKS, NO_ACTORS),)
+    case = Case(GROUP, name, "refilled", args, limit=limit, rows=rows, options=OWN)
     return [] if effort.quick else [case]
 
 
@@ -78,7 +82,7 @@ def _tree(effort: Effort, name: str, widths: tuple[int, ...], seconds: float) ->
 
 
 @cases_of
-def beside(effort: Effort) -> list[Case]:
+def beside_map(effort: Effort) -> list[Case]:
     """What counts here is the p99."""
     count = MAP_QUICK if effort.quick else MAP
     name = f"a no-op while another client maps {count:,} calls of {MAP_CALL_SECONDS * 1e3:g} ms"

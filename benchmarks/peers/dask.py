@@ -6,7 +6,7 @@ import math
 from typing import Any, ClassVar
 
 from benchmarks import programs, work
-from benchmarks.clients import beside, close_all, shared
+from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
 
@@ -167,6 +167,12 @@ cluster.close()
 
         return timed(once, expect=programs.shuffled(width, size))
 
+    def shuffle_by_client(self, width: int, size: int) -> Probe:
+        client = self.client
+        return programs.shuffling_by(
+            lambda *given: client.gather(client.map(*given, pure=False)), width, size
+        )
+
     def tree(self, widths: list[int], seconds: float) -> Probe:
         submit = self.client.submit
         return timed(lambda: submit(branch, widths, seconds, pure=False).result(), expect=math.prod(widths))
@@ -174,7 +180,7 @@ cluster.close()
     def beside_map(self, count: int, seconds: float) -> Probe | None:
         """Without a priority, a task waits for all that were submitted before it."""
         short = timed(lambda: self.client.submit(work.same, 1, pure=False, priority=1).result(), expect=1)
-        return beside(self, "dask", self._stations, short, [seconds] * count)
+        return amid_map(self, "dask", self._stations, short, [seconds] * count)
 
     def mapped(self, count: int) -> Probe:
         client = self.client

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, ClassVar
 
 from benchmarks import programs, work
-from benchmarks.clients import beside, close_all, shared
+from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
 
@@ -130,12 +130,10 @@ cluster.stop_cluster_sync()
 
     def shuffle(self, width: int, size: int) -> Probe:
         view = self.client.load_balanced_view()
-        return timed(
-            lambda: programs.shuffle_by(view.map_sync, width, size), expect=programs.shuffled(width, size)
-        )
+        return programs.shuffling_by(view.map_sync, width, size)
 
     def beside_map(self, count: int, seconds: float) -> Probe | None:
-        return beside(self, "ipyparallel", self._stations, self.noop(), [seconds] * count)
+        return amid_map(self, "ipyparallel", self._stations, self.noop(), [seconds] * count)
 
     def mapped(self, count: int) -> Probe:
         view = self.client.load_balanced_view()

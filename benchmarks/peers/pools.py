@@ -73,9 +73,7 @@ class Pool(Contender):
         return programs.refilling_futures(partial(self.pool.submit, work.compute), in_flight, seconds)
 
     def shuffle(self, width: int, size: int) -> Probe:
-        return timed(
-            lambda: programs.shuffle_by(self.pool.map, width, size), expect=programs.shuffled(width, size)
-        )
+        return programs.shuffling_by(self.pool.map, width, size)
 
     def mapped(self, count: int) -> Probe:
         chunk = max(1, count // (self.workers * CHUNKS_PER_WORKER))

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, ClassVar
 
 from benchmarks import programs, work
-from benchmarks.clients import beside, close_all, shared
+from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, rehearsed, timed, warm_up
 from benchmarks.processes import children_of
@@ -68,7 +68,7 @@ class Ray(Contender):
     Parameters
     ----------
     actors
-        Without them the processors are free for tasks, and only the probes ``…_of_tasks`` can be had.
+        Without them the processors are free for tasks, and only the probes of these can be had.
     """
 
     label: ClassVar[str] = "Ray"
@@ -215,6 +215,25 @@ ray.shutdown()
         submit = partial(pool.submit, lambda actor, each: actor.compute.remote(each))
         return programs.refilling(submit, pool.get_next_unordered, in_flight, seconds)
 
+    def refilled_tasks(self, in_flight: int, *seconds: float) -> Probe:
+        """Unlike with a pool of actors, all calls in flight have left the driver."""
+        ray, compute = self.ray, self.ray.remote(work.compute)
+        flying: list[Any] = []
+
+        def take() -> float:
+            [ended], flying[:] = ray.wait(flying)
+            return float(ray.get(ended))
+
+        return programs.refilling(lambda each: flying.append(compute.remote(each)), take, in_flight, seconds)
+
+    def shuffle_by_client(self, width: int, size: int) -> Probe:
+        tasks = {raw: self.ray.remote(raw) for raw in (programs.split, programs.merge)}
+
+        def mapped(raw: Any, *columns: Any) -> Any:
+            return self.ray.get(list(map(tasks[raw].remote, *columns)))
+
+        return programs.shuffling_by(mapped, width, size)
+
     def shuffle_of_tasks(self, width: int, size: int) -> Probe:
         """Each part is a result of its own, as in the shuffle of Ray's documentation."""
         split, merge = self.ray.remote(num_returns=width)(programs.split), self.ray.remote(programs.merge)
@@ -237,7 +256,7 @@ ray.shutdown()
         return rehearsed(timed(lambda: ray.get(task.remote(widths, seconds)), expect=math.prod(widths)))
 
     def beside_map(self, count: int, seconds: float) -> Probe | None:
-        return beside(self, "ray", self._stations, self.noop(), [seconds] * count)
+        return amid_map(self, "ray", self._stations, self.noop(), [seconds] * count)
 
     def burst(self, count: int) -> Probe:
         first, second = self.actors
