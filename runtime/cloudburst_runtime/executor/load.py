@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -16,7 +16,14 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.fusion import Fused
+from cloudburst_runtime.executor.functions import (
+    Versions,
+    by_name,
+    counted,
+    function_names,
+    name_of,
+    versions_of,
+)
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import Rounds, Tallied, Tally
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
@@ -214,22 +221,24 @@ class LoadWatch:
         load.worth, load.places = 1, self.rounds.places
         return [Send(NODE, load)]
 
-    def _press(self, runner: Runner, functions: Collection[tuple[str, int]]) -> Load:
+    def _press(self, runner: Runner, functions: Versions) -> Load:
         """What waits, of these functions, is about to be reported; that is worth no new executor yet."""
         self._pressed = True
-        load = Load(len(runner.queue), _running_name(runner), _names(functions), along=self._along(runner))
+        counts = by_name(functions)
+        load = Load(len(runner.queue), _running_name(runner), list(counts), along=self._along(runner))
+        load.counts = list(counts.values()) if len(counts) > 1 else []
         load.load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
         return load
 
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
         functions = _waiting(runner)
-        if event.calling and set(event.called).isdisjoint(_names(functions)):
+        if event.calling and set(event.called).isdisjoint(by_name(functions)):
             functions = _waiting(runner, None)  # its calls may be the last ones
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
-        load.called, load.counts = list(event.called), _counts(functions)
+        load.called = list(event.called)
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
@@ -282,11 +291,11 @@ class LoadWatch:
 
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
-        self._load_ms.update(dict.fromkeys(_functions(task), load_ms))
+        self._load_ms.update(dict.fromkeys(versions_of(task), load_ms))
 
     def is_quick_to_load(self, task: Task) -> bool:
         """Whether none of its functions has taken long to load."""
-        return not self._load_ms or self._load_ms.keys().isdisjoint(_functions(task))
+        return not self._load_ms or self._load_ms.keys().isdisjoint(versions_of(task))
 
     def was_slow_to_load(self, function: str, version: int) -> bool:
         """Whether this one has taken long to load."""
@@ -300,7 +309,7 @@ class LoadWatch:
     def _runs(self, runner: Runner) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""
         ahead = list(islice(runner.queue, AHEAD_MAX))
-        batched = Counter(_function_name(task) for task in ahead if task.is_batchable)
+        batched = Counter(name_of(task) for task in ahead if task.is_batchable)
         saved = sum(count - math.ceil(count / runner.moved_batch_max) for count in batched.values())
         return len(runner.queue) - saved * len(runner.queue) // len(ahead)
 
@@ -378,46 +387,10 @@ class LoadWatch:
         return [] if self._tasks else [Leave()]
 
 
-def _function_name(task: Task) -> str:
-    assert task.function is not None, task
-    return task.function.name
-
-
-def _functions(task: Task) -> list[tuple[str, int]]:
-    """The functions that it runs, with their versions: of a whole DAG, all of it."""
-    function = task.function
-    assert function is not None, task
-    members = function.members if isinstance(function, Fused) else [function]
-    return [(each.name, each.version) for each in members]
-
-
-def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> Counter[tuple[str, int]]:
-    """Those of the next tasks in the queue, and how many tasks each has."""
-    tasks = list(islice(runner.queue, among))
-    kinds = [id(task.function) for task in tasks]
-    one_of_each = dict(zip(kinds, tasks, strict=True))
-    counts: Counter[tuple[str, int]] = Counter()
-    for kind, count in Counter(kinds).items():
-        counts.update(dict.fromkeys(_functions(one_of_each[kind]), count))
-    return counts
-
-
-def _names(functions: Iterable[tuple[str, int]]) -> list[str]:
-    return list(dict.fromkeys(name for name, _ in functions))
-
-
-def _counts(functions: Counter[tuple[str, int]]) -> list[int]:
-    """As `Load.counts`: in the order of `_names`, whatever the versions."""
-    by_name: Counter[str] = Counter()
-    for (name, _), count in functions.items():
-        by_name[name] += count
-    return list(by_name.values()) if len(by_name) > 1 else []
-
-
-def function_names(tasks: Iterable[Task]) -> list[str]:
-    """The functions that some tasks run, each once."""
-    return _names(each for task in tasks for each in _functions(task))
+def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> Versions:
+    """The functions of the next tasks in the queue."""
+    return counted(list(islice(runner.queue, among)))
 
 
 def _running_name(runner: Runner) -> str:
-    return _function_name(runner.running[0]) if runner.running else ""
+    return name_of(runner.running[0]) if runner.running else ""

@@ -293,7 +293,7 @@ class Reception:
             self._go_on_from(task, message.header)
         self._load.helps()
         effects = self._waiting.advance(task, now)
-        if task.state == "running" and task.is_all_of_call:  # the runner has said so
+        if task.state == "running" and task.is_moved_call:  # the runner has said so
             return effects
         moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running", arrived=True)
         return [*(Send(task_id.client, each) for each in along.reports(task.header, moved)), *effects]

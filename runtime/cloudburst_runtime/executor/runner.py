@@ -22,7 +22,8 @@ from typing import Any
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch, function_names
+from cloudburst_runtime.executor.functions import function_names
+from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
@@ -172,9 +173,10 @@ class Runner:
 
     def _tell_of_moved(self) -> Effects:
         """What was handed over passes others: its client cannot tell by their order that it runs."""
-        moved = [task for task in self.running if task.hops and task.is_all_of_call]
+        moved = [task for task in self.running if task.is_moved_call]
         return [
-            Send(task.id.client, Moved(*task.id[1:], self._name, task.hops, True, True)) for task in moved
+            Send(task.id.client, Moved(*task.id[1:], self._name, task.hops, runs=True, arrived=True))
+            for task in moved
         ]
 
     def _row(self, first: Task) -> list[Task]:

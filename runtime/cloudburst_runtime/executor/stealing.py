@@ -16,7 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor.load import LoadWatch, function_names
+from cloudburst_runtime.executor.functions import function_names
+from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId, is_client

@@ -181,9 +181,9 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
-    def is_all_of_call(self) -> bool:
-        """Whether its call has no other task."""
-        return len(self.header.schedule) == 1
+    def is_moved_call(self) -> bool:
+        """Whether it was handed over, and its call has no other task: its client is told when it begins."""
+        return self.hops > 0 and len(self.header.schedule) == 1
 
     @property
     def opens(self) -> bool:

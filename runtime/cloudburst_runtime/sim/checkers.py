@@ -381,7 +381,11 @@ def mail(history: History) -> list[str]:
 
 
 def once(executions: list[Execution]) -> list[str]:
-    """No task runs twice, wherever. One that was given back has not run: its client may send it again."""
+    """No task runs twice, wherever.
+
+    One that was given back has not run, so its client may send it again. But once a task has run, it is
+    wrong that it is to run again even if it is then given back.
+    """
     seen: dict[tuple[Any, int], str] = {}
     violations = []
     for execution in executions:
