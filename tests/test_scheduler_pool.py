@@ -581,6 +581,25 @@ class TestLoad:
         assert seen == given_up
         assert any(shed.but == ["g"] for shed in sent(effects, Shed)) == any(given_up)
 
+    @pytest.mark.parametrize(("doing", "waiting", "given_up"), [("g", 3, 3), ("h", 3, 0), ("h", 2, 2)])
+    def test_an_executor_in_a_long_call_that_no_caller_waits_for_is_none_to_spare(
+        self, doing: str, waiting: int, given_up: int
+    ) -> None:
+        world = World(executors_min=2, executors_max=32, cores=4)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"), fn("g"))
+        many = Load(99, "f", ["f", "g"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", many) + world.say("e1", many)))
+        executors = world.core.pool.executors
+        kept = [each for each in executors.values() if [*each.functions] == ["g"]]
+        for name in executors.keys() - {each.name for each in kept}:
+            world.say(name, Doing("f"))
+        world.say(kept[0].name, Doing(doing))
+        for _ in range(int(5 * PATIENCE_MS / 100)):
+            world.wait(100)
+            world.say("e1", Load(12, "f", ["f", "g"], 12, calling=True, called=["g"], counts=[waiting, 9]))
+        assert sum("f" in each.functions for each in kept) == given_up
+
     def test_ten_functions_that_wait_for_each_other_all_get_to_run(self) -> None:
         world = World(executors_min=2, executors_max=32)
         world.hello("e1", "e2")

@@ -71,7 +71,7 @@ class Reserve:
         """See whether there is room for all outermost calls: before anything is given to anyone."""
         outermost = self._outermost(now)
         waiting = sum(count for e in executors for name, count in e.waiting.items() if name in outermost)
-        running = sum((e.running or e.doing) in outermost for e in executors)
+        running = sum((e.running or e.doing) in outermost or self._is_held(e) for e in executors)
         lasts = any(e.doing in outermost for e in executors)  # short ones are not seen, nor do they meet
         if not lasts or running + waiting >= self._maximum or now - self._waited_at > UNSEEN_MS:
             self._fit_since = now
@@ -91,11 +91,17 @@ class Reserve:
         is_kept = left <= self._size and not _takes(free, outermost)
         usual = outermost if is_kept else set()
         is_overdue = self._waited_at == now and now - self._fit_since >= PATIENCE_MS
-        if not is_overdue or free.doing in outermost or (is_kept and left <= 1):
+        if not is_overdue or free.doing in outermost:
             return [usual]
         if is_kept:
+            if left - sum(self._is_held(e) and not _takes(e, outermost) for e in executors) <= 1:
+                return [usual]
             self._fit_since = now
         return [{name for executor in executors for name in executor.waiting} - outermost, usual]
+
+    def _is_held(self, executor: Executor) -> bool:
+        """Whether it is in a long call that no function waits for: that may never end."""
+        return bool(executor.doing) and executor.doing not in self._called
 
     def _outermost(self, now: Millis) -> set[str]:
         return self._callers - self._called if now < self._until else set()
