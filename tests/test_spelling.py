@@ -178,6 +178,12 @@ def test_what_is_out_of_the_ordinary_loses_nothing(value: Any) -> None:
     assert facts(decode(encode(many))) == facts(pickle.loads(pickle.dumps(many, 5)))
 
 
+def test_numbers_keep_the_fields_that_name_their_parts() -> None:
+    pixels = np.ones(2, np.dtype(("u2", [("low", "u1"), ("high", "u1")])))
+    for value in [pixels], [pixels] * (FEW + 1):
+        assert decode(encode(value))[0].dtype.names == ("low", "high")
+
+
 def test_anybody_with_numpy_reads_it() -> None:
     script = (
         "import pickle, sys; sys.modules['cloudburst_runtime'] = None; print(pickle.load(sys.stdin.buffer))"

@@ -131,7 +131,9 @@ def _reduced(array_over: Any, array: Any) -> Any:
 def _is_plain(array: Any) -> Any:
     elements = array.dtype
     is_of_numbers = elements.kind in "biufc" and elements.isnative and elements.metadata is None
-    return is_of_numbers and array.flags.c_contiguous and array.ndim and 0 < array.nbytes <= ARRAY_BYTES_MAX
+    if not is_of_numbers or elements.names is not None:
+        return False
+    return array.flags.c_contiguous and array.ndim and 0 < array.nbytes <= ARRAY_BYTES_MAX
 
 
 @lru_cache(maxsize=1_000)
