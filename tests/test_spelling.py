@@ -191,3 +191,13 @@ def test_anybody_with_numpy_reads_it() -> None:
     data = encode([np.arange(3), 7]).data
     done = subprocess.run([sys.executable, "-c", script], input=data, capture_output=True, check=True)
     assert done.stdout == b"[array([0, 1, 2]), 7]\n"
+
+
+def test_many_objects_of_the_notebook_beside_many_arrays_are_pickled_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda value: value)
+    monkeypatch.setattr("cloudburst_runtime.tensors.dumps", lambda *_: pytest.fail("pickle was tried first"))
+    row = type("Row", (), {"__module__": "__main__"})
+    value: Any = ([row() for _ in range(99)], [np.ones(2) for _ in range(99)])
+    assert encode(value) is value

@@ -118,12 +118,13 @@ def encode(value: object) -> Value:
     is_notable = stands_out(value, KINDS, "__main__")
     if is_notable and (found := spelled(value)) is not None:
         return _whole(*found)
-    if is_notable and not stands_out(value, KINDS):  # the notebook's objects: to try pickle doubles the time
-        return encode_by_value(value)
+    is_long = is_notable and has_long(value)
+    if is_notable and not is_long and stands_out(value, (), "__main__"):
+        return encode_by_value(value)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
     pieces: list[Any] = []
     try:
-        if is_notable and has_long(value):
+        if is_long:
             pieces = streams.pieces(value, _collector(buffers))
             data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
         elif is_notable:
