@@ -95,7 +95,7 @@ class Executor:
     doing: str = ""
     """The function that it runs for long, as far as it said."""
     waiting: dict[str, int] = field(default_factory=dict)
-    """How many tasks of which functions wait in it."""
+    """The functions of the tasks that wait in it, and about how many each has (`Load.counts`)."""
     served: list[str] = field(default_factory=list)
     """Those of them that have their turns there."""
     along: list[str] = field(default_factory=list)
@@ -348,10 +348,14 @@ class Pool:
         self, free: Executor, gpu_only: dict[str, None], now: Millis
     ) -> tuple[Executor | None, list[str]]:
         """Who is to give it tasks, and those of which functions are to stay."""
-        for withheld in self._reserve.withheld_from(free, self.executors.values(), now):
-            if loaded := self._most_loaded(free, gpu_only, withheld):
-                return loaded, _staying(loaded, withheld)
-        return None, []
+        withheld = self._reserve.withheld_from(free, self.executors.values(), now)
+        others = self._reserve.passed_over_at(free, self.executors.values(), now)
+        if others is not None and (loaded := self._most_loaded(free, gpu_only, others)):
+            if withheld:
+                self._reserve.give_up(now)
+            return loaded, _staying(loaded, others)
+        loaded = self._most_loaded(free, gpu_only, withheld)
+        return loaded, [] if loaded is None else _staying(loaded, withheld)
 
     def _most_loaded(self, free: Executor, gpu_only: dict[str, None], withheld: set[str]) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""

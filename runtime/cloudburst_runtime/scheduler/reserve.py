@@ -55,6 +55,7 @@ class Reserve:
         """Since when outermost calls wait, and there is room for all of them."""
         self._waited_at: Millis = 0.0
         """When one was last seen to wait."""
+        self._is_overdue = False
 
     def renew(self, now: Millis) -> None:
         """A function waits for calls, or load begins."""
@@ -77,27 +78,32 @@ class Reserve:
             self._fit_since = now
         if waiting:
             self._waited_at = now
+        self._is_overdue = waiting > 0 and now - self._fit_since >= PATIENCE_MS
 
-    def withheld_from(self, free: Executor, executors: Collection[Executor], now: Millis) -> list[set[str]]:
-        """Which functions this executor is not to be given; and if that leaves nothing for it, which then.
+    def withheld_from(self, free: Executor, executors: Collection[Executor], now: Millis) -> set[str]:
+        """The outermost functions, if this executor is among the last without them."""
+        outermost = self._outermost(now)
+        if not outermost or _takes(free, outermost):
+            return set()
+        taken = sum(_takes(executor, outermost) for executor in executors)
+        return outermost if taken >= self._maximum - self._size else set()
 
-        The outermost ones, if it is among the last without them. But when those are overdue, first all
-        others: these would go before them, and there may always be some.
+    def passed_over_at(self, free: Executor, executors: Collection[Executor], now: Millis) -> set[str] | None:
+        """If this executor is to have an overdue call, the other functions that wait; else None.
+
+        Those would go first, and there may always be some.
         """
         outermost = self._outermost(now)
-        if not outermost:
-            return [set()]
-        left = self._maximum - sum(_takes(executor, outermost) for executor in executors)
-        is_kept = left <= self._size and not _takes(free, outermost)
-        usual = outermost if is_kept else set()
-        is_overdue = self._waited_at == now and now - self._fit_since >= PATIENCE_MS
-        if not is_overdue or free.doing in outermost:
-            return [usual]
-        if is_kept:
-            if left - sum(self._is_held(e) and not _takes(e, outermost) for e in executors) <= 1:
-                return [usual]
-            self._fit_since = now
-        return [{name for executor in executors for name in executor.waiting} - outermost, usual]
+        if not self._is_overdue or free.doing in outermost:
+            return None
+        lost = sum(_takes(executor, outermost) or self._is_held(executor) for executor in executors)
+        if lost >= self._maximum - 1 and self.withheld_from(free, executors, now):
+            return None
+        return {name for executor in executors for name in executor.waiting} - outermost
+
+    def give_up(self, now: Millis) -> None:
+        """A kept executor gets an overdue call: the next one has to wait as long."""
+        self._fit_since, self._is_overdue = now, False
 
     def _is_held(self, executor: Executor) -> bool:
         """Whether it is in a long call that no function waits for: that may never end."""
