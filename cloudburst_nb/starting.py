@@ -22,6 +22,9 @@ from cloudburst_runtime.shell.cgroups import cores
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.ticket import split_address
 
+FOR_FUNCTIONS = ("cloudburst_nb", "cloudburst_runtime.shell.client")
+"""What an executor imports for a function that uses this package."""
+
 DAMAGE_SHOWN_MAX = 10
 NOTHING_ASKED = (
     None,
@@ -193,6 +196,7 @@ def up(
         gpus=asking.count_gpus() if gpus is None else gpus,
         threads=threads,
         preload=modules,
+        preload_on_demand=FOR_FUNCTIONS,
         executor_memory_bytes=memory_limit or 0,
         seed=seed,
         state_dir=state,

@@ -92,6 +92,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """BLAS and OpenMP threads in each executor."""
     preload: tuple[str, ...] = ()
     """Modules imported once, before executors are forked."""
+    preload_on_demand: tuple[str, ...] = ()
+    """The same for the executors that come after one was found to have imported any of them for its calls."""
     executor_memory_bytes: int = 0
     """Limit on the private memory of one executor; 0: none."""
 

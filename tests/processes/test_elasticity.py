@@ -6,6 +6,7 @@ import itertools
 import os
 import resource
 import signal
+import sys
 import time
 
 import pytest
@@ -532,3 +533,23 @@ def test_calls_that_meet_while_they_make_calls_get_all_executors_but_one(tmp_pat
 
         cb.gather([meets(number, 1) for number in range(4)], timeout=LIMIT)  # now it is known to make calls
         assert cb.gather([meets(number, 15) for number in range(15)], timeout=2 * LIMIT) == [*range(15)]
+
+
+@pytest.mark.parametrize("uses_it", [True, False])
+def test_further_executors_come_with_this_package_if_the_first_has_imported_it(tmp_path, uses_it):
+    with cb.up(executors=(1, 2)):
+
+        @cb.function
+        def first():
+            if uses_it:
+                import cloudburst_nb  # noqa: F401
+            (tmp_path / "begun").touch()
+            while not (tmp_path / "done").exists():
+                time.sleep(0.01)
+
+        waits = first()
+        eventually((tmp_path / "begun").exists)
+        has = cb.function(lambda *names: [name in sys.modules for name in names], name="has")
+        assert has("cloudburst_nb", "cloudburst_runtime.shell.client").get(LIMIT) == [uses_it] * 2
+        (tmp_path / "done").touch()
+        waits.get(LIMIT)

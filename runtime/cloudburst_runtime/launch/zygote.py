@@ -109,6 +109,7 @@ class Supervisor:
         self.pids: dict[str, int] = {}
         self.reasons: dict[str, str] = {}
         self.slates: dict[str, Slate] = {}
+        self.undemanded = config.preload_on_demand
         self.gateways_left = GATEWAYS_MAX if config.listen else 0
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
         self.wakeup_r, self.wakeup_w = os.pipe()
@@ -289,11 +290,18 @@ class Supervisor:
             if is_store(name):
                 self._fork(name, lambda: self._run_store(message))
             else:
+                self._meet_demand()
                 self.slates[name] = Slate()
                 self._fork(name, lambda: self._run_executor(name))
         except OSError as error:
             self.slates.pop(name, None)
             self.hub.send(NODE, Exited(name, unforked(error), None))
+
+    def _meet_demand(self) -> None:
+        """Thirty executors that each import the same take a second for it, and megabytes each."""
+        if self.undemanded and any(slate.has_demanded() for slate in self.slates.values()):
+            modules, self.undemanded = self.undemanded, ()
+            _preload(modules)
 
     def _let_go(self, state: bool) -> None:
         """In a child: close what is the supervisor's alone; only stores keep the hold on the state."""

@@ -513,6 +513,8 @@ class ExecutorProcess:
 
     def _measure(self) -> None:
         """Whether this process computes, and what it may wait for."""
+        if not sys.modules.keys().isdisjoint(self.core.config.preload_on_demand):
+            self._slate.demand()  # before the report, which may bring more executors
         clients = list(inplace.clients)
         hits = sum(task.hits for task in self.core.running)
         looks = self._looks + sum(task.misses for task in self.core.running)

@@ -17,7 +17,8 @@ from cloudburst_runtime.ids import TaskId
 BYTES = 1 << 16
 """Enough for some thousand tasks; only pages that are written to take memory."""
 
-_LENGTH_BYTES = 8
+_HEAD_BYTES = 16
+"""A length, and whether modules are in demand."""
 _WORDS = 1
 """In the place of a length: there are no tasks, but last words."""
 
@@ -40,41 +41,47 @@ class Slate:
 
     def __init__(self) -> None:
         self._memory = mmap.mmap(-1, BYTES)
-        self._length = memoryview(self._memory).cast("Q")
+        self._head = memoryview(self._memory).cast("Q")
 
     def write(self, tasks: list[TaskId]) -> None:
         """These begin. The slate is to be clean; if they are too many, it cannot be read."""
         data = _pack(tasks)
-        end = _LENGTH_BYTES + len(data)
+        end = _HEAD_BYTES + len(data)
         if end <= BYTES:
-            self._memory[_LENGTH_BYTES:end] = data
-            self._length[0] = end
+            self._memory[_HEAD_BYTES:end] = data
+            self._head[0] = end
         else:
-            self._length[0] = _LENGTH_BYTES
+            self._head[0] = _HEAD_BYTES
 
     def wipe(self) -> None:
         """They have ended."""
-        self._length[0] = 0
+        self._head[0] = 0
+
+    def demand(self) -> None:
+        """It has imported what further executors would import, too (`Config.preload_on_demand`)."""
+        self._head[1] = 1
+
+    def has_demanded(self) -> bool:
+        """Whether it has said so."""
+        return bool(self._head[1])
 
     def give_up(self, why: str) -> None:
         """It is about to end, and will run nothing."""
         words = why.encode() + b"\0"
-        self._memory[_LENGTH_BYTES : _LENGTH_BYTES + len(words)] = words
-        self._length[0] = _WORDS
+        self._memory[_HEAD_BYTES : _HEAD_BYTES + len(words)] = words
+        self._head[0] = _WORDS
 
     def last_words(self) -> str:
         """Why it has given up, if it has."""
-        if self._length[0] != _WORDS:
+        if self._head[0] != _WORDS:
             return ""
-        return self._memory[_LENGTH_BYTES:].partition(b"\0")[0].decode(errors="replace")
+        return self._memory[_HEAD_BYTES:].partition(b"\0")[0].decode(errors="replace")
 
     def read(self) -> tuple[TaskId, ...] | None:
         """What it names; None if that cannot be read."""
-        if not self._length[0]:
+        if not self._head[0]:
             return ()
         try:
-            return msgspec.msgpack.decode(
-                self._memory[_LENGTH_BYTES : self._length[0]], type=tuple[TaskId, ...]
-            )
+            return msgspec.msgpack.decode(self._memory[_HEAD_BYTES : self._head[0]], type=tuple[TaskId, ...])
         except (msgspec.DecodeError, UnicodeError):  # too many, or what crashed has scribbled on it
             return None
