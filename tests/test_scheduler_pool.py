@@ -32,7 +32,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.core import ORPHANED, ORPHANED_MS
 from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked
-from cloudburst_runtime.scheduler.pool import SILENT_MS
+from cloudburst_runtime.scheduler.pool import SILENT_MS, Executor
 from cloudburst_runtime.scheduler.reserve import PATIENCE_MS, RESERVE_MS
 from tests.scheduling import World, dag, fn, killed, receivers, sent, spawned
 
@@ -560,16 +560,7 @@ class TestLoad:
     def test_kept_executors_are_given_up_one_by_one_if_all_callers_fit(
         self, waiting: int, doing: str, given_up: list[int]
     ) -> None:
-        world = World(executors_min=2, executors_max=32, cores=4)
-        world.hello("e1", "e2")
-        world.register("c1", fn("f"), fn("g"))
-        many = Load(99, "f", ["f", "g"], 99, calling=True, called=["g"])
-        world.hello(*spawned(world.say("e1", many) + world.say("e1", many)))
-        executors = world.core.pool.executors
-        kept = [each for each in executors.values() if [*each.functions] == ["g"]]
-        assert len(kept) == 4
-        for name in executors.keys() - {each.name for each in kept}:
-            world.say(name, Doing(doing))
+        world, kept = self.all_but_four_doing(doing)
         few = Load(waiting + 9, "f", ["f", "g"], 12, calling=True, called=["g"], counts=[waiting, 9])
         seen, effects = [], []
         for _ in given_up:
@@ -585,15 +576,7 @@ class TestLoad:
     def test_an_executor_in_a_long_call_that_no_caller_waits_for_is_none_to_spare(
         self, doing: str, waiting: int, given_up: int
     ) -> None:
-        world = World(executors_min=2, executors_max=32, cores=4)
-        world.hello("e1", "e2")
-        world.register("c1", fn("f"), fn("g"))
-        many = Load(99, "f", ["f", "g"], 99, calling=True, called=["g"])
-        world.hello(*spawned(world.say("e1", many) + world.say("e1", many)))
-        executors = world.core.pool.executors
-        kept = [each for each in executors.values() if [*each.functions] == ["g"]]
-        for name in executors.keys() - {each.name for each in kept}:
-            world.say(name, Doing("f"))
+        world, kept = self.all_but_four_doing("f")
         world.say(kept[0].name, Doing(doing))
         for _ in range(int(5 * PATIENCE_MS / 100)):
             world.wait(100)
@@ -624,6 +607,20 @@ class TestLoad:
         assert running == 10
         assert not any(queued.values())
         world.core.validate()
+
+    def all_but_four_doing(self, doing: str) -> tuple[World, list[Executor]]:
+        """Thirty-two executors, and those that are kept for the calls of ``g`` that ``f`` makes."""
+        world = World(executors_min=2, executors_max=32, cores=4)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"), fn("g"))
+        many = Load(99, "f", ["f", "g"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", many) + world.say("e1", many)))
+        executors = world.core.pool.executors
+        kept = [each for each in executors.values() if [*each.functions] == ["g"]]
+        assert len(kept) == 4
+        for name in executors.keys() - {each.name for each in kept}:
+            world.say(name, Doing(doing))
+        return world, kept
 
     def report(self, world: World, queued: dict[str, int], name: str) -> list[object]:
         return world.say(name, Load(queued[name], "f", ["f"], queued[name])) if queued[name] else []
