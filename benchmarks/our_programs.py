@@ -24,6 +24,13 @@ def branch(widths: list[int], seconds: float) -> int:
     return int(sum(cb.gather([below(widths[1:], seconds) for _ in range(widths[0])])))
 
 
+def in_parts(seed: int, size: int, width: int) -> list[Any]:
+    """A map task of the shuffle, whose parts travel one by one."""
+    import cloudburst_nb as cb
+
+    return cb.Parts(programs.split(seed, size, width))
+
+
 class Programs(Contender):
     """The probes of whole programs, apart from the many others of `benchmarks.ours.Cloudburst`."""
 
@@ -33,12 +40,12 @@ class Programs(Contender):
         raise NotImplementedError
 
     def shuffle(self, width: int, size: int) -> Probe:
-        """A call has one result: a reduce task is given the futures of all map tasks, and picks its parts."""
-        split, merge = self._function("split", programs.split), self._function("merge_at", programs.merge_at)
+        """A reduce task is given its part of the future of each map task."""
+        split, merge = self._function("in_parts", in_parts), self._function("merge", programs.merge)
 
         def once() -> Any:
             outputs = [split(seed, size, width) for seed in range(width)]
-            return self.cb.gather([merge(index, *outputs) for index in range(width)])
+            return self.cb.gather([merge(*[each.part(index) for each in outputs]) for index in range(width)])
 
         return timed(once, expect=programs.shuffled(width, size))
 

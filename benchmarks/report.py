@@ -93,8 +93,8 @@ half of the work in one process; for a round of calls, its longest call if that 
 
 - The *shuffle* sorts random numbers: each map task makes a part for each reduce task. The pools and
   ipyparallel have no other way than to pass all parts through the client. Ray's map tasks have a result
-  for each part. This project's and Dask's have one, and every reduce task is given all of these.
-  All three also run the pools' program, which may be quicker where parts are small.
+  for each part, and this project's return `Parts`. Dask's have one result, and every reduce task is given
+  all of these. All three also run the pools' program, which may be quicker where parts are small.
 - *Uneven calls* compute for 1 to 30 ms, by Pareto's law, and nobody is told beforehand for how long.
 - Where *calls make calls* and wait for them, this project may fork more than two executors, as it does by
   default, Ray starts more processes, and Dask more threads. To start processes is not counted. The pools and

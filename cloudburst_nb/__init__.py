@@ -50,11 +50,13 @@ from cloudburst_nb.module import (
     stores,
     wait,
 )
+from cloudburst_nb.part import Part
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_nb.runtimes import running
 from cloudburst_nb.sessions import Session
 from cloudburst_nb.starting import connect, down, up
+from cloudburst_runtime.parted import Parts
 
 if TYPE_CHECKING:
     from cloudburst_nb import plots as plots
@@ -75,6 +77,8 @@ __all__ = [
     "Consistency",
     "Dag",
     "ErrorCode",
+    "Part",
+    "Parts",
     "Session",
     "Summary",
     "add_store",

@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_nb import runtimes
 from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.future import CloudburstFuture
+from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
+from cloudburst_runtime.client.parts import Apart, Pick
 from cloudburst_runtime.messages import Args, Inline, Ref
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.values import Value, encode, encode_numbers, explain
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
     from cloudburst_nb.function import CloudFunction
     from cloudburst_runtime.client.calls import OwnedCall
 
-BY_KEY = frozenset((CloudburstReference, CloudburstFuture))
+BY_KEY = frozenset((CloudburstReference, CloudburstFuture, Part))
 """Arguments that become values only where the function runs."""
 Settled = Callable[[Value], Value]
 """What makes a value that has buffers independent of the memory of the user's arrays."""
@@ -51,6 +53,8 @@ def with_futures(
     for slot, arg in slots:
         if type(arg) is CloudburstFuture:
             _pack_future(client, arg, slot, packed, call)
+        elif type(arg) is Part:
+            _pack_part(client, arg, slot, packed, call)
     return packed
 
 
@@ -61,6 +65,25 @@ def _pack_future(
     if future._client is not client:
         packed.inline.append(Inline(slot, encode(future.get())))
         return
+    if (value := _value_or_wait(future, slot, packed, call)) is not None:
+        shell = client._shell
+        packed.inline.append(Inline(slot, value if shell.loop.amid() else shell.passed_on(value)))
+
+
+def _pack_part(client: Caller, part: Part, slot: int | str, packed: Args, call: OwnedCall) -> None:
+    """The same of one item of its result."""
+    future = part.future
+    if future._client is not client:
+        packed.inline.append(Inline(slot, encode(part.get())))
+    elif (value := _value_or_wait(future, Pick(slot, part.key), packed, call)) is not None:
+        apart = future._apart = future._apart or Apart(value)
+        packed.inline.append(Inline(slot, apart.item(part.key)))
+
+
+def _value_or_wait(
+    future: CloudburstFuture, slot: int | str | Pick, packed: Args, call: OwnedCall
+) -> Value | None:
+    """What a future has given; or None, and the call is to wait for its outcome."""
     number, result = future._number, future._result
     if number in call.depends:
         call.depends[number].append((packed, slot))
@@ -70,16 +93,14 @@ def _pack_future(
         call.depends[number] = [(packed, slot)]
         call.arrived.append(future._result_box())
     else:
-        assert result.value is not None
-        shell = client._shell
-        value = result.value if shell.loop.amid() else shell.passed_on(result.value)
-        packed.inline.append(Inline(slot, value))
+        return result.value
+    return None
 
 
 def plain_arguments(
     name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled = Value.copied
 ) -> Args | None:
-    """Encode arguments; None if there is a future among them. A reference leaves a hole.
+    """Encode arguments; None if there is a future among them, or a part of one. A reference leaves a hole.
 
     Examples
     --------
@@ -93,7 +114,7 @@ def plain_arguments(
         if not kwargs:  # as in most calls that are to be quick
             return Args(encode_numbers(args), _NO_REFS, _NO_INLINE)
     kinds = set(map(type, (*args, *kwargs.values()) if kwargs else args))
-    if CloudburstFuture in kinds:
+    if CloudburstFuture in kinds or Part in kinds:
         return None
     if CloudburstReference in kinds:
         return _with_holes(name, args, kwargs, settled)
@@ -129,7 +150,7 @@ def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settle
         if type(arg) is CloudburstReference:
             own[slot] = None
             refs.append(Ref(slot, arg.key, arg.copy))
-        elif type(arg) is CloudburstFuture:
+        elif type(arg) in BY_KEY:
             own[slot] = None
         elif type(arg) not in NUMBERS:
             only_numbers = False

@@ -88,7 +88,7 @@ ARGUMENTS = {
         "num_gpus": "say gpu=True",
         "max_retries": "say retries=3",
         "retry_exceptions": "retries= is for lost executors; what your code raises it has to catch itself",
-        "num_returns": "return a tuple, and take it apart once you get() it",
+        "num_returns": "return cb.Parts(items), and give future.part(i) to other calls",
     },
     "map": {
         "timeout": "cb.gather(f.map(xs), timeout=5) waits so long",

@@ -14,7 +14,7 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Any, Generic, cast
+from typing import TYPE_CHECKING, Any, Generic, SupportsIndex, cast
 
 import msgspec
 
@@ -22,11 +22,13 @@ from cloudburst_nb.display.amounts import duration
 from cloudburst_nb.elsewhere import FUTURE, no_value, told
 from cloudburst_nb.errors import CallCancelled, CallTimeout, ErrorKinds, RemoteTraceback, SerializationError
 from cloudburst_nb.interrupting import refusing, shorten
+from cloudburst_nb.part import Part
 from cloudburst_nb.past import PastCall
 from cloudburst_nb.picture import Picture
 from cloudburst_nb.typed import T_co
 from cloudburst_runtime import inplace
 from cloudburst_runtime.anna.results import result_key
+from cloudburst_runtime.client.parts import Apart
 from cloudburst_runtime.errors import fails
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Failure, Result, Running, Step
@@ -98,6 +100,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     _detached: bool = False
     _passed: set[int] | None = None
     """The nodes that joins have told of while they waited, and those of legs."""
+    _apart: Apart | None = None
 
     __copy__ = None  # a struct's own would make a future that nobody resolves
 
@@ -217,6 +220,25 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         if self._value is _UNSET:
             self._open()
         return self._exception
+
+    def part(self, key: SupportsIndex | str) -> Part:
+        """One item of the value, to be given to another call without waiting: ``get()[key]`` there.
+
+        That call gets all of the value and picks the item, unless the function has returned `Parts`: then the
+        item travels alone. If there is no such item, that call fails with what ``value[key]`` raises.
+
+        Parameters
+        ----------
+        key
+            An index, or a string.
+
+        Examples
+        --------
+        >>> both = cb.function(divmod)(17, 5)
+        >>> square(both.part(0)).get(), square(both.part(1)).get()
+        (9, 4)
+        """
+        return Part(self, key)
 
     def _wait(self, timeout: float | None) -> None:
         try:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, overload
 from cloudburst_nb.calling import Caller
 from cloudburst_nb.errors import CallTimeout
 from cloudburst_nb.future import CloudburstFuture, cancel_all, give_up
+from cloudburst_nb.part import Part
 from cloudburst_nb.typed import R
 from cloudburst_runtime.seconds import to_wait
 
@@ -40,7 +41,7 @@ class Futures(Caller):
     @overload
     def gather(self, *futures: Any, timeout: float | None = None, progress: bool = False) -> list[Any]: ...
     def gather(self, *futures: Any, timeout: float | None = None, progress: bool = False) -> list[Any]:
-        """The values of futures (or iterables of futures), in order; the first failure is raised.
+        """The values of futures or parts (or iterables of these), in order; the first failure is raised.
 
         Parameters
         ----------
@@ -61,15 +62,17 @@ class Futures(Caller):
         >>> cb.gather(square.map(range(3)))
         [0, 1, 4]
         """
-        wanted = _flat(futures)
+        parts: dict[int, Part] = {}
+        wanted = _flat(futures, parts)
         deadline = _deadline(timeout)
         if progress:
             self.progress(wanted, timeout=timeout)
         try:
             self._wait_for_all(wanted, _left(deadline))
             if deadline is None:
-                return [future.get() for future in wanted]
-            return [future.get(_left(deadline)) for future in wanted]
+                values = [future.get() for future in wanted]
+            else:
+                values = [future.get(_left(deadline)) for future in wanted]
         except KeyboardInterrupt:
             give_up(wanted)
             raise
@@ -80,6 +83,9 @@ class Futures(Caller):
             raise CallTimeout(
                 f"{late} of {len(wanted)} calls are not done in {timeout:g} s; they go on"
             ) from None
+        for position, part in parts.items():
+            values[position] = part.get()
+        return values
 
     def _wait_for_all(self, wanted: list[CloudburstFuture], timeout: float | None) -> None:
         """Wait in one piece, until all are done or one has failed that is not behind one under way."""
@@ -271,16 +277,26 @@ def _subscribe(futures: Iterable[CloudburstFuture], arrived: deque[CloudburstFut
         future._subscribe(arrived.append)
 
 
-def _flat(futures: Iterable[Any]) -> list[CloudburstFuture]:
+def _flat(futures: Iterable[Any], parts: dict[int, Part] | None = None) -> list[CloudburstFuture]:
+    """All futures in there. With ``parts``, that of a part too, which is noted there by its position."""
     flat: list[CloudburstFuture] = []
+    _flatten(futures, flat, parts)
+    return flat
+
+
+def _flatten(futures: Iterable[Any], flat: list[CloudburstFuture], parts: dict[int, Part] | None) -> None:
     for item in futures:
         if isinstance(item, CloudburstFuture):
             flat.append(item)
         elif isinstance(item, Iterable) and not isinstance(item, str | bytes):
-            flat += _flat(item)
-        else:
+            _flatten(item, flat, parts)
+        elif not isinstance(item, Part):
             raise TypeError(f"expected futures, or iterables of futures, not {type(item).__name__}")
-    return flat
+        elif parts is None:
+            raise TypeError("expected futures, not a part of one: give its .future")
+        else:
+            parts[len(flat)] = item
+            flat.append(item.future)
 
 
 def _deadline(timeout: float | None) -> float | None:

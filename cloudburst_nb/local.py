@@ -16,6 +16,7 @@ from typing import Any
 from cloudburst_nb import runtimes
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.interrupting import shorten
+from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_nb.sessions import ENTERED
 from cloudburst_runtime import inplace
@@ -67,7 +68,7 @@ def filled(args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[tuple[Any, ..
 def _value(arg: Any) -> Any:
     if type(arg) is CloudburstReference:
         return runtimes.ensure().get(arg.key)
-    return arg.get() if type(arg) is CloudburstFuture else arg
+    return arg.get() if type(arg) in (CloudburstFuture, Part) else arg
 
 
 class LocalLibrary:

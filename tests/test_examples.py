@@ -33,6 +33,7 @@ HOLDERS = (
     cb.CloudburstConnection,
     cb.CloudburstFuture,
     cb.Dag,
+    cb.Part,
 )
 WITH_RUNTIME = {
     f"cloudburst_nb.{name}"
@@ -48,6 +49,7 @@ WITH_RUNTIME = {
         "lattices",
         "sessions",
         "module",
+        "part",
         "pipeline",
         "records.again",
         "records.recording",

@@ -11,6 +11,7 @@ memory was given to another value, is *lost*: it says so, and its bytes cannot b
 
 from __future__ import annotations
 
+from copy import copy
 from typing import ClassVar, Protocol
 
 import msgspec
@@ -101,10 +102,20 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         """One that has the buffers of all these, and keeps them alive."""
         return cls("", 0, 0, 0, [], tuple(parts))
 
+    def within(self, start: int, lengths: list[int]) -> Shared:
+        """One with the same hold on some of these buffers, which begin so many bytes behind the first."""
+        some = copy(self)  # a new one would ask for a hold of its own
+        some.offset, some.lengths = self.offset + start, lengths
+        some.__dict__["_held"] = self.held
+        return some
+
     @property
-    def places(self) -> tuple[tuple[str, int, int], ...]:
-        """What no other contents have: arena, segment and generation of each part."""
-        return tuple((part.arena, part.segment, part.generation) for part in self.parts or (self,))
+    def places(self) -> tuple[tuple[str, int, int, int, int], ...]:
+        """What no other contents have: of each part its segment, and which buffers of that."""
+        parts = self.parts or (self,)
+        return tuple(
+            (each.arena, each.segment, each.generation, each.offset, len(each.lengths)) for each in parts
+        )
 
     def views(self) -> list[memoryview]:
         """Read-only views of the buffers; the same ones each time, unless they are copies.

@@ -20,12 +20,13 @@ from typing import Any
 
 import msgspec
 
-from . import arrays, streams, tensors
+from . import arrays, parted, streams, tensors
 from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
 from .makeup import Unsteady
 from .named import refers_to
+from .parted import Parts
 from .segments import HUGE_BYTES
 from .shared import Shared
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, learn, spelled
@@ -113,6 +114,8 @@ def encode(value: object) -> Value:
         return Value(_NONE if value is None else pickle.dumps(value, 5), NO_BUFFERS)
     if (type(value) is str or type(value) is bytes) and len(value) <= SHORT_LENGTH_MAX:
         return Value(pickle.dumps(value, 5), NO_BUFFERS)  # it names no module
+    if type(value) is Parts:
+        return _in_parts(value)
     if not KINDS and "numpy" in sys.modules:
         learn()
     is_notable = stands_out(value, KINDS, "__main__")
@@ -153,6 +156,15 @@ def encode(value: object) -> Value:
 def _whole(data: bytes, buffers: list[memoryview]) -> Value:
     """The value of a pickle that is in one piece."""
     return Value(data, buffers or NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers)
+
+
+def _in_parts(items: list[Any]) -> Value:
+    """Each item by itself. What has a pickle of some length has it among the buffers, which may be shared."""
+    values = [
+        each if len(each.data) < OUT_OF_BAND_BYTES_MIN else in_buffers(each) for each in map(encode, items)
+    ]
+    buffers = [buffer for each in values for buffer in each.buffers]
+    return Value(parted.whole([(each.data, len(each.buffers)) for each in values]), buffers or NO_BUFFERS)
 
 
 def _dumps(value: object, buffers: list[memoryview]) -> bytes:

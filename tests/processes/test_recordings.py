@@ -131,6 +131,16 @@ def test_a_recorded_run_comes_out_the_same_again(tmp_path: Path) -> None:
     assert outcome.steps == 22 + 4 * 3
 
 
+def test_each_part_of_a_large_result_is_recorded_as_what_it_is(tmp_path: Path) -> None:
+    three = cb.function(lambda: cb.Parts([np.full(50_000, each) for each in range(3)]), name="three")
+    total = cb.function(lambda array: int(array.sum()), name="total")
+    with cb.record(tmp_path / "r"):
+        future = three()
+        assert cb.gather([total(future.part(each)) for each in range(3)]) == [0, 50_000, 100_000]
+    outcome = replay_of(read(tmp_path / "r"))
+    assert (outcome.divergences, outcome.steps) == ([], 4)
+
+
 def test_a_record_says_what_determined_the_run(tmp_path: Path) -> None:
     record = recorded(tmp_path / "r")
     told = record.calls[0]

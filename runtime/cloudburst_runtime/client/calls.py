@@ -10,6 +10,7 @@ import msgspec
 
 from cloudburst_runtime.anna.sessions import SeenByKey
 from cloudburst_runtime.client.legs import Legs
+from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.client.pasts import NO_PAST, Past
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.warmth import Warmth
@@ -117,7 +118,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         The same as they were given, if all are numbers and for nodes by name: until `spell_out`, which a DAG
         that is sent as one task does without (`fusing`).
     depends
-        Calls of this client whose results are arguments here: number → where each goes.
+        Calls of this client whose results are arguments here: number → where each goes, or an item of it.
     arrived
         Until it is submitted, a list for each of these, which has the result if that has come meanwhile.
     retries, timeout
@@ -185,7 +186,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     common: bool = False
     continuation: str | None = None
     refs: tuple[str, ...] = ()
-    depends: dict[int, list[tuple[Args, int | str]]] = _NOTHING
+    depends: dict[int, list[tuple[Args, int | str | Pick]]] = _NOTHING
     output_key: str | None = None
     retries: int | None = None
     timeout: float | None = None

@@ -91,10 +91,10 @@ def private(fd: int, offset: int, size: int) -> tuple[Private, int]:
     """
     memory = Private(-1, size + HUGE_BYTES, mmap.MAP_PRIVATE)
     address = _address(memory)
-    begin = (offset - address) % HUGE_BYTES
-    where, length = ctypes.c_void_p(address + begin), ctypes.c_size_t(size)
+    begin, lead = (offset - address) % HUGE_BYTES, offset % mmap.PAGESIZE  # only whole pages are mapped
+    where, length = ctypes.c_void_p(address + begin - lead), ctypes.c_size_t(lead + size)
     access, flags = mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_PRIVATE | MAP_FIXED
-    if not address or _mmap(where, length, access, flags, fd, ctypes.c_long(offset)) != where.value:
+    if not address or _mmap(where, length, access, flags, fd, ctypes.c_long(offset - lead)) != where.value:
         raise OSError("shared memory cannot be mapped")
     return memory, begin
 

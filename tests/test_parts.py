@@ -1,0 +1,120 @@
+"""One item of an encoded value is what it is in the decoded one, however and wherever it lies."""
+
+from __future__ import annotations
+
+import pickle
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime.client.parts import Apart
+from cloudburst_runtime.parted import Parts
+from cloudburst_runtime.shared import Installed, Shared, spans
+from cloudburst_runtime.streams import LONG_BYTES_MIN
+from cloudburst_runtime.values import Value, decode, decode_own, encode
+
+LENGTHS = st.sampled_from([0, 3, 511, 513, 5_000, LONG_BYTES_MIN + 1])
+LEAVES = st.one_of(
+    st.none(),
+    st.integers(),
+    LENGTHS.map(lambda length: "x" * length),
+    LENGTHS.map(lambda length: [*range(length // 8)]),
+    st.builds(lambda first, length: np.arange(first, first + length), st.integers(0, 99), LENGTHS),
+)
+ITEMS = st.lists(LEAVES | st.tuples(LEAVES, LEAVES) | st.lists(LEAVES, max_size=2).map(Parts), max_size=5)
+
+
+class Segment:
+    """Shared memory that has one value's buffers, and counts how often it is asked for a hold."""
+
+    def __init__(self, buffers: list[memoryview]) -> None:
+        self.lengths = [buffer.nbytes for buffer in buffers]
+        starts, size = spans(self.lengths)
+        self.data, self.holds = bytearray(4096 + size), 0
+        for start, buffer in zip(starts, buffers, strict=True):
+            self.data[4096 + start : 4096 + start + buffer.nbytes] = buffer
+
+    def hold(self, shared: Shared) -> Segment:
+        self.holds += 1
+        return self
+
+    def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
+        data = memoryview(self.data).toreadonly()[offset:]
+        return [data[at : at + length] for at, length in zip(spans(lengths)[0], lengths, strict=True)]
+
+    def copies(self, nbytes: int) -> bool:
+        return False
+
+
+def shared(value: Value, patch: pytest.MonkeyPatch) -> Value:
+    segment = Segment(value.buffers)
+    patch.setattr(Installed, "memory", segment)
+    return Value(value.data, [], Shared("a/e1", 1, 1, 4096, segment.lengths))
+
+
+@given(ITEMS, st.sampled_from([Parts, list, tuple]), st.booleans(), st.sampled_from([decode, decode_own]))
+def test_each_item_and_the_whole_come_back(items, kind, is_shared, decoded):
+    with pytest.MonkeyPatch.context() as patch:
+        value = encode(kind(items))
+        if is_shared and value.buffers:
+            value = shared(value, patch)
+        whole = decoded(value)
+        assert type(whole) is (tuple if kind is tuple else list)
+        np.testing.assert_equal(whole, items)
+        apart = Apart(value)
+        for key in range(-len(items), len(items)):
+            np.testing.assert_equal(decoded(apart.item(key)), items[key])
+
+
+def test_an_item_of_parts_has_nothing_of_the_others():
+    items = [np.arange(10_000), "a", [*range(10_000)], np.arange(20_000)]
+    apart = Apart(encode(Parts(items)))
+    for key, item in enumerate(items):
+        assert apart.item(key).nbytes < encode(item).nbytes + 100
+
+
+def test_items_in_shared_memory_stay_there_under_the_same_hold_and_each_has_a_place_of_its_own(monkeypatch):
+    value = shared(encode(Parts([np.zeros(1_001), np.ones(1_001)])), monkeypatch)
+    decode(value)  # its views are kept from now on
+    first, second = map(Apart(value).item, range(2))
+    assert (first.buffers, first.shared.held, Installed.memory.holds) == ([], value.shared.held, 1)
+    assert (decode(first).sum(), decode(second).sum()) == (0, 1_001)
+    assert len({each.shared.places for each in (value, first, second)}) == 3
+
+
+def explode():
+    raise AssertionError("it was decoded")
+
+
+class Explosive:
+    def __reduce__(self):
+        return explode, ()
+
+
+def test_no_other_item_of_parts_is_decoded_and_nothing_to_take_a_value_apart():
+    assert decode(Apart(encode(Parts([Explosive(), 2]))).item(1)) == 2
+    Apart(encode([Explosive(), 2])).item(1)
+
+
+@pytest.mark.parametrize(
+    ("value", "key", "kind"),
+    [
+        (Parts([1, 2]), 2, IndexError),
+        (Parts([1, 2]), -3, IndexError),
+        (Parts([1, 2]), "a", TypeError),
+        (Parts(), 0, IndexError),
+        ({"a": 1}, "b", KeyError),
+        (None, 0, TypeError),
+    ],
+)
+def test_an_item_that_is_not_there_is_missed_where_it_is_decoded(value, key, kind):
+    item = Apart(encode(value)).item(key)
+    with pytest.raises(kind, match=rf"part\({key!r}\) of a future was asked for"):
+        decode(item)
+
+
+def test_parts_inside_another_value_are_a_list():
+    assert type(decode(encode({"a": Parts([1])}))["a"]) is list
+    assert type(pickle.loads(pickle.dumps(Parts([1])))) is list
