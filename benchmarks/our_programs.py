@@ -1,6 +1,6 @@
 """Whole programs, as they are written for this project.
 
-Law: the part of `benchmarks.ours` that needs nothing of it but the package and a way to register functions.
+Law: that of `benchmarks.ours`, of which this is a part.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Any
 
 from benchmarks import programs, work
-from benchmarks.contender import Contender
 from benchmarks.measure import Probe, rehearsed, timed
+from benchmarks.our_runtime import Runtime
 
 
 def branch(widths: list[int], seconds: float) -> int:
@@ -31,13 +31,8 @@ def in_parts(seed: int, size: int, width: int) -> list[Any]:
     return cb.Parts(programs.split(seed, size, width))
 
 
-class Programs(Contender):
-    """The probes of whole programs, apart from the many others of `benchmarks.ours.Cloudburst`."""
-
-    cb: Any
-
-    def _function(self, name: str, raw: Callable[..., Any]) -> Any:
-        raise NotImplementedError
+class Programs(Runtime):
+    """The probes of whole programs."""
 
     def shuffle(self, width: int, size: int) -> Probe:
         """A reduce task is given its part of the future of each map task."""

@@ -1,0 +1,119 @@
+"""How this project is started and ended as a contender.
+
+Law: what all probes of `benchmarks.ours` have in common, and none of them.
+"""
+
+from __future__ import annotations
+
+import itertools
+import shutil
+import tempfile
+from collections.abc import Callable
+from typing import Any, ClassVar
+
+from benchmarks import stores, work
+from benchmarks.clients import close_all
+from benchmarks.contender import Contender
+
+Call = Callable[[], Any]
+"""Makes a call, and returns its future."""
+Staged = Callable[[int, float], list[dict[str, float]]]
+"""Takes a block of samples, as a probe does, each of which is the time of all stages."""
+
+
+class Runtime(Contender):
+    """A runtime of this project, and its client.
+
+    Parameters
+    ----------
+    executors, policy, trace, spin_us
+        As for `cloudburst_nb.up`; the number of executors is fixed, since that of the peers is.
+    grows
+        Whether more executors may be forked, as by default; ``executors`` is the minimum then.
+    stores
+        How many processes keep keys.
+    durable
+        Whether with a ``state_dir``, which is removed at the end.
+    only_for
+        Which cases a runtime is kept for, where what one leaves behind would disturb others.
+    """
+
+    label: ClassVar[str] = "cloudburst-nb"
+    how: ClassVar[str] = "cb.up() with two executors; cloud functions, DAGs, and arrays in the store"
+    module: ClassVar[str] = "cloudburst_nb"
+    distribution: ClassVar[str] = "cloudburst-nb"
+    life: ClassVar[str] = """
+import time
+start = time.time()
+import cloudburst_nb as cb
+imported = time.time()
+cb.up(executors=(2, 2))
+@cb.function
+def same(x): return x
+same(1).get(timeout=60)
+say(start, imported)
+cb.down()
+"""
+
+    def __init__(
+        self,
+        executors: int = 2,
+        policy: str = "locality",
+        only_for: str = "",
+        trace: bool = False,
+        durable: bool = False,
+        stores: int = 1,
+        spin_us: int | None = None,
+        grows: bool = False,
+    ) -> None:
+        self._spin_us = spin_us
+        self._state_dir = tempfile.mkdtemp(prefix="bench-state-", dir=".") if durable else None
+        self._trace = trace
+        self._stores = stores
+        self._executors = executors if grows else (executors, executors)
+        self._policy = policy
+        self._only_for = only_for
+        self._names = itertools.count()
+        self._stations: list[Any] = []
+        self._made: dict[str, Any] = {}
+        self._traced: dict[tuple[Any, ...], tuple[Staged, list[list[dict[str, float]]]]] = {}
+
+    def start(self) -> None:
+        import cloudburst_nb as cb
+
+        self.cb = cb
+        self.client = cb.up(
+            executors=self._executors,
+            policy=self._policy,
+            name=self._only_for or "local",
+            trace=self._trace,
+            state_dir=self._state_dir,
+            stores=self._stores,
+            spin_us=self._spin_us,
+        )
+        if self._stores > 1:
+            stores.wait_for(self.client, self._stores)
+        self.same = cb.function(work.same, name="same")
+        self.same(1).get(timeout=60)
+
+    def attach(self, address: str) -> None:
+        import cloudburst_nb as cb
+
+        self.cb = cb
+        self.client = cb.connect(address)
+        self.same = cb.get_function("same")
+
+    def address(self) -> str:
+        return str(self.client.address)
+
+    def stop(self) -> None:
+        close_all(self._stations)
+        if hasattr(self, "cb"):
+            self.cb.down()
+        if self._state_dir is not None:
+            shutil.rmtree(self._state_dir, ignore_errors=True)
+
+    def _function(self, name: str, raw: Callable[..., Any]) -> Any:
+        if name not in self._made:
+            self._made[name] = self.cb.function(raw, name=name)
+        return self._made[name]
