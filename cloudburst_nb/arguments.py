@@ -14,7 +14,7 @@ from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
-from cloudburst_runtime.client.parts import Apart, Pick
+from cloudburst_runtime.client.parts import Pick, as_it_is
 from cloudburst_runtime.messages import Args, Inline, Ref
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.values import Value, encode, encode_numbers, explain
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from cloudburst_nb.function import CloudFunction
     from cloudburst_runtime.client.calls import OwnedCall
 
-BY_KEY = frozenset((CloudburstReference, CloudburstFuture, Part))
+FILLED_IN = frozenset((CloudburstReference, CloudburstFuture, Part))
 """Arguments that become values only where the function runs."""
 Settled = Callable[[Value], Value]
 """What makes a value that has buffers independent of the memory of the user's arrays."""
@@ -75,9 +75,9 @@ def _pack_part(client: Caller, part: Part, slot: int | str, packed: Args, call: 
     future = part.future
     if future._client is not client:
         packed.inline.append(Inline(slot, encode(part.get())))
-    elif (value := _value_or_wait(future, Pick(slot, part.key), packed, call)) is not None:
-        apart = future._apart = future._apart or Apart(value)
-        packed.inline.append(Inline(slot, apart.item(part.key)))
+    elif _value_or_wait(future, Pick(slot, part.index), packed, call) is not None:
+        passed_on = as_it_is if client._shell.loop.amid() else client._shell.passed_on
+        packed.inline.append(Inline(slot, future._items().item(part.index, passed_on)))
 
 
 def _value_or_wait(
@@ -150,14 +150,14 @@ def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settle
         if type(arg) is CloudburstReference:
             own[slot] = None
             refs.append(Ref(slot, arg.key, arg.copy))
-        elif type(arg) in BY_KEY:
+        elif type(arg) in FILLED_IN:
             own[slot] = None
         elif type(arg) not in NUMBERS:
             only_numbers = False
     if only_numbers:
         return Args(encode_numbers(tuple(own)), refs, [])
     refs += [Ref(slot, arg.key, arg.copy) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
-    named = {slot: None if type(arg) in BY_KEY else arg for slot, arg in kwargs.items()}
+    named = {slot: None if type(arg) in FILLED_IN else arg for slot, arg in kwargs.items()}
     return Args(encode_arguments(name, tuple(own), named, settled), refs, [])
 
 

@@ -41,6 +41,7 @@ FUTURE = {
     ("append", "columns", "head", "items", "keys", "mean", "plot", "shape", "split", "sum", "values"),
     "its value may: get() waits for that",
 )
+PART = dict.fromkeys(("add_done_callback", "cancel", "done", "exception", "timings"), "its .future has")
 _MADE = "f = cb.function(f) makes it a cloud function; then"
 _KEPT = "put it into the store, cb.put('data', value), and give functions cb.ref('data')"
 _UP = "cb.up(executors=4) starts a runtime, and so does the first call"
@@ -174,13 +175,17 @@ def no_value(cls: type[T]) -> type[T]:
     TypeError: this is a future, not its value: get() waits for that
     """
 
-    def refuse(self: T, *others: object) -> NoReturn:
-        error = TypeError("this is a future, not its value: get() waits for that")
-        shorten(error)
-        raise error
+    def refusal(advice: str = "") -> Callable[..., NoReturn]:
+        def refuse(self: T, *others: object) -> NoReturn:
+            error = TypeError(f"this is a future, not its value: get() waits for that{advice}")
+            shorten(error)
+            raise error
+
+        return refuse
 
     for name in _OF_VALUES:
-        setattr(cls, name, refuse)
+        is_of_items = name == "__getitem__" and hasattr(cls, "part")
+        setattr(cls, name, refusal("; part(i) gives another call one item of it" if is_of_items else ""))
     return cls
 
 

@@ -32,8 +32,9 @@ from cloudburst_runtime.client.parts import Apart
 from cloudburst_runtime.errors import fails
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Failure, Result, Running, Step
+from cloudburst_runtime.parted import Index, pick
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.values import decode_own
+from cloudburst_runtime.values import Value, decode_own
 
 if TYPE_CHECKING:
     from cloudburst_nb.calling import Caller
@@ -221,16 +222,16 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             self._open()
         return self._exception
 
-    def part(self, key: SupportsIndex | str) -> Part:
-        """One item of the value, to be given to another call without waiting: ``get()[key]`` there.
+    def part(self, index: SupportsIndex | str) -> Part:
+        """One item of the value, to be given to another call without waiting: ``get()[index]`` there.
 
         That call gets all of the value and picks the item, unless the function has returned `Parts`: then the
-        item travels alone. If there is no such item, that call fails with what ``value[key]`` raises.
+        item travels alone. If there is no such item, that call fails with what ``value[index]`` raises.
 
         Parameters
         ----------
-        key
-            An index, or a string.
+        index
+            A whole number, or a string.
 
         Examples
         --------
@@ -238,7 +239,26 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         >>> square(both.part(0)).get(), square(both.part(1)).get()
         (9, 4)
         """
-        return Part(self, key)
+        return Part(self, index)
+
+    def _items(self) -> Apart:
+        """Those of the value, which there is."""
+        if self._apart is None:
+            assert self._result is not None
+            assert self._result.value is not None
+            self._apart = Apart(self._result.value)
+        return self._apart
+
+    def _item(self, index: Index, timeout: float | None) -> Any:
+        """Wait for the call and return one item of its value; of `Parts`, no other is decoded."""
+        if self._result is None:
+            self._wait(timeout)
+        elif timeout is not None:
+            _check_timeout(timeout)
+        assert self._result is not None
+        if self._result.failure is None and self._items().has(index):
+            return self._decoded(self._items().item(index))
+        return pick(self.get(), index)
 
     def _wait(self, timeout: float | None) -> None:
         try:
@@ -275,11 +295,23 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         except Exception as error:
             if not fails(decode_own, value):
                 raise  # a signal handler's
-            self._exception = SerializationError(
-                f"{self._target!r} returned what this process cannot read: {type(error).__name__}: {error}"
-            )
-            self._exception.__cause__ = error
+            self._exception = self._unreadable(error)
             self._value = None
+
+    def _decoded(self, item: Value) -> Any:
+        try:
+            return decode_own(item.frozen())
+        except Exception as error:
+            if not fails(decode_own, item.frozen()):
+                raise
+            raise self._unreadable(error) from error
+
+    def _unreadable(self, cause: Exception) -> SerializationError:
+        error = SerializationError(
+            f"{self._target!r} returned what this process cannot read: {type(cause).__name__}: {cause}"
+        )
+        error.__cause__ = cause
+        return error
 
     def done(self) -> bool:
         """Whether there is an outcome: it sends what is to be sent, reads what has come, and does not wait.

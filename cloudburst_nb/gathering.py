@@ -62,30 +62,27 @@ class Futures(Caller):
         >>> cb.gather(square.map(range(3)))
         [0, 1, 4]
         """
-        parts: dict[int, Part] = {}
-        wanted = _flat(futures, parts)
+        asked = _flat(futures, (CloudburstFuture, Part))
+        wanted = [each.future if type(each) is Part else each for each in asked]
         deadline = _deadline(timeout)
         if progress:
             self.progress(wanted, timeout=timeout)
         try:
             self._wait_for_all(wanted, _left(deadline))
             if deadline is None:
-                values = [future.get() for future in wanted]
-            else:
-                values = [future.get(_left(deadline)) for future in wanted]
+                return [each.get() for each in asked]
+            return [each.get(_left(deadline)) for each in asked]
         except KeyboardInterrupt:
             give_up(wanted)
             raise
         except CallTimeout as error:
             if any(future._exception is error for future in wanted):
                 raise  # a call's own time-out, and not that of this wait
-            late = sum(not future._is_done() for future in wanted)
+            calls = set(wanted)
+            late = sum(not future._is_done() for future in calls)
             raise CallTimeout(
-                f"{late} of {len(wanted)} calls are not done in {timeout:g} s; they go on"
+                f"{late} of {len(calls)} calls are not done in {timeout:g} s; they go on"
             ) from None
-        for position, part in parts.items():
-            values[position] = part.get()
-        return values
 
     def _wait_for_all(self, wanted: list[CloudburstFuture], timeout: float | None) -> None:
         """Wait in one piece, until all are done or one has failed that is not behind one under way."""
@@ -277,26 +274,17 @@ def _subscribe(futures: Iterable[CloudburstFuture], arrived: deque[CloudburstFut
         future._subscribe(arrived.append)
 
 
-def _flat(futures: Iterable[Any], parts: dict[int, Part] | None = None) -> list[CloudburstFuture]:
-    """All futures in there. With ``parts``, that of a part too, which is noted there by its position."""
-    flat: list[CloudburstFuture] = []
-    _flatten(futures, flat, parts)
-    return flat
-
-
-def _flatten(futures: Iterable[Any], flat: list[CloudburstFuture], parts: dict[int, Part] | None) -> None:
+def _flat(futures: Iterable[Any], kinds: tuple[type, ...] = (CloudburstFuture,)) -> list[Any]:
+    flat: list[Any] = []
     for item in futures:
-        if isinstance(item, CloudburstFuture):
+        if isinstance(item, kinds):
             flat.append(item)
         elif isinstance(item, Iterable) and not isinstance(item, str | bytes):
-            _flatten(item, flat, parts)
-        elif not isinstance(item, Part):
-            raise TypeError(f"expected futures, or iterables of futures, not {type(item).__name__}")
-        elif parts is None:
-            raise TypeError("expected futures, not a part of one: give its .future")
+            flat += _flat(item, kinds)
         else:
-            parts[len(flat)] = item
-            flat.append(item.future)
+            instead = ": give its .future" if isinstance(item, Part) else ""
+            raise TypeError(f"expected futures, or iterables of futures, not {type(item).__name__}{instead}")
+    return flat
 
 
 def _deadline(timeout: float | None) -> float | None:

@@ -1,6 +1,6 @@
 """One item of what a call will return.
 
-Law: a part is a future and a key, and nothing more: it is neither a call nor waits for one by itself.
+Law: a part is a future and an index, and nothing more: it is neither a call nor waits for one by itself.
 """
 
 from __future__ import annotations
@@ -9,24 +9,25 @@ import operator
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Any, SupportsIndex
 
-from cloudburst_nb.elsewhere import no_value
+from cloudburst_nb.elsewhere import PART, no_value, told
 from cloudburst_nb.errors import SerializationError
-from cloudburst_runtime.parted import item
+from cloudburst_runtime.parted import pick
 
 if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
 
 
 @no_value
+@told(PART)
 class Part:
-    """What `CloudburstFuture.part` returns: as an argument it becomes ``future.get()[key]``.
+    """What `CloudburstFuture.part` returns: as an argument it becomes ``future.get()[index]``.
 
     Attributes
     ----------
     future
         That of the call: to wait for, to cancel, to look at.
-    key
-        An index, or a string.
+    index
+        A whole number, or a string.
 
     Examples
     --------
@@ -34,29 +35,31 @@ class Part:
     1
     """
 
-    __slots__ = ("future", "key")
+    __slots__ = ("future", "index")
 
-    def __init__(self, future: CloudburstFuture, key: SupportsIndex | str) -> None:
+    def __init__(self, future: CloudburstFuture, index: SupportsIndex | str) -> None:
         self.future = future
-        self.key = key if type(key) is int else _key(key)
+        self.index = index if type(index) is int else _checked(index)
 
     def get(self, timeout: float | None = None) -> Any:
         """Wait for the call, as `CloudburstFuture.get` does, and return this item of its value.
+
+        One of `Parts` is decoded without the others, each time anew.
 
         Examples
         --------
         >>> cb.function(divmod)(7, 2).part(0).get(timeout=5)
         3
         """
-        return item(self.future.get(timeout), self.key)
+        return self.future._item(self.index, timeout)
 
     result = get
 
     def __await__(self) -> Generator[Any, None, Any]:
-        return item((yield from self.future.__await__()), self.key)
+        return pick((yield from self.future.__await__()), self.index)
 
     def __repr__(self) -> str:
-        return f"{self.future!r}.part({self.key!r})"
+        return f"{self.future!r}.part({self.index!r})"
 
     def __reduce__(self) -> Any:
         raise SerializationError(
@@ -65,10 +68,10 @@ class Part:
         )
 
 
-def _key(key: SupportsIndex | str) -> int | str:
-    if isinstance(key, str):
-        return str.__str__(key)
+def _checked(index: SupportsIndex | str) -> int | str:
+    if isinstance(index, str):
+        return str.__str__(index)
     try:
-        return operator.index(key)
+        return operator.index(index)
     except TypeError:
-        raise TypeError(f"a part has an index or a string, not {type(key).__name__}: {key!r:.80}") from None
+        raise TypeError(f"part() takes an index or a string, not {type(index).__name__}") from None

@@ -12,6 +12,7 @@ from cloudburst_nb.connection import Connection
 from cloudburst_nb.errors import InvalidName, KeyNotFound, SerializationError
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.history import Version, versions_of
+from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_nb.sessions import current, level_of
 from cloudburst_runtime import messages
@@ -325,9 +326,9 @@ class Keys(Connection):
 
 def _refuse_futures(key: object) -> None:
     """Where others say ``get(future)``, a key is asked for here."""
-    if isinstance(key, CloudburstFuture):
+    if isinstance(key, CloudburstFuture | Part):
         raise InvalidName("get() takes the key of a value in the store: a call's result is future.get()")
-    if isinstance(key, list | tuple) and any(isinstance(each, CloudburstFuture) for each in key):
+    if isinstance(key, list | tuple) and any(isinstance(each, CloudburstFuture | Part) for each in key):
         raise InvalidName("get() takes the key of a value in the store: results are cb.gather(futures)")
 
 

@@ -17,6 +17,7 @@ import numpy as np
 import pytest
 from IPython.core.interactiveshell import _modified_open
 
+from cloudburst_nb import Parts
 from cloudburst_nb.export.text import FUTURE, LOADER, module_of
 from cloudburst_nb.pickling import dump
 
@@ -186,6 +187,13 @@ def test_python_has_its_own_classes_without_an_import() -> None:
     text = "class Refused(ValueError):\n    pass\n"
     exec(text, names)
     assert module_of(names["Refused"], text).text.strip() == text.strip()
+
+
+def test_parts_are_imported_from_where_users_have_them() -> None:
+    text = "def deal(cards):\n    return Parts(cards)\n"
+    names: dict[str, Any] = {"__name__": "__main__", "Parts": Parts}
+    exec(text, names)
+    assert "from cloudburst_nb import Parts" in module_of(names["deal"], text).text.splitlines()
 
 
 def test_a_variable_that_is_none_is_written() -> None:

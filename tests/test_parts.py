@@ -84,6 +84,20 @@ def test_items_in_shared_memory_stay_there_under_the_same_hold_and_each_has_a_pl
     assert len({each.shared.places for each in (value, first, second)}) == 3
 
 
+def test_the_long_pickle_of_what_is_no_parts_is_not_copied_for_each_item():
+    items = [bytes([each]) * 100 for each in range(200)]
+    apart, passed = Apart(encode(items)), []
+    first, second = (apart.item(index, lambda whole: passed.append(whole) or whole) for index in range(2))
+    assert (decode(first), decode(second)) == (items[0], items[1])
+    assert len(first.data) < 200
+    assert first.buffers[0] is second.buffers[0] is passed[0].buffers[0]
+
+
+def test_a_mapping_is_refused():
+    with pytest.raises(TypeError, match="give its values"):
+        Parts({"a": 1})
+
+
 def explode():
     raise AssertionError("it was decoded")
 

@@ -28,6 +28,7 @@ from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, global_n
 from cloudburst_nb.pickling import dump
 from cloudburst_nb.reading import source_of
 from cloudburst_runtime.by_value import submodules
+from cloudburst_runtime.parted import Parts
 
 LITERAL_CHARACTERS_MAX = 400
 FUTURE = "from __future__ import annotations\n\n"
@@ -207,6 +208,8 @@ def _import_of(name: str, value: object) -> str:
         return f"import {module}" if module == name else f"import {module} as {name}"
     if isinstance(value, types.FunctionType | types.BuiltinFunctionType | type) and by_reference(value):
         module, inner = value.__module__, value.__qualname__
+        if value is Parts:
+            module = "cloudburst_nb"  # where users have it from
         if "." not in inner:
             return f"from {module} import {inner}" + ("" if inner == name else f" as {name}")
     return ""

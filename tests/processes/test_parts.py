@@ -61,6 +61,24 @@ def test_a_part_is_got_gathered_awaited_and_given_to_a_local_call(client, same):
     assert client.gather([future.part("b"), [future, future.part("a")]]) == [2, {"a": 1, "b": 2}, 1]
 
 
+def test_to_get_one_of_parts_decodes_no_other(client):
+    class Unreadable:
+        def __reduce__(self):
+            return int, ("no number",)
+
+    future = client.function(lambda: Parts([7, Unreadable()]), name="mixed")()
+    assert (future.part(0).get(LIMIT), client.gather(future.part(0))) == (7, [7])
+    with pytest.raises(SerializationError, match="'mixed' returned what this process cannot read"):
+        future.part(1).get()
+
+
+def test_gather_raises_the_first_failure_be_it_of_a_part(client, same):
+    futures = [same(1), client.function(lambda: 1 / 0, name="failing")()]
+    client.wait(futures, timeout=LIMIT)
+    with pytest.raises(IndexError, match="its value is a tuple of 1"):
+        client.gather(futures[0].part(5), futures[1])
+
+
 def test_the_failure_of_the_call_is_that_of_who_gets_a_part(client, same):
     failing = client.function(lambda: 1 / 0, name="failing")()
     assert type(same(failing.part(0)).exception(LIMIT)) is ZeroDivisionError
@@ -79,6 +97,10 @@ def test_what_is_no_use_of_a_part_says_what_is(client, same):
     future = same(1)
     with pytest.raises(TypeError, match="an index or a string, not slice"):
         future.part(slice(2))
+    with pytest.raises(TypeError, match=r"part\(i\) gives another call one item"):
+        future[0]
+    with pytest.raises(AttributeError, match=r"its \.future has"):
+        future.part(0).cancel()
     with pytest.raises(SerializationError, match="as an argument by itself"):
         same([future.part(0)])
     with pytest.raises(TypeError, match=r"give its \.future"):

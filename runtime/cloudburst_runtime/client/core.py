@@ -51,6 +51,7 @@ from cloudburst_runtime.client.fusing import Fusing
 from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
+from cloudburst_runtime.client.parts import as_it_is
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
@@ -133,7 +134,7 @@ class ClientCore:
         has_read: Callable[[PeerName], bool | None] = lambda peer: True,
         is_amid: Callable[[PeerName], bool] = at_rest,
         shortage: Callable[[], str] = lambda: "",
-        passed_on: Callable[[Value], Value] = lambda value: value,
+        passed_on: Callable[[Value], Value] = as_it_is,
     ) -> None:
         self._shortage = shortage
         self.config = config

@@ -11,7 +11,7 @@ from typing import Any
 
 from cloudburst_runtime.client import sequels
 from cloudburst_runtime.client.calls import OwnedCall, failed, pass_on_past
-from cloudburst_runtime.client.parts import Apart, Pick
+from cloudburst_runtime.client.parts import Apart, Pick, as_it_is
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Inline, Result
 from cloudburst_runtime.values import Value
@@ -99,20 +99,20 @@ class Dependencies:
         return unblocked
 
     def _give(self, result: Result) -> list[OwnedCall]:
+        assert result.value is not None
         value, apart, unblocked = result.value, None, []
         for call in self.blocked.pop(result.number, {}).values():
             if call.number not in self._calls:
                 continue
-            assert value is not None
+            # what is recorded is not to depend on how many calls wait
+            passed_on, is_sequel = as_it_is if call.record else self._passed_on, sequels.is_sequel(call)
             for args, slot in call.depends.pop(result.number):
                 if isinstance(slot, Pick):
-                    assert result.value is not None
                     apart = apart or Apart(result.value)
-                    args.inline.append(Inline(slot.slot, apart.item(slot.key), sequels.is_sequel(call)))
-                    continue
-                if not call.record:  # what is recorded is not to depend on how many calls wait
-                    value = self._passed_on(value)
-                args.inline.append(Inline(slot, value, sequels.is_sequel(call)))
+                    args.inline.append(Inline(slot.slot, apart.item(slot.index, passed_on), is_sequel))
+                else:
+                    value = passed_on(value)
+                    args.inline.append(Inline(slot, value, is_sequel))
             if not call.depends and call.plan is not None:  # else its lease is on the way
                 unblocked.append(call)
         return unblocked

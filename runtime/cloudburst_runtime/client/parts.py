@@ -5,27 +5,35 @@ Law: nothing is decoded here, and no buffer is copied.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from itertools import accumulate
-from typing import NamedTuple
+
+import msgspec
 
 from cloudburst_runtime import parted
-from cloudburst_runtime.parted import Key
+from cloudburst_runtime.parted import Index
 from cloudburst_runtime.shared import spans
-from cloudburst_runtime.values import NO_BUFFERS, Value
+from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN
+from cloudburst_runtime.values import NO_BUFFERS, Value, in_buffers
 
 
-class Pick(NamedTuple):
-    """An argument that is to be one item of a result: its slot, and the item's key."""
+def as_it_is(value: Value) -> Value:
+    """A result that is passed on from where it lies."""
+    return value
+
+
+class Pick(msgspec.Struct, gc=False):
+    """An argument that is to be one item of a result: its slot, and the item's index."""
 
     slot: int | str
-    key: Key
+    index: Index
 
 
 class Apart:
     """The items of an encoded value, each as a value by itself.
 
-    Of what was `Parts` that is the item alone. Of anything else, and for a key that is not there, it is the
-    whole, from which the item is picked where it is decoded.
+    Of what was `Parts` that is the item alone. Of anything else, and for an index that is not there, it is
+    the whole, from which the item is picked where it is decoded.
 
     Examples
     --------
@@ -36,23 +44,30 @@ class Apart:
     1
     """
 
-    __slots__ = ("_firsts", "_starts", "_table", "_value")
+    __slots__ = ("_firsts", "_starts", "_table", "_value", "_whole")
 
     def __init__(self, value: Value) -> None:
         self._value = value
         self._table = parted.table_in(value.data) or []
         self._firsts = [0, *accumulate(count for _, count in self._table)]
-        self._starts = [] if value.shared is None else spans(value.shared.lengths)[0]
+        self._starts = spans(value.shared.lengths)[0] if self._table and value.shared is not None else []
+        is_copied = value.shared is not None or len(value.data) < OUT_OF_BAND_BYTES_MIN
+        self._whole = value if is_copied else in_buffers(value)  # its pickle is not to be in each item
 
-    def item(self, key: Key) -> Value:
-        """That of ``value[key]``."""
-        value, shared, length = self._value, self._value.shared, len(self._table)
-        if isinstance(key, str) or not -length <= key < length:
-            buffers = len(value.buffers if shared is None else shared.lengths)
-            return Value(parted.picked(value.data, buffers, key), value.buffers, shared)
-        (data, count), first = self._table[key], self._firsts[key % length]
-        if not count:
-            return Value(data, NO_BUFFERS)
-        if shared is None:
-            return Value(data, value.buffers[first : first + count])
-        return Value(data, [], shared.within(self._starts[first], shared.lengths[first : first + count]))
+    def has(self, index: Index) -> bool:
+        """Whether that item is there by itself."""
+        return isinstance(index, int) and -len(self._table) <= index < len(self._table)
+
+    def item(self, index: Index, passed_on: Callable[[Value], Value] = as_it_is) -> Value:
+        """That of ``value[index]``; ``passed_on``: the whole as many calls are to get it."""
+        if isinstance(index, str) or not self.has(index):
+            whole = self._whole = passed_on(self._whole)
+            buffers = len(whole.buffers if whole.shared is None else whole.shared.lengths)
+            return Value(parted.picked(whole.data, buffers, index), whole.buffers, whole.shared)
+        (data, count), first = self._table[index], self._firsts[index % len(self._table)]
+        shared = self._value.shared
+        if shared is None or not count:
+            return Value(bytes(data), self._value.buffers[first : first + count] or NO_BUFFERS)
+        return Value(
+            bytes(data), [], shared.within(self._starts[first], shared.lengths[first : first + count])
+        )
