@@ -30,6 +30,7 @@ from cloudburst_runtime.messages import Put
 from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN
 from cloudburst_runtime.streams import LONG_BYTES_MIN
 from cloudburst_runtime.values import (
+    Value,
     decode,
     decode_own,
     encode,
@@ -497,3 +498,26 @@ def test_the_size_of_a_number_is_that_of_its_value(number: object) -> None:
 def test_so_it_is_where_an_integer_takes_a_byte_more() -> None:
     numbers = [sign * (2**bits + off) for sign in (1, -1) for bits in range(66) for off in (-1, 0)]
     assert list(map(size_of_number, numbers)) == [encode(number).nbytes for number in numbers]
+
+
+def in_a_message(value: object, kind: type) -> Value:
+    """As it arrives; ``bytearray``: in a large message."""
+    return unpack(kind(pack(Put(1, "k", LWW(1, "w", encode(value)))))).lattice.value
+
+
+@pytest.mark.parametrize("kind", [bytes, bytearray])
+def test_arrays_out_of_a_message_are_aligned_and_copied_once_for_all_readers(kind: type) -> None:
+    value = in_a_message([np.full(1_000, each) for each in range(8)], kind)
+    assert not all(array.flags.aligned for array in decode(value)), "else this shows nothing"
+    first, second = decode(value.readable()), decode(value.readable())
+    assert [(array.flags.aligned, array.flags.writeable, array[-1]) for array in first] == [
+        (True, False, each) for each in range(8)
+    ]
+    assert all(map(np.shares_memory, first, second))
+
+
+def test_arrays_of_ones_own_out_of_a_large_message_are_aligned() -> None:
+    arrays = decode_own(in_a_message([np.full(1_000, each) for each in range(8)], bytearray))
+    assert [(array.flags.aligned, array.flags.writeable, array[-1]) for array in arrays] == [
+        (True, True, each) for each in range(8)
+    ]

@@ -44,6 +44,8 @@ SHORT_LENGTH_MAX = LONG_BYTES_MIN // 8
 """So many characters or bytes make no long pickle: a character takes four bytes at most."""
 NO_BUFFERS: list[memoryview] = []
 """Of the many values that have none: one list, which nobody changes."""
+_PRIVATE = (bytes, bytearray)
+"""What messages are read into, but for those that there is no memory for."""
 _NONE, _NO_ARGUMENTS = pickle.dumps(None, 5), pickle.dumps(((), {}), 5)
 """What many functions return, and what many are given."""
 
@@ -84,6 +86,22 @@ class Value(msgspec.Struct, array_like=True, gc=False):
             if not buffer.readonly:
                 return Value(self.data, [each.toreadonly() for each in self.buffers])
         return self
+
+    def readable(self) -> Value:
+        """The same, `frozen`, for those who compute with it: see `align`."""
+        if not self.buffers:
+            return self
+        self.align(bytes)
+        return self.frozen()
+
+    def align(self, copy: Callable[[memoryview], Any]) -> None:
+        """Put copies, once and for all, in the place of buffers that lie in a message: there they begin at
+        any address, and NumPy takes up to several times as long for what is not aligned."""
+        for at, buffer in enumerate(self.buffers):
+            whole: Any = buffer.obj
+            if type(whole) in _PRIVATE and len(whole) != buffer.nbytes and at >= streams.pieces_in(self.data):
+                with contextlib.suppress(MemoryError):  # slow is better than not at all
+                    self.buffers[at] = memoryview(copy(buffer))
 
     def copied(self, writable: bool = False) -> Value:
         """The same value over buffers of its own, no view of anybody's memory."""
@@ -282,6 +300,8 @@ def decode_own(value: Value) -> Any:
     buffers = value.buffers if value.shared is None else value.shared.views()
     if not buffers:
         return pickle.loads(value.data)
+    if not buffers[0].readonly:  # else they are copied anyway
+        value.align(_copy)
     count = streams.pieces_in(value.data)  # all that comes of these is new
     own = [_copy(buffer) if buffer.readonly else buffer for buffer in buffers[count:]]
     if count:

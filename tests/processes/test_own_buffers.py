@@ -55,3 +55,20 @@ def test_an_array_that_a_class_lays_over_stored_memory_stays_as_it_was(one):
         assert one.get("image").array[0] == number
         one.put(f"other/{number}", np.full(count, float(number)))  # these take all memory that is free
     assert (first[0], first[-1], first.flags.writeable) == (1, 1, False)
+
+
+@pytest.mark.parametrize("lattice", ["lww", "causal", "map[lww]"])
+@pytest.mark.parametrize("count", [600, 7_000])
+def test_stored_arrays_that_travel_in_messages_are_aligned(one, lattice, count):
+    def aligned(arrays):
+        return [array.flags.aligned and not array.flags.writeable for array in arrays.values()]
+
+    key = f"{count} in {lattice}"
+    with one.session("mk" if lattice == "causal" else "lww"):
+        arrays = {name: np.ones(count) for name in ("a", "bb", "ccc", "dddd")[: 7_000 // count]}
+        one.put(key, arrays, lattice=None if lattice == "causal" else lattice)
+        referred = one.function(aligned)(cb.ref(key))
+        got = one.function(lambda cloudburst, key: aligned(cloudburst.get(key)), name="got")(key)
+        assert [aligned(one.get(key)), *one.gather(referred, got, timeout=LIMIT)] == [
+            [True] * len(arrays)
+        ] * 3

@@ -127,16 +127,16 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     """
     if type(lattice) is LWW or type(lattice) is Atomic:  # mostly it is: `Pair` takes longer to ask
         value = lattice.value
-        return decode(value.frozen() if value.buffers else value)
+        return decode(value.readable() if value.buffers else value)
     if type(lattice) in WITHOUT_VALUES:
         return lattice.reveal()
     if isinstance(lattice, Causal):
         latest = lattice.reveal()
-        return None if latest is None else decode(latest.frozen())
+        return None if latest is None else decode(latest.readable())
     if isinstance(lattice, Custom):
-        return lattice.whole(lambda value: decode(value.frozen()))
+        return lattice.whole(lambda value: decode(value.readable()))
     if isinstance(lattice, Priority):
-        return lattice.priority, decode(lattice.value.frozen())
+        return lattice.priority, decode(lattice.value.readable())
     if isinstance(lattice, MapLattice):
         return _revealed_map(lattice, decode, key)
     assert isinstance(lattice, Mixed), lattice
@@ -197,7 +197,7 @@ def siblings(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode
     [[1, 2]]
     """
     if isinstance(lattice, Causal):
-        return [decode(value.frozen()) for value in lattice.values]
+        return [decode(value.readable()) for value in lattice.values]
     return [reveal(lattice, decode, key)]
 
 
