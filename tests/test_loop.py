@@ -117,6 +117,28 @@ def test_who_holds_a_key_is_told_of_a_change_before_its_writer(
     assert told == ["e1", watcher, "e1"]
 
 
+def test_a_core_can_tell_that_more_was_read_or_has_come_since(
+    loop: Loop, peer: Hub, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop.post(Say([Send("e1", Done(0))]))
+    pending(peer)
+    unread: dict[int, bool] = {}
+
+    def handle(event: Received, now: float) -> list[Any]:
+        if isinstance(event.message, Done):
+            if event.message.req == 3:
+                peer.send("c1", Done(4))
+            unread[event.message.req] = loop.has_unread()
+        return []
+
+    monkeypatch.setattr(loop.core, "handle", handle)
+    for numbers, last in (([1, 2], 2), ([3], 4)):
+        for number in numbers:
+            peer.send("c1", Done(number))
+        assert loop.wait(lambda last=last: last in unread, now_ms() + 30_000.0)  # type: ignore[misc]
+    assert unread == {1: True, 2: False, 3: loop.hub.fileno() >= 0, 4: False}
+
+
 def test_an_effect_that_fails_does_not_hold_back_what_is_sent_later(loop: Loop, peer: Hub) -> None:
     def fail(effect: Act) -> None:
         raise OSError(effect.name)

@@ -4,7 +4,9 @@ import pytest
 
 from cloudburst_runtime.client.calls import SendNow, SubmitAll
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
+from cloudburst_runtime.executor import orders, stealing
 from cloudburst_runtime.messages import (
+    Backlog,
     Cancel,
     DagNode,
     FunctionSpec,
@@ -16,6 +18,7 @@ from cloudburst_runtime.messages import (
     Reclaimed,
     Revoke,
     Shed,
+    Steal,
 )
 from tests.test_silence import PLANS, Client
 from tests.test_together import Executor, sent, shapes
@@ -142,6 +145,49 @@ def test_what_is_handed_over_while_it_is_reclaimed_goes_back_to_its_client():
     scene.wait_for_mail("e1")
     scene.mail["e1"].insert(0, Received("node", Shed(["e2"] * 2)))
     scene.assert_each_runs_once()
+
+
+def wake(executor, *events):
+    """It takes what has lain unread, and then the timer that has waited for that."""
+    unread, effects = list(events), []
+    executor.core.orders.has_unread = unread.__len__
+    while unread:
+        effects += executor.take(unread.pop(0))
+    assert orders.TIMER in [each.key for each in effects if isinstance(each, SetTimer)]
+    return effects + executor.take(Timer(orders.TIMER))
+
+
+def handed(effects):
+    return [(peer, message.header.number) for peer, message in sent(effects, Handover)]
+
+
+def test_who_wakes_hands_over_only_what_was_not_reclaimed_though_it_reads_the_scheduler_first():
+    executor = Executor()
+    executor.calls(1, 2, 3, 4)
+    sheds = [Received("node", Shed([name])) for name in ("e2", "e3")]
+    effects = wake(executor, *sheds, Received("c1", Reclaim([Cancel("c1", 2, 0, 1)])))
+    assert handed(effects) == [("e2", 3), ("e3", 4)]
+
+
+def test_nor_does_an_offer_that_is_renewed_on_waking_let_an_old_thief_have_it():
+    executor = Executor()
+    executor.calls(1, 2, 3)
+    executor.now += 1_000.0
+    [(_, offer)] = sent(executor.take(Timer(stealing.TIMER)), Backlog)
+    steal = Received("node", Steal("e2", offer.functions, offer.clients))
+    assert handed(wake(executor, steal, Received("c1", Reclaim([Cancel("c1", 2, 0, 1)])))) == [("e2", 3)]
+
+
+def test_who_is_sent_more_all_the_time_is_relieved_all_the_same():
+    executor = Executor()
+    executor.calls(1, 2, 3)
+    executor.core.orders.has_unread = lambda: True
+    for number in (2, 3):
+        effects = executor.tell(Shed(["e2"]), "node")
+        for _ in range(orders.READS_MAX):
+            assert effects == [SetTimer(orders.TIMER, executor.now + orders.AFTER_READING_MS)]
+            effects = executor.take(Timer(orders.TIMER))
+        assert handed(effects) == [("e2", number)]
 
 
 def test_a_dag_is_given_back_only_if_no_step_has_begun():

@@ -13,7 +13,7 @@ any more; `outgoing` words the messages about it, and `load` tells the node how 
 
 Tasks are told apart by `TaskId`, so that a message that arrives twice acts once: a repetition about a
 finished task has its outcome sent again. A task in the queue can be handed over to another executor
-(`Shed`, `Steal`); the place that it went to is remembered, and whoever asks here is told.
+(`Shed`, `Steal`: see `orders`); the place that it went to is remembered, and whoever asks here is told.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ from cloudburst_runtime.executor import (
     leftovers,
     limits,
     load,
+    orders,
     recalls,
     reception,
     releases,
@@ -50,6 +51,7 @@ from cloudburst_runtime.executor.endings import Endings
 from cloudburst_runtime.executor.limits import Limits
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.operations import Operations
+from cloudburst_runtime.executor.orders import Orders
 from cloudburst_runtime.executor.outgoing import (
     Outputs,
     conclude,
@@ -163,6 +165,7 @@ class ExecutorCore:
         self.load = LoadWatch(config, self.tasks, self._is_light)
         self.stealing = Stealing(config, self.tasks, self.load, peers)
         self.runner = Runner(name, config, self.load, self.stealing)
+        self.orders = Orders(self._obey)
         self.crowding = Crowding(name)
         self.departures = Departures()
         self.operations = Operations(config, name, clock, self.runner, is_amid)
@@ -227,8 +230,8 @@ class ExecutorCore:
             ExecutorLost: self._on_executor_lost,
             Inherit: self.operations.leftovers.on_inherit,
             KeysReply: self._on_keys,
-            Shed: self._on_shed,
-            Steal: self._on_steal,
+            Shed: self.orders.on_order,
+            Steal: self.orders.on_order,
             WhenFree: lambda message, now: self.stealing.on_ask(self.runner),
             Retire: self.load.on_retire,
         }
@@ -246,6 +249,7 @@ class ExecutorCore:
             agreement.TIMER: snapshots.claims.on_timer,
             runner.TIMER: self.runner.on_timer,
             stealing.TIMER: lambda now: self.stealing.on_timer(self.runner, now),
+            orders.TIMER: self.orders.look,
             reception.TIMER: self.reception.on_timer,
             limits.TIMER: self.limits.on_timer,
             releases.TIMER: self.releases.on_timer,
@@ -340,6 +344,9 @@ class ExecutorCore:
         return effects + self.stealing.waits(self.runner, now) if self.runner.queue.count else effects
 
     # ------------------------------------------------------------ tasks go
+
+    def _obey(self, order: Shed | Steal, now: Millis) -> Effects:
+        return self._on_shed(order, now) if isinstance(order, Shed) else self._on_steal(order, now)
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name and self._can_reach(place), message.to))

@@ -183,6 +183,7 @@ class ExecutorProcess:
         self.interrupts = interrupts.Interrupts()
         self.loop = Loop(self.core, self.hub, carry, self._report, self.interrupts)
         self.interrupts.amid = self.loop.amid
+        self.core.orders.has_unread = self.loop.has_unread
         self._polling = Polling(self.loop, FRESH_MS)
         self._sentry = Sentry(self.loop)
         self._quick = self.core.runner.pace.quick

@@ -109,6 +109,7 @@ class Loop:
         self._waiters: list[_Waiter] = []
         self.read_at = 0.0  # when the sockets were last looked at
         self._polling = False
+        self._in_hand = 0  # events that were read together with the one that is handled, and follow it
         self._refused = 0
         self._reads = False
         self._unwanted = False
@@ -185,6 +186,13 @@ class Loop:
             self._background.visits += 1  # who asks again and again reads what comes
         self.settle()
         return found
+
+    def has_unread(self) -> bool:
+        """Whether something has come that a core which takes events one by one has yet to hear of.
+
+        What a wait has found may be old: until its thread had the interpreter again, more may have come.
+        """
+        return self._in_hand > 0 or self.hub.has_any_news()
 
     def announce(self, peer: PeerName) -> None:
         """Wake a peer that will have a message in a moment."""
@@ -323,7 +331,9 @@ class Loop:
                 self.perform(effects)
         else:
             several = len(events) > 1
+            self._in_hand = len(events)
             for event in events:
+                self._in_hand -= 1
                 effects = self.core.handle(event, now)
                 if HOLDING.ended:  # whom this tells of a new value is to find the old one's memory free
                     HOLDING.settle()

@@ -477,6 +477,10 @@ class Hub:
         line = connection.line  # another thread may have heard its ring, and wait for the lock
         return (line is not None and line.words[line.into] != 0) or self._poller.has_news()
 
+    def has_any_news(self) -> bool:
+        """The same of all peers, and of those that are about to connect; False where that cannot be seen."""
+        return self._poller.live and self._poller.has_news()
+
     def break_off(self) -> None:
         """A `wait` was interrupted: what it had found, the next one finds."""
         self._poller.break_off()

@@ -90,6 +90,12 @@ class _Yielding(ExecutorCore):
         return super()._on_reclaim(message, now)
 
 
+class _Obedient(ExecutorCore):
+    def start(self, now: Millis) -> Any:
+        self.orders.has_unread = bool
+        return super().start(now)
+
+
 class _Withholding(ExecutorCore):
     def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
         self._drop = lambda tasks, now: []  # type: ignore[method-assign]
@@ -705,6 +711,7 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
     "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
+    "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),
     "executor-withholds": Mutant("what is given back stays", executor=_Withholding, scenario="relief"),
     "client-keeps-first-row": Mutant("word of later rows is ignored", client=_RowBound, scenario="relief"),
     "past-not-passed-on": Mutant(

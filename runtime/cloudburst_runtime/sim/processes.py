@@ -312,6 +312,7 @@ class ExecutorProcess(Process):
             world.config, name, self.clock, at_rest, lambda: world.peers_of(name)
         )
         self.core.upcoming = self._upcoming
+        self.core.orders.has_unread = lambda: any(self.unread.values())
         self.code: UserCode | None = None
         self._run: list[Task] = []
         """What the core said last to execute."""

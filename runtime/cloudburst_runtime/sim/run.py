@@ -92,7 +92,7 @@ SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
 RELIEF = "relief"
-"""The scenario in which nothing else goes wrong and pressure takes long: no call is to begin twice."""
+"""The scenario in which nothing else goes wrong: no call is to begin twice."""
 
 SWAPS = "swaps"
 """The scenario of calls that need versions for which the registry has no room."""
@@ -195,8 +195,6 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)
-    if scenario == RELIEF:  # after an old `Shed`, a call may still begin twice: see Limits in the README
-        config = replace(config, pressure_after_ms=1e4)
     if scenario == SWAPS:
         config = replace(config, function_versions_max=2)
     if HEAVY in scenario:

@@ -1,0 +1,62 @@
+"""When the scheduler is obeyed that says to hand tasks over (`Shed`, `Steal`): once all else is read.
+
+Law: an order is put off for some reads at most, and none is dropped. What it does is not known here.
+
+While C code keeps the interpreter, clients make calls elsewhere that wait here (`client.relief`). What they
+say of that lies unread beside the scheduler's orders, and which is read first is chance: a task that was
+handed over would begin a second time. How old an order is does not tell, for a new one may be read first,
+too. And to refuse those that have lain would leave without help who is silent again and again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.messages import Shed, Steal
+
+Effects = list[Any]
+
+TIMER = "orders"
+
+AFTER_READING_MS = 0.001
+"""A timer that is set for so soon fires when what is at hand has been read."""
+
+READS_MAX = 16
+"""Who is sent more all the time obeys after so many reads: of a megabyte from each peer, together."""
+
+
+class Orders:
+    """Those of one executor.
+
+    Parameters
+    ----------
+    obey
+        Carries one out.
+
+    Attributes
+    ----------
+    has_unread
+        Set by the shell: whether something has come that the core has yet to hear of.
+    """
+
+    def __init__(self, obey: Callable[[Shed | Steal, Millis], Effects]) -> None:
+        self.has_unread: Callable[[], bool] = bool
+        self._obey = obey
+        self._waiting: list[Shed | Steal] = []
+        self._reads = 0
+
+    def on_order(self, message: Shed | Steal, now: Millis) -> Effects:
+        """Mostly nothing else has come, and it is obeyed at once."""
+        self._waiting.append(message)
+        return self.look(now) if len(self._waiting) == 1 else []
+
+    def look(self, now: Millis) -> Effects:
+        """Obey those that wait, in their order, or look again after the next read."""
+        if self._reads < READS_MAX and self.has_unread():
+            self._reads += 1
+            return [SetTimer(TIMER, now + AFTER_READING_MS)]
+        orders, self._waiting, self._reads = self._waiting, [], 0
+        return [effect for order in orders for effect in self._obey(order, now)]
