@@ -296,7 +296,7 @@ class Keys(Connection):
         reply: messages.KeysReply = self._shell.ask(
             lambda req: messages.Keys(req, prefix, bare=True), timeout=60.0
         )
-        return [key for key in reply.keys if is_shown(key, prefix)]
+        return sorted(key for key in reply.keys if is_shown(key, prefix))
 
     def browse(self, prefix: str = "") -> Store:
         """The keys that begin with ``prefix`` as a table; in a notebook, one to look into.

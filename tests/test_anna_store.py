@@ -472,14 +472,14 @@ def test_the_first_keys_are_the_first_of_all_stores() -> None:
     assert (reply.message.keys, reply.message.replicas) == (["a", "b", "c"], [1, 1, 2])
 
 
-def test_who_wants_only_the_names_of_keys_gets_nothing_else() -> None:
+def test_who_wants_only_the_names_of_keys_gets_nothing_else_and_no_store_sorts_them() -> None:
     bench = Bench("s2")
     for key in ("c", "a"):
         bench.store.replica.absorb(key, Entry(0, Max(1), {"s2": 1}))
     [ask] = bench.tell("c1", Keys(5, bare=True))
     assert ask.message.bare
     [reply] = bench.tell("s2", KeysReply(ask.message.req, ["b", "c"], [], [], [], [], []))
-    assert reply == Send("c1", KeysReply(5, ["a", "b", "c"], [], [], [], [], []))
+    assert reply == Send("c1", KeysReply(5, ["c", "a", "b"], [], [], [], [], []))
 
 
 def test_other_stores_are_told_nothing_again_while_it_is_on_its_way() -> None:

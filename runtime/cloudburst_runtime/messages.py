@@ -877,7 +877,7 @@ class Delete(Wire, tag=44):
 
 
 class Keys(Wire, tag=45):
-    """``bare``: only the keys are wanted, and the other lists of the answer are empty.
+    """``bare``: only the keys are wanted, in any order, and the other lists of the answer are empty.
 
     ``limit``: only the first so many are, of those that users are shown (`anna.results.is_shown`); 0: all.
     """

@@ -231,7 +231,7 @@ def merged_keys(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply
     >>> merged_keys(7, [here, there])
     KeysReply(req=7, keys=['a'], lattices=['lww'], sizes=[3], readers=[['e1', 'e2']], versions=[2], ...)
     """
-    keys = merged_names(req, replies, limit).keys
+    keys = _in_order(replies, limit)
     found = {key: _Known() for key in keys}
     for reply in replies:
         for index, key in enumerate(reply.keys):
@@ -255,13 +255,19 @@ def merged_keys(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply
 
 
 def merged_names(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply:
-    """The keys of several stores and nothing else of them: a tenth of the work.
+    """The keys of several stores and nothing else of them; in order only if there is a ``limit``.
 
     Examples
     --------
     >>> here, there = (KeysReply(1, keys, [], [], [], [], []) for keys in (["a", "c"], ["b", "c"]))
     >>> merged_names(7, [here, there]).keys
-    ['a', 'b', 'c']
+    ['a', 'c', 'b']
     """
+    together = itertools.chain.from_iterable(reply.keys for reply in replies)
+    keys = _in_order(replies, limit) if limit else list(dict.fromkeys(together))
+    return KeysReply(req, keys, [], [], [], [], [])
+
+
+def _in_order(replies: list[KeysReply], limit: int) -> list[str]:
     together = sorted(itertools.chain.from_iterable(reply.keys for reply in replies))
-    return KeysReply(req, list(dict.fromkeys(together))[: limit or None], [], [], [], [], [])
+    return list(dict.fromkeys(together))[: limit or None]

@@ -533,8 +533,8 @@ class ReplicaCore:
         found = self.records.prefixes.under(prefix) if prefix else live
         if keys.limit:
             names = heapq.nsmallest(keys.limit, [key for key in found if is_shown(key, prefix)])
-        else:
-            names = sorted(found)
+        else:  # to sort would keep all others waiting many times as long
+            names = list(found) if keys.bare else sorted(found)
         if keys.bare:
             return [Send(peer, KeysReply(keys.req, names, [], [], [], [], []))]
         kinds = [type_of(lattice) for key in names if (lattice := live[key].lattice) is not None]
