@@ -11,7 +11,7 @@ from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.freshness import EARLY_MAX
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.anna.outbox import TIMER, Answer, Effect
-from cloudburst_runtime.anna.shelf import ABSENT_MAX, ENTRY_OVERHEAD_BYTES
+from cloudburst_runtime.anna.shelf import ABSENT_MAX, ENTRY_OVERHEAD_BYTES, UNREAD_BYTES, UNREAD_MAX
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import HybridClock
@@ -476,7 +476,10 @@ def test_an_answer_that_tells_of_a_lost_update_begins_a_new_epoch(cache: Driven)
 
 def test_too_many_updates_after_a_gap_begin_a_new_epoch(cache: Driven) -> None:
     cache.hold("a", Max(1), seq=5)
-    told = [cache.tell(Update(1, 2 + n, 6 + n, "a", Entry(0, Max(n))))[0] for n in range(EARLY_MAX + 1)]
+    told = []
+    for n in range(EARLY_MAX + 1):
+        cache.core.peek("a", {})  # else it is let go
+        told.append(cache.tell(Update(1, 2 + n, 6 + n, "a", Entry(0, Max(n))))[0])
     assert told[-2:] == [[], [Resync(2)]]
 
 
@@ -724,3 +727,33 @@ def test_what_is_added_to_a_large_set_is_all_that_is_put(cache: Driven) -> None:
     [put], _ = cache.write(8, "a", SetLattice({b"new": None}))
     assert isinstance(put, Put)
     assert put.lattice == SetLattice({b"new": None})
+
+
+# ---------------------------------------------------------------- what changes unread
+
+
+def changes_until_unwatched(cache: Driven, value: Any, read: Any = lambda: None) -> int | None:
+    """Hold ``k`` with this value, and have it overwritten again and again."""
+    cache.hold("k", delta(value, None, "c1", 1), 1)
+    for number in range(1, 10 * UNREAD_MAX):
+        entry = Entry(0, delta(value, None, "c1", 1 + number), {"node": 1 + number})
+        sends, _ = cache.tell(Update(1, number, 1 + number, "k", entry))
+        if any(isinstance(each, Unwatch) for each in sends):
+            assert not cache.core.holds(["k"])
+            return number
+        read()
+    return None
+
+
+def test_an_executor_lets_go_of_what_changes_unread_so_that_its_writer_need_not_wait(cache: Driven) -> None:
+    assert changes_until_unwatched(cache, 1) == UNREAD_MAX
+    assert not cache.core._shelf.unread
+
+
+def test_the_later_the_more_it_would_have_to_fetch_again(cache: Driven) -> None:
+    assert changes_until_unwatched(cache, bytes(100 * UNREAD_BYTES)) == UNREAD_MAX + 100
+
+
+@pytest.mark.parametrize(("how", "what"), [("peek", "k"), ("peek_all", ["k"])])
+def test_and_not_of_what_it_reads(cache: Driven, how: str, what: Any) -> None:
+    assert changes_until_unwatched(cache, 1, lambda: getattr(cache.core, how)(what, {})) is None

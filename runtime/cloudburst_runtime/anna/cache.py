@@ -115,7 +115,7 @@ class CacheCore:
         self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""
-        self._held = shelf.entries
+        self._held, self._unread = shelf.entries, shelf.unread
         self.derived = shelf.derived
         self._subscription = Subscription(shelf, sources, outbox, clock, next_req, config.resend_ms)
         self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription)
@@ -175,6 +175,8 @@ class CacheCore:
             self._held.move_to_end(key)
         except KeyError:  # user code reads without a lock, and another thread has dropped it just now
             return None
+        if key in self._unread:
+            self._unread.pop(key, None)
         return entry
 
     def peek_all(self, keys: list[str], floor: Vector) -> list[Entry] | None:
@@ -186,6 +188,8 @@ class CacheCore:
                 held.move_to_end(key)
         except KeyError:
             return None
+        for key in keys if self._unread else ():
+            self._unread.pop(key, None)
         return None if floor and not self._sources.cover_all(keys, floor) else entries
 
     def read(self, op: int, keys: list[str], floor: Vector, now: Millis, wait: bool = False) -> list[Effect]:

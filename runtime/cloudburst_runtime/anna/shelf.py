@@ -30,6 +30,11 @@ ABSENT_TOGETHER = 64
 ABSENT_GROWN_MAX = 16 * ABSENT_MAX
 """Up to so many are held where those that went are read again, as in a large table with few entries."""
 
+UNREAD_MAX = 32
+UNREAD_BYTES = 1024
+"""A key that has changed so often without being read, and once more for each so many bytes that would have to
+be fetched again, is not worth holding: its writer waits for the store only because it is held."""
+
 GENERATIONS_MAX = 4096
 """Keys, deleted at some time, whose generation is kept while they are not held: saves a round trip."""
 
@@ -55,6 +60,8 @@ class Shelf:
 
     def __init__(self, bytes_max: int, shared_bytes_max: int | None = None) -> None:
         self.entries: OrderedDict[str, Entry] = OrderedDict()
+        self.unread: dict[str, int] = {}
+        """How often keys have changed since they were read; who reads one takes it out, from any thread."""
         self.nbytes = 0
         self._bytes_max = bytes_max
         self._sizes: dict[str, int] = {}
@@ -115,9 +122,15 @@ class Shelf:
             self.put(key, merged)
         return merged
 
+    def changed(self, key: str) -> bool:
+        """A store tells of a change to a key that is held; whether to go on holding it."""
+        count = self.unread[key] = self.unread.get(key, 0) + 1
+        return count < UNREAD_MAX + self._sizes[key] // UNREAD_BYTES
+
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""
         del self.entries[key]
+        self.unread.pop(key, None)
         self._absent.pop(key, None)
         self._derived.pop(key, None)
         self._shared_bytes -= self._shared.pop(key, 0)
@@ -142,6 +155,7 @@ class Shelf:
     def clear(self) -> None:
         """Drop everything but the generations."""
         self.entries.clear()
+        self.unread.clear()
         self._absent.clear()
         self._derived.clear()
         self._sizes.clear()

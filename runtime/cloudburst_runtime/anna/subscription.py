@@ -98,7 +98,7 @@ class Subscription:
         return effects + self._watch_gap(fresh)
 
     def _absorb(self, update: Update, interest: Interest | None) -> list[Effect]:
-        wanted = interest is None or interest.changed(update.key)
+        wanted = (self._shelf if interest is None else interest).changed(update.key)
         if wanted and not is_lost(update.entry.lattice) and self._goes_on(update):
             self._shelf.absorb(update.key, update.entry)
             return self.shrink()
