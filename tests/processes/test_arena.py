@@ -14,9 +14,9 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime.executor.loans import LENT_BYTES_MIN
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.holding import RETURNING
-from cloudburst_runtime.shell.lending import LENT_BYTES_MIN
 from tests.processes.watching import (
     DEADLINE,
     PATIENCE,

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_runtime.shell.lending import LENT_BYTES_MIN
+from cloudburst_runtime.executor.loans import LENT_BYTES_MIN
 from tests.processes.test_own_buffers import Blob, Image
 
 LIMIT = 20.0

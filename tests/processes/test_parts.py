@@ -10,7 +10,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb import Parts
 from cloudburst_nb.errors import SerializationError
-from cloudburst_runtime.shell.lending import LENT_BYTES_MIN
+from cloudburst_runtime.executor.loans import LENT_BYTES_MIN
 from tests.processes.test_lending import is_mapped
 
 LIMIT = 20.0

@@ -3,9 +3,7 @@
 Law: user code cannot tell that from a copy. It may write to its arrays and keep them; nobody else sees what
 it writes, and nothing that others do changes them, for they keep the hold on their segment.
 
-The system copies a page when it is first written to, which takes five to fifteen times as long as to copy it
-beforehand. And an array that is kept keeps all of its segment. So a function that was seen to do either gets
-copies from then on. Most only read, and many only a part.
+Who is lent what is decided in `executor.loans`.
 
 Nothing is lent under a limit on the process's memory: a mapping counts whole, also if it is kept for a small
 array, and for as long as the row of its call goes on.
@@ -19,20 +17,13 @@ import resource
 import sys
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.pace import FUNCTIONS_MAX
+from cloudburst_runtime.executor.loans import Borrowers
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.segments import HUGE_BYTES
 from cloudburst_runtime.shared import Shared, spans
 from cloudburst_runtime.shell import backing, memory
 from cloudburst_runtime.shell.holding import Hold
 from cloudburst_runtime.values import Value
-
-LENT_BYTES_MIN = HUGE_BYTES
-"""Less lies in small pages, and to map these takes as long as to copy them."""
-
-WRITTEN_SHARE_MAX = 1 / 16
-"""If more of a value is written to, a copy would have been quicker."""
 
 
 class Lending:
@@ -46,19 +37,19 @@ class Lending:
 
     def __init__(self) -> None:
         self.loans: list[tuple[str, mmap.mmap]] = []
-        self._copied_for: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
+        self._borrowers = Borrowers()
 
     def lend(self, value: Value, function: str) -> Value:
         """The same value, which lies in shared memory, over writable buffers where these need no copy."""
         shared = value.shared
         assert shared is not None
-        if shared.nbytes < LENT_BYTES_MIN or function in self._copied_for or not _may_map():
+        if not (self._borrowers.may_borrow(function, shared.nbytes) and _may_map()):
             return value
         buffers: list[memoryview] = []
         pieces = streams.pieces_in(value.data)  # of a long pickle: they are not copied anyway
         for part in shared.parts or (shared,):
-            is_large = sum(part.lengths[max(0, pieces - len(buffers)) :]) >= LENT_BYTES_MIN
-            buffers += (is_large and self._views(part, function)) or part.views()
+            is_lent = self._borrowers.may_borrow(function, sum(part.lengths[max(0, pieces - len(buffers)) :]))
+            buffers += (is_lent and self._views(part, function)) or part.views()
         return Value(value.data, buffers)
 
     def _views(self, shared: Shared, function: str) -> list[memoryview] | None:
@@ -78,21 +69,19 @@ class Lending:
     def settle(self) -> None:
         """The calls are over, and their results gone: end the mappings, and see what was done to them."""
         while self.loans:
-            function, mapping = self.loans.pop()
-            if not _was_only_read(mapping):
-                self._copied_for[function] = None
+            self._end(*self.loans.pop())
+
+    def _end(self, function: str, mapping: mmap.mmap) -> None:
+        """End a mapping, unless an array is left of it. What was written, this process has less then."""
+        size, before = len(mapping) - HUGE_BYTES, memory.private()
+        try:
+            mapping.close()
+        except BufferError:
+            self._borrowers.note_kept(function)
+        else:
+            self._borrowers.note_returned(function, size, before - memory.private())
 
 
 def _may_map() -> bool:
     limits = {resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_DATA, resource.RLIMIT_AS)}
     return sys.platform == "linux" and limits == {resource.RLIM_INFINITY}
-
-
-def _was_only_read(mapping: mmap.mmap) -> bool:
-    """End a mapping, unless an array is left of it. What was written is what this process has less then."""
-    size, before = len(mapping) - HUGE_BYTES, memory.private()
-    try:
-        mapping.close()
-    except BufferError:
-        return False
-    return before - memory.private() <= WRITTEN_SHARE_MAX * size

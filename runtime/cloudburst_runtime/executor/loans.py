@@ -1,0 +1,40 @@
+"""Which functions are lent the memory in which their large arguments lie, and which get copies.
+
+Law: names and numbers of bytes only; the mappings are for `shell.lending`.
+
+The system copies a page when it is first written to, which takes five to fifteen times as long as to copy it
+beforehand. And an array that is kept keeps all of its segment. So a function that was seen to do either gets
+copies from then on. Most only read, and many only a part.
+"""
+
+from __future__ import annotations
+
+from cloudburst_runtime.executor.bounded import BoundedDict
+from cloudburst_runtime.executor.pace import FUNCTIONS_MAX
+from cloudburst_runtime.segments import HUGE_BYTES
+
+LENT_BYTES_MIN = HUGE_BYTES
+"""Less lies in small pages, and to map these takes as long as to copy them."""
+
+WRITTEN_SHARE_MAX = 1 / 16
+"""If more of a value is written to, a copy would have been quicker."""
+
+
+class Borrowers:
+    """What one executor knows of them."""
+
+    def __init__(self) -> None:
+        self._copied_for: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
+
+    def may_borrow(self, function: str, nbytes: int) -> bool:
+        """Whether so much is better lent to this function than copied."""
+        return nbytes >= LENT_BYTES_MIN and function not in self._copied_for
+
+    def note_kept(self, function: str) -> None:
+        """Its call is over, and an array is left of what it was lent."""
+        self._copied_for[function] = None
+
+    def note_returned(self, function: str, lent_bytes: int, written_bytes: int) -> None:
+        """Nothing is left of a loan."""
+        if written_bytes > WRITTEN_SHARE_MAX * lent_bytes:
+            self._copied_for[function] = None

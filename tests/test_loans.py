@@ -1,0 +1,25 @@
+"""Who is lent large arguments, and who gets copies."""
+
+import pytest
+
+from cloudburst_runtime.executor.loans import LENT_BYTES_MIN, Borrowers
+
+LARGE = 16 * LENT_BYTES_MIN
+
+
+def test_what_is_small_is_copied():
+    assert [Borrowers().may_borrow("f", LENT_BYTES_MIN - less) for less in (0, 1)] == [True, False]
+
+
+@pytest.mark.parametrize(("written", "may"), [(0, True), (LARGE // 16, True), (LARGE // 16 + 1, False)])
+def test_who_has_written_to_much_gets_copies_from_then_on(written, may):
+    borrowers = Borrowers()
+    borrowers.note_returned("f", LARGE, written)
+    borrowers.note_returned("f", LARGE, 0)
+    assert [borrowers.may_borrow(name, LARGE) for name in "fg"] == [may, True]
+
+
+def test_so_does_who_has_kept_an_array():
+    borrowers = Borrowers()
+    borrowers.note_kept("f")
+    assert [borrowers.may_borrow(name, LARGE) for name in "fg"] == [False, True]
