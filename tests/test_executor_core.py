@@ -9,6 +9,7 @@ from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
+    Computed,
     Execute,
     Gave,
     Interrupt,
@@ -814,6 +815,18 @@ def test_waiting_tasks_are_handed_over_and_the_client_is_told(bench):
     ]
     assert messages(bench.call(2)) == [("c1", Moved(2, 0, 0, "e4", 1))]
     assert executed(bench.ran()) == []
+
+
+def test_who_is_free_again_says_once_that_what_it_was_given_has_computed(bench):
+    for number in (1, 2, 3):
+        bench.call(number)
+    first, second = (one(shed(bench, "e2"), Handover)[1] for _ in range(2))
+    bench.ran()
+    bench.tell("e2", msgspec.structs.replace(first, hops=2))
+    assert bench.core.handle(Computed(), bench.now) == []
+    assert one(bench.ran(), Load) == ("node", Load(0, computed="f"))
+    bench.tell("e2", msgspec.structs.replace(second, hops=2))
+    assert one(bench.ran(), Load) == ("node", Load(0))
 
 
 def test_who_was_given_a_task_says_when_it_is_free_again(bench):

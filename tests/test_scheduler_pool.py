@@ -522,7 +522,10 @@ class TestLoad:
         effects = world.say("e1", Load(99, "f", ["f", "g"], 99, calling=True, called=called))
         world.wait(100)
         effects += world.say("e1", Load(99, "f", ["f", "g"], 99, calling=True, called=called))
-        sheds = sent(world.hello(*spawned(effects)), Shed)
+        sheds = []
+        while coming := spawned(effects):
+            effects = world.hello(*coming)
+            sheds += sent(effects, Shed)
         kept = [name for shed in sheds if shed.but == ["f"] for name in shed.to]
         assert kept == [f"e{number + 1}" for number in range(maximum - reserved, maximum)]
         assert all([*world.core.pool.executors[name].functions] == ["g"] for name in kept)

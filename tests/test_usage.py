@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import threading
@@ -10,7 +11,7 @@ import time
 import pytest
 
 from cloudburst_runtime.shell.clock import now_ms
-from cloudburst_runtime.shell.usage import Polls, Usage, started_ms
+from cloudburst_runtime.shell.usage import Polls, Usage, started_ms, surplus_ms
 
 COMPUTE = "import time\nwhile time.process_time() < 0.3: pass\nprint(flush=True)\ninput()"
 
@@ -48,6 +49,20 @@ def test_what_a_process_does_that_was_started_and_goes_on_counts():
         took = time.monotonic() - began
         assert usage.share() * took > 0.25
         process.communicate(b"\n")
+
+
+def test_who_sleeps_has_computed_less_than_slept():
+    before = surplus_ms()
+    compute(0.02)
+    time.sleep(0.2)
+    assert surplus_ms() < before
+
+
+@pytest.mark.skipif(not os.path.exists("/proc/self/schedstat"), reason="to wait for a core counts as sleep")
+def test_who_computes_has_computed_more_however_busy_the_machine_is():
+    before = surplus_ms()
+    compute(0.3)
+    assert surplus_ms() > before
 
 
 def test_what_was_before_does_not_count():

@@ -1772,7 +1772,8 @@ class Load(Wire, tag=83):
     how many runs they take, a batch being one; 0: one each. ``along``: the functions that would go `Along`
     with them. ``served``: those of ``functions`` that have their turns here, though they do not run just now.
     ``called``: the functions whose calls the one that runs waits for, or `A_DAG`. ``counts``: how many of the
-    next tasks are of each of ``functions``; empty: each may have all that are ``queued``.
+    next tasks are of each of ``functions``; empty: each may have all that are ``queued``. ``computed``, of
+    one that is free again: the function of the last call that it took over, if that computed more than slept.
     """
 
     queued: int
@@ -1789,6 +1790,7 @@ class Load(Wire, tag=83):
     served: list[str] = []
     called: list[str] = []
     counts: list[int] = []
+    computed: str = ""
 
 
 class Unread(Wire, tag=90):

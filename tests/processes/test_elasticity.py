@@ -503,6 +503,28 @@ def test_more_calls_that_wait_for_calls_than_there_may_be_executors_all_end():
         assert cb.gather(outer.map(range(100)), timeout=2 * LIMIT) == [2 * x * x for x in range(100)]
 
 
+def test_calls_of_a_function_may_wait_for_each_other_after_they_have_computed(tmp_path):
+    with cb.up(executors=2):
+
+        @cb.function
+        def part(me, others):
+            end = time.thread_time() + 0.003
+            while time.thread_time() < end:
+                pass
+            (tmp_path / f"{others}-{me}").touch()
+            while len([*tmp_path.glob(f"{others}-*")]) < others:
+                time.sleep(0.01)
+            return me
+
+        @cb.function
+        def whole():
+            parts = cb.get_function("part")
+            cb.gather([parts(me, 0) for me in range(100)])
+            return cb.gather([parts(me, 16) for me in range(16)])
+
+        assert whole().get(LIMIT) == list(range(16))
+
+
 def test_calls_that_wait_for_each_other_get_all_executors_though_their_function_has_made_calls(tmp_path):
     with runtime(executors_min=2, executors_max=8):
         cb.function(lambda: time.sleep(0.5), name="inner")

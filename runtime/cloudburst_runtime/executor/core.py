@@ -69,6 +69,7 @@ from cloudburst_runtime.executor.runner import Runner
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import (
     Away,
+    Computed,
     Gave,
     Interrupt,
     Leave,
@@ -318,6 +319,8 @@ class ExecutorCore:
             for task in self.running:
                 task.hear(event.floor)
             return []
+        if kind is Computed:
+            return self.load.on_computed(self.runner)
         if kind is Tallied:
             return self.load.on_tallied(event, self.runner, now)
         raise TypeError(f"the executor core knows no event {event!r}")

@@ -112,6 +112,8 @@ class LoadWatch:
         self._pressed = False
         self._retiring = False
         self._said_doing = ""
+        self._computed = ""
+        """The function that was `Computed` since the node was last told that this executor is free."""
         self.rounds = Rounds(config)
         self._asks_since: Millis | None = None
         self._polls_since: Millis | None = None
@@ -335,8 +337,13 @@ class LoadWatch:
     def _free_again(self) -> Effects:
         if not self._pressed:
             return []
-        self._pressed = False
-        return [Send(NODE, Load(0))]
+        self._pressed, computed, self._computed = False, self._computed, ""
+        return [Send(NODE, Load(0, computed=computed))]
+
+    def on_computed(self, runner: Runner) -> Effects:
+        """More executors would not help with calls like the one that ends (`scheduler.awaited`)."""
+        self._computed = _running_name(runner)
+        return []
 
     def helps(self) -> None:
         """It takes tasks over from another: the node is told when it is free again, for there may be more."""

@@ -351,6 +351,10 @@ class Measured(Record, frozen=True):
     called: tuple[str, ...] = ()
 
 
+class Computed(Record, frozen=True):
+    """What runs was taken over, and is about to end: it has computed more than slept."""
+
+
 class StillRunning(Record, frozen=True):
     """User code has been running for a while: what it has printed so far."""
 

@@ -26,7 +26,7 @@ report: so hundreds of tiny calls behind a long one are a matter of milliseconds
 What takes long to load is brought to as many executors at a time as there are cores: once they have it, what
 still waits tells whether more would help. And no more are started than there is memory for, unless functions
 are seen to wait for others: those could wait for ever. The last ones are kept for what they wait for
-(`reserve`).
+(`reserve`), and few are started for that if it computes (`awaited`).
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import A_DAG, Hello, Load, Shed
+from cloudburst_runtime.scheduler import awaited
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare, executors_wanted
 from cloudburst_runtime.scheduler.reserve import Reserve
@@ -74,6 +75,11 @@ class Executor:
     queued: int = 0
     runs: int = 0
     """How many runs these tasks take, a batch being one."""
+    moved_at: Millis = 0.0
+    """When its queue began, or last became shorter."""
+    computed: str = ""
+    computed_at: Millis = 0.0
+    """The function that it was last seen to compute, unless it was seen to wait since; and when."""
     began: Millis = 0.0
     """When it was started."""
     load_ms: Millis = 0.0
@@ -135,6 +141,8 @@ class Pool:
         self.last_reason = ""
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
+        self._owed = 0
+        """So many are to be started for awaited calls, each when another is ready."""
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -276,6 +284,7 @@ class Pool:
         free = not message.queued and not message.running
         soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
         executor.share = 2 * executor.share if free and soon else 1
+        _note_progress(executor, message, now)
         self._relax(executor)
         executor.running = message.running
         if free:
@@ -329,7 +338,7 @@ class Pool:
                 if not loaded.silent:  # else its client gives them away
                     shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
         effects: list[Effect] = [Send(name, Shed(to, but)) for (name, *but), to in shed.items()]
-        return effects if gives else self._grow(now, gpu_only)
+        return effects + self._follow(now) + ([] if gives else self._grow(now, gpu_only))
 
     def _free(self, now: Millis) -> list[Executor]:
         """Those with no report of load that were not given a task just now.
@@ -377,6 +386,8 @@ class Pool:
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = now
+        if free.computed:  # that a new one begins a call is no sign that any end
+            loaded.moved_at = now
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
             brought = [name for name in (*loaded.waiting, *loaded.along) if name not in but]
             free.functions.update(dict.fromkeys(brought))
@@ -388,10 +399,28 @@ class Pool:
         loaded = [e for e in self.ready() if self.config.gpus or not any(f in gpu_only for f in e.waiting)]
         blocked = self._affordable([e for e in loaded if not e.computing], now)
         computing = self._affordable([e for e in loaded if e.computing], now)
-        present = len(self.executors) - self.starting()
-        count = executors_wanted(blocked, self.starting(), present, self.maximum)
-        worth = computing - max(0, self.starting() - blocked)
-        count += self._grow_for_computing(worth, len(self.executors) + count, self._useful(loaded), now)
+        nested, room = awaited.worth(loaded, now), awaited.room(loaded, self.config.cores, now)
+        if room is not None and nested > room:
+            blocked, nested = max(0, blocked - nested + room), room
+        present, coming = len(self.executors) - self.starting(), self.starting() + self._owed
+        count = executors_wanted(blocked, coming, present, self.maximum)
+        owed = min(count, nested)
+        worth = computing - max(0, coming - blocked)
+        count += self._grow_for_computing(worth, present + coming + count, self._useful(loaded), now)
+        self._owed += owed
+        return self._further(count - owed, now) + self._follow(now)
+
+    def _follow(self, now: Millis) -> list[Effect]:
+        """Start the next of those that are owed, unless what they are for has been seen to compute."""
+        if not self._owed:
+            return []
+        room = 0 if self.broken(now, further=True) else awaited.room(self.ready(), self.config.cores, now)
+        self._owed = 0 if room == 0 else min(self._owed, max(0, self.maximum - len(self.executors)))
+        count = max(0, min(self._owed, self.config.cores + awaited.AHEAD - self.starting()))
+        self._owed -= count
+        return self._further(count, now)
+
+    def _further(self, count: int, now: Millis) -> list[Effect]:
         return [effect for _ in range(count) for effect in self.spawn(now, regular=False)]
 
     def _affordable(self, loaded: list[Executor], now: Millis) -> int:
@@ -455,6 +484,18 @@ class Pool:
         own = [e for e in self.executors.values() if e.own and e.phase != DOUBTED]
         assert len(own) <= self.maximum, f"{len(own)} executors, {self.maximum} are allowed"
         assert len(self.gone) <= GONE_MAX
+
+
+def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
+    """See from a report whether its queue moves, and whether its calls compute."""
+    if not 0 < executor.queued <= message.queued:
+        executor.moved_at = now
+    if not (message.queued or message.running):
+        executor.computed, executor.computed_at = message.computed, now
+    elif message.calling or message.asking or (message.worth and not message.computing):
+        executor.computed = ""
+    elif message.computing:
+        executor.computed, executor.computed_at = message.running, now
 
 
 def _staying(loaded: Executor, withheld: set[str]) -> list[str]:

@@ -35,6 +35,7 @@ from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
+    Computed,
     Execute,
     Gave,
     Interrupt,
@@ -69,7 +70,7 @@ from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.transport import Hub
-from cloudburst_runtime.shell.usage import Polls, Usage, started_ms
+from cloudburst_runtime.shell.usage import Polls, Usage, started_ms, surplus_ms
 from cloudburst_runtime.values import Value
 
 A = TypeVar("A")
@@ -242,7 +243,7 @@ class ExecutorProcess:
             outcomes = self.sandbox.run(tasks)
         else:
             self._sentry.begin()
-            outcomes = self.sandbox.run(tasks)
+            outcomes = self._run_taken_over(tasks) if task.hops else self.sandbox.run(tasks)
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
         if inplace.answers != self._answers_heard:
             self._hear_clients()
@@ -254,6 +255,16 @@ class ExecutorProcess:
                 self._courtesy.step_aside()
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
+
+    def _run_taken_over(self, tasks: list[Task]) -> list[Outcome]:
+        """Of the last one the node is told whether it has computed, for there may be more like it."""
+        if self.core.runner.queue.count:
+            return self.sandbox.run(tasks)
+        before = surplus_ms()
+        outcomes = self.sandbox.run(tasks)
+        if surplus_ms() > before:
+            self.loop.post(Computed())
+        return outcomes
 
     def _leave_output(self, task: Task, key: str, outcome: Outcome) -> None:
         """As a put at the function's end; what cannot be left the core puts, while other tasks run."""

@@ -109,6 +109,18 @@ class Polls:
         return (polls - polls_then) / max(1.0, used - then) if told == told_then else 0.0
 
 
+def surplus_ms() -> float:
+    """How much more this thread has computed than slept, since some time; to wait for a processor is neither.
+
+    Where the system does not tell of that wait, it counts as sleep.
+    """
+    ready_ms = 0.0
+    with contextlib.suppress(OSError, ValueError, IndexError):
+        ready_ms = int(_read("/proc/thread-self/schedstat")[1]) / 1e6
+    used_ms = time.thread_time() * 1000.0
+    return used_ms - (now_ms() - used_ms - ready_ms)
+
+
 def started_ms() -> float:
     """What the processes that this one has started have used, whether they have ended or not."""
     threads = dict(_threads(os.getpid()))
