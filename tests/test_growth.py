@@ -50,6 +50,8 @@ from cloudburst_runtime.messages import (
     Result,
     Shed,
 )
+from cloudburst_runtime.scheduler.pool import Executor
+from cloudburst_runtime.scheduler.reserve import Reserve
 from cloudburst_runtime.values import encode
 from tests.scheduling import World, fn
 
@@ -396,3 +398,11 @@ def test_a_folder_is_looked_at_once_for_all_its_modules(
         monkeypatch.setitem(sys.modules, name, module)
     assert {module.__name__ for module in beside_modules()} >= set(names)
     assert len(looked) == len(set(looked))
+
+
+def test_where_no_function_makes_calls_the_reserve_looks_at_no_executor() -> None:
+    def cost(count: int) -> int:
+        reserve, executors = Reserve(count, 2), [Executor(f"e{n}", True) for n in range(count)]
+        return bytecodes(lambda: reserve.look(executors, 0.0))
+
+    assert cost(32) == cost(2)

@@ -71,6 +71,9 @@ class Reserve:
     def look(self, executors: Collection[Executor], now: Millis) -> None:
         """See whether there is room for all outermost calls: before anything is given to anyone."""
         outermost = self._outermost(now)
+        if not outermost:
+            self._fit_since, self._is_overdue = now, False
+            return
         waiting = sum(count for e in executors for name, count in e.waiting.items() if name in outermost)
         running = sum((e.running or e.doing) in outermost or self._is_held(e) for e in executors)
         lasts = any(e.doing in outermost for e in executors)  # short ones are not seen, nor do they meet
