@@ -6,6 +6,7 @@ Law: this module encodes and names what cannot be encoded; it sends nothing.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +15,7 @@ from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
-from cloudburst_runtime.client.parts import Pick, as_it_is
+from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.messages import Args, Inline, Ref
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.values import Value, encode, encode_numbers, explain
@@ -66,8 +67,7 @@ def _pack_future(
         packed.inline.append(Inline(slot, encode(future.get())))
         return
     if (value := _value_or_wait(future, slot, packed, call)) is not None:
-        shell = client._shell
-        packed.inline.append(Inline(slot, value if shell.loop.amid() else shell.passed_on(value)))
+        packed.inline.append(Inline(slot, _passed_on(client, value)))
 
 
 def _pack_part(client: Caller, part: Part, slot: int | str, packed: Args, call: OwnedCall) -> None:
@@ -76,8 +76,12 @@ def _pack_part(client: Caller, part: Part, slot: int | str, packed: Args, call: 
     if future._client is not client:
         packed.inline.append(Inline(slot, encode(part.get())))
     elif _value_or_wait(future, Pick(slot, part.index), packed, call) is not None:
-        passed_on = as_it_is if client._shell.loop.amid() else client._shell.passed_on
-        packed.inline.append(Inline(slot, future._items().item(part.index, passed_on)))
+        packed.inline.append(Inline(slot, future._items().item(part.index, partial(_passed_on, client))))
+
+
+def _passed_on(client: Caller, value: Value) -> Value:
+    shell = client._shell
+    return value if shell.loop.amid() else shell.passed_on(value)
 
 
 def _value_or_wait(

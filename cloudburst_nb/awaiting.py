@@ -124,9 +124,14 @@ class Arrival:
 
     It has no ``throw``, so Python raises a cancellation where the user awaits: what asyncio makes of that,
     such as the error of a time-out, shows no frames of this package.
+
+    Parameters
+    ----------
+    gives
+        Whether it ends with the outcome; else that is not even decoded.
     """
 
-    def __init__(self, future: CloudburstFuture) -> None:
+    def __init__(self, future: CloudburstFuture, gives: bool = True) -> None:
         try:
             events = asyncio.get_running_loop()
         except RuntimeError:
@@ -135,7 +140,7 @@ class Arrival:
                 "thread wait for it: await trio.to_thread.run_sync(future.get)"
             ) from None
         loop = future._client._shell.loop
-        self._future = future
+        self._future, self._gives = future, gives
         self._arrived = events.create_future()
         self._arrived.add_done_callback(self._over)
         self._waiting = self._arrived.__await__()
@@ -149,7 +154,7 @@ class Arrival:
         return self
 
     def __next__(self) -> Any:
-        return next(self._future._at_hand() if self._arrived.done() else self._waiting)
+        return next(self._future._at_hand() if self._gives and self._arrived.done() else self._waiting)
 
     def _tell(self, _: CloudburstFuture) -> None:
         with contextlib.suppress(RuntimeError):  # that event loop is closed: nobody waits there any more

@@ -226,7 +226,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         """One item of the value, to be given to another call without waiting: ``get()[index]`` there.
 
         That call gets all of the value and picks the item, unless the function has returned `Parts`: then the
-        item travels alone. If there is no such item, that call fails with what ``value[index]`` raises.
+        item travels alone, which many parts of one value need. If there is no such item, that call fails with
+        what ``value[index]`` raises.
 
         Parameters
         ----------
@@ -304,7 +305,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         except Exception as error:
             if not fails(decode_own, item.frozen()):
                 raise
-            raise self._unreadable(error) from error
+            unreadable = self._unreadable(error)
+        raise unreadable
 
     def _unreadable(self, cause: Exception) -> SerializationError:
         error = SerializationError(

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, SupportsIndex
 
 from cloudburst_nb.elsewhere import PART, no_value, told
 from cloudburst_nb.errors import SerializationError
-from cloudburst_runtime.parted import pick
 
 if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
@@ -56,7 +55,12 @@ class Part:
     result = get
 
     def __await__(self) -> Generator[Any, None, Any]:
-        return pick((yield from self.future.__await__()), self.index)
+        if not self.future.done():
+            from cloudburst_nb.awaiting import Arrival  # asyncio is slow to load
+
+            self.future._client._shell.check()
+            yield from Arrival(self.future, gives=False)
+        return self.get()
 
     def __repr__(self) -> str:
         return f"{self.future!r}.part({self.index!r})"

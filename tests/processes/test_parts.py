@@ -66,10 +66,25 @@ def test_to_get_one_of_parts_decodes_no_other(client):
         def __reduce__(self):
             return int, ("no number",)
 
-    future = client.function(lambda: Parts([7, Unreadable()]), name="mixed")()
-    assert (future.part(0).get(LIMIT), client.gather(future.part(0))) == (7, [7])
+    async def awaited():
+        asyncio.get_running_loop().call_soon(client.put, "mixed may go", 1)
+        return await future.part(0)
+
+    future = client.function(lambda _: Parts([7, Unreadable()]), name="mixed")(cb.ref("mixed may go"))
+    assert (asyncio.run(awaited()), future.part(0).get(LIMIT), client.gather(future.part(0))) == (7, 7, [7])
     with pytest.raises(SerializationError, match="'mixed' returned what this process cannot read"):
         future.part(1).get()
+
+
+def test_who_gives_up_awaiting_a_part_cancels_the_call(client, same):
+    future = same(cb.ref("never put"))
+
+    async def awaited():
+        await asyncio.wait_for(future.part(0), 0.01)
+
+    with pytest.raises(TimeoutError):
+        asyncio.run(awaited())
+    assert future.cancelled()
 
 
 def test_gather_raises_the_first_failure_be_it_of_a_part(client, same):

@@ -51,8 +51,9 @@ class Apart:
         self._table = parted.table_in(value.data) or []
         self._firsts = [0, *accumulate(count for _, count in self._table)]
         self._starts = spans(value.shared.lengths)[0] if self._table and value.shared is not None else []
-        is_copied = value.shared is not None or len(value.data) < OUT_OF_BAND_BYTES_MIN
-        self._whole = value if is_copied else in_buffers(value)  # its pickle is not to be in each item
+        # a pickle is copied into each item, and a buffer is not; but none can be added to shared ones
+        may_move = value.shared is None and len(value.data) >= OUT_OF_BAND_BYTES_MIN
+        self._whole = in_buffers(value) if may_move else value
 
     def has(self, index: Index) -> bool:
         """Whether that item is there by itself."""
@@ -61,7 +62,7 @@ class Apart:
     def item(self, index: Index, passed_on: Callable[[Value], Value] = as_it_is) -> Value:
         """That of ``value[index]``; ``passed_on``: the whole as many calls are to get it."""
         if isinstance(index, str) or not self.has(index):
-            whole = self._whole = passed_on(self._whole)
+            whole = passed_on(self._whole)
             buffers = len(whole.buffers if whole.shared is None else whole.shared.lengths)
             return Value(parted.picked(whole.data, buffers, index), whole.buffers, whole.shared)
         (data, count), first = self._table[index], self._firsts[index % len(self._table)]
