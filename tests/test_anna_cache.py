@@ -754,6 +754,7 @@ def test_the_later_the_more_it_would_have_to_fetch_again(cache: Driven) -> None:
     assert changes_until_unwatched(cache, bytes(100 * UNREAD_BYTES)) == UNREAD_MAX + 100
 
 
+@pytest.mark.parametrize("floor", [{}, {"node": 10**6}], ids=["found", "too old"])
 @pytest.mark.parametrize(("how", "what"), [("peek", "k"), ("peek_all", ["k"])])
-def test_and_not_of_what_it_reads(cache: Driven, how: str, what: Any) -> None:
-    assert changes_until_unwatched(cache, 1, lambda: getattr(cache.core, how)(what, {})) is None
+def test_and_not_of_what_it_reads(cache: Driven, how: str, what: Any, floor: dict[str, int]) -> None:
+    assert changes_until_unwatched(cache, 1, lambda: getattr(cache.core, how)(what, floor)) is None

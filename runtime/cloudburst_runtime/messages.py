@@ -889,8 +889,8 @@ class Keys(Wire, tag=45):
 
 
 class KeysReply(Wire, tag=46):
-    """Keys in order, with the lattice's name, its size in bytes, who caches it, how many versions are kept,
-    and in how many stores it is."""
+    """Keys, in order unless ``bare``, with the lattice's name, its size in bytes, who caches it, how many
+    versions are kept, and in how many stores it is."""
 
     req: int
     keys: list[str]

@@ -168,6 +168,8 @@ class CacheCore:
         entry, sources = self._held.get(key), self._sources
         if entry is None:
             return None
+        if key in self._unread:
+            self._unread.pop(key, None)
         is_reached = floor is sources.covered and sources.are_one  # a call more would show in each read
         if floor and not is_reached and not sources.covers(key, floor):
             return None
@@ -175,8 +177,6 @@ class CacheCore:
             self._held.move_to_end(key)
         except KeyError:  # user code reads without a lock, and another thread has dropped it just now
             return None
-        if key in self._unread:
-            self._unread.pop(key, None)
         return entry
 
     def peek_all(self, keys: list[str], floor: Vector) -> list[Entry] | None:

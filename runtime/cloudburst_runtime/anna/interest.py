@@ -1,8 +1,8 @@
 """Which keys a client is kept informed of: those that it reads again and again while they stay as they are.
 
-Law: keys, versions and counts only. An executor holds whatever it reads (`shelf`), for others will ask for
-it; a notebook reads most keys once, and each that it watches costs the store a message per change, and the
-notebook the time to read it.
+Law: keys, versions and counts only. An executor holds what it has read once, for others will ask for it,
+until that keeps changing unread (`shelf`); a notebook reads most keys once, and each that it watches costs
+the store a message per change, and the notebook the time to read it.
 """
 
 from __future__ import annotations

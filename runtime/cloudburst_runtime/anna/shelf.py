@@ -1,6 +1,7 @@
 """What a cache holds: entries that only move forward, within a bound.
 
-Law: this file merges, measures and evicts; whether an entry may be held is decided by the cache.
+Law: this file merges, measures, and knows what is not worth its room; whether an entry is fresh enough to be
+held is decided by the cache.
 """
 
 from __future__ import annotations

@@ -478,7 +478,7 @@ class Hub:
         return (line is not None and line.words[line.into] != 0) or self._poller.has_news()
 
     def has_any_news(self) -> bool:
-        """The same of all peers, and of those that are about to connect; False where that cannot be seen."""
+        """Whether there is anything to read now, also of who is about to connect; False if nothing tells."""
         return self._poller.live and self._poller.has_news()
 
     def break_off(self) -> None:
