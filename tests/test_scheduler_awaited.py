@@ -71,6 +71,11 @@ def test_the_others_are_not_started_once_such_calls_keep_the_cores_busy(world: W
     assert started(world, effects) == 4
 
 
+def test_nor_when_nothing_waits_any_more(world: World) -> None:
+    effects = world.say("e1", leaves(20)) + world.say("e1", Load(0))
+    assert started(world, effects) == 4
+
+
 @pytest.mark.parametrize(("workers", "count"), [(4, 0), (3, 1), (1, 3), (0, 20)])
 def test_two_that_compute_are_enough_for_a_core(world: World, workers: int, count: int) -> None:
     have_computed(world, WORKERS[:workers])

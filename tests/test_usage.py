@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import sys
 import threading
@@ -10,6 +9,7 @@ import time
 
 import pytest
 
+from cloudburst_runtime.shell import usage as usage_module
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.usage import Polls, Usage, started_ms, surplus_ms
 
@@ -58,11 +58,11 @@ def test_who_sleeps_has_computed_less_than_slept():
     assert surplus_ms() < before
 
 
-@pytest.mark.skipif(not os.path.exists("/proc/self/schedstat"), reason="to wait for a core counts as sleep")
-def test_who_computes_has_computed_more_however_busy_the_machine_is():
-    before = surplus_ms()
-    compute(0.3)
-    assert surplus_ms() > before
+def test_to_wait_for_a_processor_is_neither_to_compute_nor_to_sleep(monkeypatch):
+    monkeypatch.setattr(usage_module, "_read", lambda path: ["0", "70000000", "0"])
+    monkeypatch.setattr(usage_module, "now_ms", lambda: 100.0)
+    monkeypatch.setattr(time, "thread_time", lambda: 0.02)
+    assert surplus_ms() == pytest.approx(20 - 10)
 
 
 def test_what_was_before_does_not_count():

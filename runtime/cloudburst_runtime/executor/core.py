@@ -320,7 +320,7 @@ class ExecutorCore:
                 task.hear(event.floor)
             return []
         if kind is Computed:
-            return self.load.on_computed(self.runner)
+            return self.load.on_computed(event.surplus_ms, self.runner)
         if kind is Tallied:
             return self.load.on_tallied(event, self.runner, now)
         raise TypeError(f"the executor core knows no event {event!r}")

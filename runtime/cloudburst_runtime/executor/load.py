@@ -340,9 +340,9 @@ class LoadWatch:
         self._pressed, computed, self._computed = False, self._computed, ""
         return [Send(NODE, Load(0, computed=computed))]
 
-    def on_computed(self, runner: Runner) -> Effects:
-        """More executors would not help with calls like the one that ends (`scheduler.awaited`)."""
-        self._computed = _running_name(runner)
+    def on_computed(self, surplus_ms: Millis, runner: Runner) -> Effects:
+        """More executors would not help with calls like the one that ends, if it computed more than slept."""
+        self._computed = _running_name(runner) if surplus_ms > 0 else ""
         return []
 
     def helps(self) -> None:

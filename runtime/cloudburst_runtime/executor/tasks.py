@@ -352,7 +352,9 @@ class Measured(Record, frozen=True):
 
 
 class Computed(Record, frozen=True):
-    """What runs was taken over, and is about to end: it has computed more than slept."""
+    """What runs was taken over, and is about to end: so much more has it computed than slept."""
+
+    surplus_ms: Millis
 
 
 class StillRunning(Record, frozen=True):

@@ -338,7 +338,7 @@ class Pool:
                 if not loaded.silent:  # else its client gives them away
                     shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
         effects: list[Effect] = [Send(name, Shed(to, but)) for (name, *but), to in shed.items()]
-        return effects + self._follow(now) + ([] if gives else self._grow(now, gpu_only))
+        return effects + ([] if gives else self._grow(now, gpu_only)) + self._follow(now)
 
     def _free(self, now: Millis) -> list[Executor]:
         """Those with no report of load that were not given a task just now.
@@ -408,14 +408,18 @@ class Pool:
         worth = computing - max(0, coming - blocked)
         count += self._grow_for_computing(worth, present + coming + count, self._useful(loaded), now)
         self._owed += owed
-        return self._further(count - owed, now) + self._follow(now)
+        return self._further(count - owed, now)
 
     def _follow(self, now: Millis) -> list[Effect]:
-        """Start the next of those that are owed, unless what they are for has been seen to compute."""
+        """Start the next of those that are owed, unless what they are for is gone, or was seen to compute."""
         if not self._owed:
             return []
-        room = 0 if self.broken(now, further=True) else awaited.room(self.ready(), self.config.cores, now)
-        self._owed = 0 if room == 0 else min(self._owed, max(0, self.maximum - len(self.executors)))
+        ready = self.ready()
+        if self.broken(now, further=True) or not any(executor.queued for executor in ready):
+            self._owed = 0
+        elif (room := awaited.room(ready, self.config.cores, now)) is not None:
+            self._owed = min(self._owed, room)
+        self._owed = min(self._owed, max(0, self.maximum - len(self.executors)))
         count = max(0, min(self._owed, self.config.cores + awaited.AHEAD - self.starting()))
         self._owed -= count
         return self._further(count, now)

@@ -257,13 +257,12 @@ class ExecutorProcess:
         self._count(tasks, outcomes)
 
     def _run_taken_over(self, tasks: list[Task]) -> list[Outcome]:
-        """Of the last one the node is told whether it has computed, for there may be more like it."""
+        """The last one is measured, for there may be more like it."""
         if self.core.runner.queue.count:
             return self.sandbox.run(tasks)
         before = surplus_ms()
         outcomes = self.sandbox.run(tasks)
-        if surplus_ms() > before:
-            self.loop.post(Computed())
+        self.loop.post(Computed(surplus_ms() - before))
         return outcomes
 
     def _leave_output(self, task: Task, key: str, outcome: Outcome) -> None:
