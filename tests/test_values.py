@@ -30,6 +30,7 @@ from cloudburst_runtime.messages import Put
 from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN
 from cloudburst_runtime.streams import LONG_BYTES_MIN
 from cloudburst_runtime.values import (
+    ALIGNED_BYTES_MAX,
     Value,
     decode,
     decode_own,
@@ -521,3 +522,9 @@ def test_arrays_of_ones_own_out_of_a_large_message_are_aligned() -> None:
     assert [(array.flags.aligned, array.flags.writeable, array[-1]) for array in arrays] == [
         (True, True, each) for each in range(8)
     ]
+
+
+def test_a_very_large_message_is_not_in_memory_twice() -> None:
+    value = in_a_message([np.ones(ALIGNED_BYTES_MAX // 8), np.ones(1_000)], bytearray)
+    message = np.frombuffer(value.buffers[0].obj, "B")
+    assert all(np.shares_memory(array, message) for array in (*decode(value.readable()), *decode_own(value)))

@@ -44,6 +44,8 @@ SHORT_LENGTH_MAX = LONG_BYTES_MIN // 8
 """So many characters or bytes make no long pickle: a character takes four bytes at most."""
 NO_BUFFERS: list[memoryview] = []
 """Of the many values that have none: one list, which nobody changes."""
+ALIGNED_BYTES_MAX = 1 << 22
+"""Nothing is copied out of a longer message: it stays as long as one view of it does, beside the copies."""
 _PRIVATE = (bytes, bytearray)
 """What messages are read into, but for those that there is no memory for."""
 _NONE, _NO_ARGUMENTS = pickle.dumps(None, 5), pickle.dumps(((), {}), 5)
@@ -99,7 +101,8 @@ class Value(msgspec.Struct, array_like=True, gc=False):
         any address, and NumPy takes up to several times as long for what is not aligned."""
         for at, buffer in enumerate(self.buffers):
             whole: Any = buffer.obj
-            if type(whole) in _PRIVATE and len(whole) != buffer.nbytes and at >= streams.pieces_in(self.data):
+            is_in_message = type(whole) in _PRIVATE and buffer.nbytes < len(whole) <= ALIGNED_BYTES_MAX
+            if is_in_message and at >= streams.pieces_in(self.data):
                 with contextlib.suppress(MemoryError):  # slow is better than not at all
                     self.buffers[at] = memoryview(copy(buffer))
 
