@@ -178,6 +178,17 @@ def test_nor_does_an_offer_that_is_renewed_on_waking_let_an_old_thief_have_it():
     assert handed(wake(executor, steal, Received("c1", Reclaim([Cancel("c1", 2, 0, 1)])))) == [("e2", 3)]
 
 
+def test_where_each_read_takes_long_one_more_is_all_that_is_waited_for():
+    executor = Executor()
+    executor.calls(1, 2, 3)
+    executor.core.orders.has_unread = lambda: True
+    for number in (2, 3):
+        executor.now += orders.PUT_OFF_MS_MAX
+        assert handed(executor.tell(Shed(["e2"]), "node")) == []
+        executor.now += orders.PUT_OFF_MS_MAX
+        assert handed(executor.take(Timer(orders.TIMER))) == [("e2", number)]
+
+
 def test_who_is_sent_more_all_the_time_is_relieved_all_the_same():
     executor = Executor()
     executor.calls(1, 2, 3)

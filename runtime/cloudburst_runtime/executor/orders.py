@@ -26,6 +26,8 @@ AFTER_READING_MS = 0.001
 
 READS_MAX = 16
 """Who is sent more all the time obeys after so many reads: of a megabyte from each peer, together."""
+PUT_OFF_MS_MAX = 100.0
+"""Or after the read with which so long has passed: beside C code, each has to wait for the interpreter."""
 
 
 class Orders:
@@ -47,15 +49,19 @@ class Orders:
         self._obey = obey
         self._waiting: list[Shed | Steal] = []
         self._reads = 0
+        self._since: Millis = 0.0
 
     def on_order(self, message: Shed | Steal, now: Millis) -> Effects:
         """Mostly nothing else has come, and it is obeyed at once."""
         self._waiting.append(message)
-        return self.look(now) if len(self._waiting) == 1 else []
+        if len(self._waiting) > 1:
+            return []
+        self._since = now
+        return self.look(now)
 
     def look(self, now: Millis) -> Effects:
         """Obey those that wait, in their order, or look again after the next read."""
-        if self._reads < READS_MAX and self.has_unread():
+        if self._reads < READS_MAX and now - self._since < PUT_OFF_MS_MAX and self.has_unread():
             self._reads += 1
             return [SetTimer(TIMER, now + AFTER_READING_MS)]
         orders, self._waiting, self._reads = self._waiting, [], 0
