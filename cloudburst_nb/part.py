@@ -45,6 +45,11 @@ class Part:
 
         One of `Parts` is decoded without the others, each time anew.
 
+        Parameters
+        ----------
+        timeout
+            Seconds to wait; None waits as long as it takes.
+
         Examples
         --------
         >>> cb.function(divmod)(7, 2).part(0).get(timeout=5)
