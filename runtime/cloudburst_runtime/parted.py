@@ -10,21 +10,20 @@ was given, that takes *n* times as long as it must.
 from __future__ import annotations
 
 import pickle
+import struct
 from collections.abc import Iterable, Mapping
+from itertools import accumulate
 from typing import Any, TypeVar, final
-
-import msgspec
 
 from . import arrays
 
 T = TypeVar("T")
 Index = int | str
-Bytes = bytes | memoryview
-Table = list[tuple[Bytes, int]]
-"""Of each item its pickle, and how many of the buffers are its own."""
 
 _LENGTH_BYTES = 8
-_read_table = msgspec.msgpack.Decoder(list[tuple[memoryview, int]]).decode
+_BOUND, _BOUNDS = struct.Struct("<2Q"), struct.Struct("<4Q")
+"""Where an item's pickle and its buffers begin, and with that of the next where they end. A table of these,
+with one more for the end, lies before the pickles."""
 
 
 @final
@@ -67,6 +66,7 @@ def _begin(function: str) -> bytes:
 
 
 _ITEMS, _PICKED = _begin("load_items"), _begin("load_picked")
+_TABLE_AT = len(_ITEMS) + _LENGTH_BYTES
 
 
 def _call(begin: bytes, given: bytes, buffers: int) -> bytes:
@@ -74,33 +74,39 @@ def _call(begin: bytes, given: bytes, buffers: int) -> bytes:
     return b"".join((begin, length, given, pickle.NEXT_BUFFER * buffers, end))
 
 
-def of_items(table: Table) -> bytes:
-    """The pickle of a list of these items.
+def of_items(pickles: list[bytes], buffers: list[int]) -> bytes:
+    """The pickle of a list of items: of each its pickle, and how many of the buffers are its own.
 
     Examples
     --------
-    >>> pickle.loads(of_items([(pickle.dumps("a"), 0), (pickle.dumps(2), 0)]))
+    >>> pickle.loads(of_items([pickle.dumps("a"), pickle.dumps(2)], [0, 0]))
     ['a', 2]
     """
-    return _call(_ITEMS, msgspec.msgpack.encode(table), sum(count for _, count in table))
+    starts = accumulate(map(len, pickles), initial=_BOUND.size * (len(pickles) + 1))
+    bounds = map(_BOUND.pack, starts, accumulate(buffers, initial=0))
+    return _call(_ITEMS, b"".join((*bounds, *pickles)), sum(buffers))
 
 
-def table_in(data: bytes) -> Table | None:
-    """What a pickle is `of_items` of, as views of it; None of any other."""
-    if not data.startswith(_ITEMS):
-        return None
-    start = len(_ITEMS) + _LENGTH_BYTES
-    length = int.from_bytes(data[len(_ITEMS) : start], "little")
-    return [*_read_table(memoryview(data)[start : start + length])]
+def count_in(data: bytes) -> int:
+    """Of how many a pickle is `of_items`; 0 of any other."""
+    return _count(data, _TABLE_AT) if data.startswith(_ITEMS) else 0
+
+
+def _count(data: bytes, at: int) -> int:
+    start: int = _BOUND.unpack_from(data, at)[0]
+    return start // _BOUND.size - 1
+
+
+def item_in(data: bytes, index: int, at: int = _TABLE_AT) -> tuple[bytes, int, int]:
+    """Of one of them its pickle, and from where to where its buffers are. The others are not looked at."""
+    start, first, end, last = _BOUNDS.unpack_from(data, at + _BOUND.size * index)
+    return data[at + start : at + end], first, last
 
 
 def load_items(table: bytes, *buffers: Any) -> list[Any]:
     """What the pickle `of_items` calls."""
-    items, start = [], 0
-    for data, count in _read_table(table):
-        items.append(arrays.load(bytes(data), buffers[start : start + count]))
-        start += count
-    return items
+    items = (item_in(table, index, 0) for index in range(_count(table, 0)))
+    return [arrays.load(data, buffers[first:last]) for data, first, last in items]
 
 
 def picked(data: bytes, buffers: int, index: Index) -> bytes:

@@ -185,7 +185,8 @@ def _in_parts(items: list[Any]) -> Value:
         each if len(each.data) < OUT_OF_BAND_BYTES_MIN else in_buffers(each) for each in map(encode, items)
     ]
     buffers = [buffer for each in values for buffer in each.buffers]
-    return Value(parted.of_items([(each.data, len(each.buffers)) for each in values]), buffers or NO_BUFFERS)
+    data = parted.of_items([each.data for each in values], [len(each.buffers) for each in values])
+    return Value(data, buffers or NO_BUFFERS)
 
 
 def _dumps(value: object, buffers: list[memoryview]) -> bytes:

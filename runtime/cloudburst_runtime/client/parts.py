@@ -6,7 +6,6 @@ Law: nothing is decoded here, and no buffer is copied.
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import accumulate
 
 import msgspec
 
@@ -44,20 +43,19 @@ class Apart:
     1
     """
 
-    __slots__ = ("_firsts", "_starts", "_table", "_value", "_whole")
+    __slots__ = ("_count", "_starts", "_value", "_whole")
 
     def __init__(self, value: Value) -> None:
         self._value = value
-        self._table = parted.table_in(value.data) or []
-        self._firsts = [0, *accumulate(count for _, count in self._table)]
-        self._starts = spans(value.shared.lengths)[0] if self._table and value.shared is not None else []
+        self._count = parted.count_in(value.data)
+        self._starts = spans(value.shared.lengths)[0] if self._count and value.shared is not None else []
         # a pickle is copied into each item, and a buffer is not; but none can be added to shared ones
         may_move = value.shared is None and len(value.data) >= OUT_OF_BAND_BYTES_MIN
         self._whole = in_buffers(value) if may_move else value
 
     def has(self, index: Index) -> bool:
         """Whether that item is there by itself."""
-        return isinstance(index, int) and -len(self._table) <= index < len(self._table)
+        return isinstance(index, int) and -self._count <= index < self._count
 
     def item(self, index: Index, passed_on: Callable[[Value], Value] = as_it_is) -> Value:
         """That of ``value[index]``; ``passed_on``: the whole as many calls are to get it."""
@@ -65,10 +63,9 @@ class Apart:
             whole = passed_on(self._whole)
             buffers = len(whole.buffers if whole.shared is None else whole.shared.lengths)
             return Value(parted.picked(whole.data, buffers, index), whole.buffers, whole.shared)
-        (data, count), first = self._table[index], self._firsts[index % len(self._table)]
-        shared = self._value.shared
-        if shared is None or not count:
-            return Value(bytes(data), self._value.buffers[first : first + count] or NO_BUFFERS)
-        return Value(
-            bytes(data), [], shared.within(self._starts[first], shared.lengths[first : first + count])
-        )
+        data, first, last = parted.item_in(self._value.data, index % self._count)
+        if first == last:
+            return Value(data, NO_BUFFERS)
+        if (shared := self._value.shared) is None:
+            return Value(data, self._value.buffers[first:last])
+        return Value(data, [], shared.within(self._starts[first], shared.lengths[first:last]))
