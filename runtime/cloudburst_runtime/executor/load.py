@@ -110,6 +110,8 @@ class LoadWatch:
         self._idle_due: Millis = 0.0
         self._pressure_armed = False
         self._pressed = False
+        self._is_held_up = False
+        """Whether tasks have come to wait behind a long run, and it has not been measured since."""
         self._retiring = False
         self._said_doing = ""
         self._computed = ""
@@ -160,6 +162,7 @@ class LoadWatch:
         is_over = now - runner.since < self._config.pressure_after_ms
         if is_over or not functions or self._is_done_sooner(functions, runner, now):
             return []
+        self._is_held_up = True
         return [Send(NODE, self._press(runner, functions))]
 
     def on_measure(self, now: Millis) -> Effects:
@@ -238,6 +241,7 @@ class LoadWatch:
             functions = _waiting(runner, None)  # its calls may be the last ones
         if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
             return self._calm(runner, now)
+        was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
         load.called = list(event.called)
@@ -250,6 +254,8 @@ class LoadWatch:
             load.computing = True
         elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them
             load.worth = self._asked_for = min(load.worth, 2 * self._asked_for or 1)
+        elif was_held_up and load.running not in load.functions and not event.calling:
+            load.worth = min(load.worth, 1)  # others are about to tell whether these compute
         if load.functions == [load.running] and not (event.calling or event.looking):
             load.places = event.places
         self._pace(load, now)
@@ -327,7 +333,7 @@ class LoadWatch:
         If what runs does so for long, this executor is not free, whatever its queue says: the tasks that
         it gave away would come back to it, and go round for ever among executors that all are blocked.
         """
-        self._asked_for, self._alike, self._pause_ms = 0, (), 0.0
+        self._asked_for, self._alike, self._pause_ms, self._is_held_up = 0, (), 0.0, False
         if not self._pressed:
             return []
         if not runner.running or now - runner.since < self._config.pressure_after_ms:

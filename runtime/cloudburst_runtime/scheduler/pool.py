@@ -397,8 +397,9 @@ class Pool:
         if self.broken(now, further=True):
             return []
         loaded = [e for e in self.ready() if self.config.gpus or not any(f in gpu_only for f in e.waiting)]
-        blocked = self._affordable([e for e in loaded if not e.computing], now)
-        computing = self._affordable([e for e in loaded if e.computing], now)
+        in_the_way = _in_the_way(loaded, now)
+        blocked = self._affordable([e for e in loaded if not (e.computing or e.name in in_the_way)], now)
+        computing = self._affordable([e for e in loaded if e.computing or e.name in in_the_way], now)
         nested, room = awaited.worth(loaded, now), awaited.room(loaded, self.config.cores, now)
         if room is not None and nested > room:
             blocked, nested = max(0, blocked - nested + room), room
@@ -406,7 +407,8 @@ class Pool:
         count = executors_wanted(blocked, coming, present, self.maximum)
         owed = min(count, nested)
         worth = computing - max(0, coming - blocked)
-        count += self._grow_for_computing(worth, present + coming + count, self._useful(loaded), now)
+        total = present + coming + count
+        count += self._grow_for_computing(worth, total, len(in_the_way), self._useful(loaded), now)
         self._owed += owed
         return self._further(count - owed, now)
 
@@ -459,10 +461,10 @@ class Pool:
             return min(self.maximum, 2 * self.config.cores)
         return 0
 
-    def _grow_for_computing(self, worth: int, total: int, useful: int, now: Millis) -> int:
+    def _grow_for_computing(self, worth: int, total: int, asleep: int, useful: int, now: Millis) -> int:
         """How many executors to add to ``total`` for calls that compute: up to the cores at once, beyond them
-        one now and then."""
-        count = max(0, min(worth, self.config.cores - total, self.maximum - total))
+        one now and then. ``asleep``: so many of these use no core."""
+        count = max(0, min(worth, self.config.cores + asleep - total, self.maximum - total))
         if not count and worth > 0 and total < useful and now >= self._compute_grown_at:
             count = 1
         if count:
@@ -500,6 +502,14 @@ def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
         executor.computed = ""
     elif message.computing:
         executor.computed, executor.computed_at = message.running, now
+
+
+def _in_the_way(ready: list[Executor], now: Millis) -> set[PeerName]:
+    """Who is blocked, as a server is that waits for mail, ahead of calls that compute wherever they run."""
+    blocked = [e for e in ready if e.queued and e.worth and not e.computing]
+    computed = {e.computed for e in ready if now - e.computed_at < awaited.COMPUTED_MS}
+    computed.difference_update(e.running for e in blocked)
+    return {e.name for e in blocked if not e.calling and e.waiting and computed.issuperset(e.waiting)}
 
 
 def _staying(loaded: Executor, withheld: set[str]) -> list[str]:

@@ -1,0 +1,79 @@
+"""A function that waits for long, as a server does, brings no executor for each call that computes."""
+
+from __future__ import annotations
+
+import pytest
+
+from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor.load import HELD_UP_TIMER
+from cloudburst_runtime.executor.tasks import Measured
+from cloudburst_runtime.messages import Load, Shed
+from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
+from tests.scheduling import World, fn, spawned
+from tests.test_executor_core import BATCH, Bench, one
+
+COMPUTES = Load(20, "work", ["work"], 20, computing=True)
+BEHIND = Load(20, "serve", ["work"], 20)
+
+
+def world_with(first: Load, maximum: int = 32) -> World:
+    """Two cores, and two executors in long calls, of which ``e2`` has reported this."""
+    world = World(executors_min=2, executors_max=maximum, cores=2)
+    world.hello("e1", "e2")
+    world.register("c1", fn("serve"), fn("work"), fn("other"))
+    world.say("e1", Load(0, "serve"))
+    world.say("e2", first)
+    return world
+
+
+def test_one_takes_the_core_that_it_leaves_and_no_more_come() -> None:
+    world = world_with(COMPUTES)
+    assert spawned(world.say("e1", BEHIND)) == ["e3"]
+    effects = world.hello("e3")
+    for _ in range(30):
+        world.wait(100)
+        effects += world.say("e2", COMPUTES) + world.say("e3", Load(0, "work")) + world.say("e1", BEHIND)
+    assert spawned(effects) == []
+
+
+def test_not_beyond_the_maximum() -> None:
+    assert spawned(world_with(COMPUTES, maximum=2).say("e1", BEHIND)) == []
+
+
+@pytest.mark.parametrize(
+    "report",
+    [
+        Load(20, "serve", ["other"], 20),
+        Load(20, "serve", ["work", "other"], 20),
+        Load(20, "work", ["work"], 20),
+    ],
+)
+def test_calls_that_may_wait_too_get_one_each(report: Load) -> None:
+    assert len(spawned(world_with(COMPUTES).say("e1", report))) == 20
+
+
+def test_so_they_do_once_one_of_them_was_seen_to_wait() -> None:
+    world = world_with(COMPUTES)
+    world.hello(*spawned(world.say("e1", BEHIND)))
+    assert len(spawned(world.say("e3", Load(1, "work", ["work"], 1)))) >= 19
+
+
+def test_and_if_it_is_long_ago_that_one_has_computed() -> None:
+    world = world_with(Load(0, computed="work"))
+    world.say("e2", Load(0, "other"))
+    world.wait(COMPUTED_MS)
+    assert len(spawned(world.say("e1", BEHIND))) == 20
+
+
+@pytest.mark.parametrize(("calling", "first"), [(False, 1), (True, 10)])
+def test_its_first_report_leaves_others_time_to_tell_whether_they_compute(calling: bool, first: int) -> None:
+    bench = Bench()
+    bench.call(1, BATCH)
+    bench.now += 1_000
+    for number in range(2, 13):
+        bench.call(number)
+    bench.take(Timer(HELD_UP_TIMER))
+    bench.tell("node", Shed(["e2"]))
+    assert one(bench.take(Measured(0.0, calling=calling)), Load)[1].worth == first
+    bench.tell("node", Shed(["e2"]))
+    assert one(bench.take(Measured(0.0, calling=calling)), Load)[1].worth == 9
