@@ -75,6 +75,7 @@ class Caller(Connection):
         timeout: float | None = None,
         continuation: str | None = None,
         retries: int | None = None,
+        urgent: bool = False,
     ) -> CloudburstFuture:
         """Call a function or a DAG by name.
 
@@ -88,7 +89,7 @@ class Caller(Connection):
             ``"function"`` or ``"dag"``.
         node_args
             By function name, a list of arguments (or one bare argument).
-        consistency, output_key, continuation, retries
+        consistency, output_key, continuation, retries, urgent
             As for `Dag`.
         timeout
             Seconds that the call may take; None: no limit but the function's own.
@@ -108,17 +109,19 @@ class Caller(Connection):
             raise ValueError(f"kind is one of {', '.join(KINDS)}, not {kind!r:.80}")
         check_name(name, "DAG" if kind == "dag" else kind)
         check_arguments(args, kwargs, node_args)
+        if type(urgent) is not bool:
+            raise TypeError(f"urgent is True or False, not {urgent!r:.80}")
         runtimes.settle(self)
         level = None if consistency is None else Consistency.parse(consistency).value
         options = (output_key, timeout, continuation, retries)
-        if level != "atomic" and all(option is None for option in options):
+        if level != "atomic" and not urgent and all(option is None for option in options):
             nodes = self._nodes.get(name, _NO_NODES)
             if not node_args:
                 return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level)
             if kind == "dag" and level in (None, "lww") and not (args or kwargs or ENTERED.get()):
                 return self._call_nodes(name, node_args, nodes)
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
-        return self._submit(kind, name, by_node, level, *options)
+        return self._submit(kind, name, by_node, level, *options, urgent=urgent)
 
     def _call_plain(
         self,
@@ -223,10 +226,11 @@ class Caller(Connection):
         timeout: float | None,
         continuation: str | None,
         retries: int | None,
+        urgent: bool,
     ) -> CloudburstFuture:
         nodes = self._nodes[dag.name] = dag.functions
         plain = consistency is None and output_key is None and timeout is None and continuation is None
-        if plain and retries is None:
+        if plain and retries is None and urgent is False:
             if node_args and args:
                 return self._submit("dag", dag.name, _by_node(args, {}, rows_of(node_args)))
             if node_args:
@@ -242,6 +246,7 @@ class Caller(Connection):
             timeout=timeout,
             continuation=continuation,
             retries=retries,
+            urgent=urgent,
         )
 
     def _submit(
@@ -257,6 +262,7 @@ class Caller(Connection):
         pinned: dict[str, Value] | None = None,
         make: type[CloudburstFuture] = CloudburstFuture,
         number: int = 0,
+        urgent: bool = False,
     ) -> CloudburstFuture:
         """Submit a call. With a ``make`` of another kind, that future hears of each task that is done.
 
@@ -280,6 +286,7 @@ class Caller(Connection):
             retries=_retries(retries),
             watched=make is not CloudburstFuture,
             pinned=pinned or {},
+            urgent=urgent,
         )
         refs: list[Ref] = []
         for node, (args, kwargs) in by_node.items():

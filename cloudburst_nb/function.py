@@ -8,6 +8,7 @@ function that refers to names which do not exist yet is packed at its first use 
 from __future__ import annotations
 
 import functools
+import re
 import sys
 import types
 from collections.abc import Callable, Iterable
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
 
 _inline = Inline()
 _NO_NODES: list[str] = []
+_OPTIONS = frozenset(("consistency", "urgent"))
+"""What a call may be given among the arguments of its function."""
 _OF_CLASSES = [name for name in functools.WRAPPER_ASSIGNMENTS if not name.startswith("__annot")]
 """What is taken over from a class: asked for annotations that it has not, it gets some."""
 
@@ -144,8 +147,9 @@ class CloudFunction(Composable, Generic[P, T_co]):
         Parameters
         ----------
         *args, **kwargs
-            The function's own. ``consistency``, unless the function itself takes an argument of that name, is
-            the level of the call: ``"lww" "dsrr" "sk" "mk" "dsc" "atomic"``, or a `Consistency`.
+            The function's own. Unless it takes an argument of that name itself, ``consistency`` is the level
+            of the call (``"lww" "dsrr" "sk" "mk" "dsc" "atomic"``, or a `Consistency`), and with
+            ``urgent=True`` it goes before this client's calls that have not begun, as those of a `map`.
 
         Returns
         -------
@@ -176,15 +180,14 @@ class CloudFunction(Composable, Generic[P, T_co]):
             client = runtimes.ensure()
             self._settle(client)
             name = self.name
-        if "consistency" in kwargs and not self._takes_level:
-            own = {name: given for name, given in kwargs.items() if name != "consistency"}
-            return client.call(name, args, own, consistency=kwargs["consistency"])
+        if kwargs and not _OPTIONS.isdisjoint(kwargs) and (options := self._take_options(kwargs)):
+            return client.call(name, args, kwargs, **options)
         return client._call_plain("function", name, args, kwargs, _NO_NODES)
 
-    @property
-    def _takes_level(self) -> bool:
-        """Whether an argument named ``consistency`` is the function's own."""
-        return "consistency" in self.signature or "**" in self.signature
+    def _take_options(self, kwargs: dict[str, Any]) -> dict[str, Any]:
+        """Take out of arguments those that are not the function's own."""
+        own = _OPTIONS if "**" in self.signature else re.findall(r"\w+", self.signature)
+        return {name: kwargs.pop(name) for name in _OPTIONS.intersection(kwargs).difference(own)}
 
     @refusing
     def map(self, *iterables: Iterable[Any]) -> list[CloudburstFuture[T_co]]:

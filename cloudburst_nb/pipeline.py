@@ -67,6 +67,7 @@ class Dag:
         timeout: float | None = None,
         continuation: str | Dag | None = None,
         retries: int | None = None,
+        urgent: bool = False,
         **node_args: Any,
     ) -> CloudburstFuture:
         """Run the DAG.
@@ -86,6 +87,8 @@ class Dag:
             A DAG that the result is fed into; its result is what the future gives.
         retries
             How often the call runs again when an executor was lost; None: as its functions say.
+        urgent
+            Go before this client's calls that have not begun, as those of a ``map``; not before what runs.
         **node_args
             By function name, a list of arguments (or one bare argument): they come before the results of
             the function's predecessors.
@@ -112,7 +115,9 @@ class Dag:
             client._define(self._spec, replace=True)
             self._client = client
         after = continuation.name if isinstance(continuation, Dag) else continuation
-        future = client._call_dag(self, args, node_args, consistency, output_key, timeout, after, retries)
+        future = client._call_dag(
+            self, args, node_args, consistency, output_key, timeout, after, retries, urgent
+        )
         if self._heard is not None:
             future._subscribe(self._heard)
         return future

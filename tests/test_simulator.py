@@ -30,6 +30,7 @@ from cloudburst_runtime.sim.run import (
     RELIEF,
     SILENT,
     SWAPS,
+    URGENT,
     VERSIONS,
     WEBS,
     run,
@@ -50,6 +51,7 @@ WEBS_SEEDS = 8
 KEYED_SEEDS = 6
 SILENT_SEEDS = 16
 SWAPS_SEEDS = 16
+URGENT_SEEDS = 12
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
 VERSIONS_SEEDS = 24
@@ -233,6 +235,12 @@ def test_levels_keep_their_promise_when_calls_travel_together(level):
 def test_calls_find_their_versions_however_few_are_kept(first):
     for seed in range(first, first + 8):
         check(seed, SWAPS)
+
+
+@pytest.mark.parametrize("first", range(0, URGENT_SEEDS, 6))
+def test_urgent_calls_pass_others_and_harm_none(first):
+    for seed in range(first, first + 6):
+        check(seed, URGENT)
 
 
 @pytest.mark.parametrize("how", ["", "/blocks", "/restarts", "/ambush"])

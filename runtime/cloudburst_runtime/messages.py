@@ -359,6 +359,8 @@ class Header(Wire):
     one_chance
         The call has a time-out or no retries, though its plan may not say so: no other function is to cost it
         its result.
+    urgent
+        Its tasks go before all others of its client that wait (`executor.queue`).
     """
 
     client: PeerName
@@ -377,6 +379,7 @@ class Header(Wire):
     along: Along | None = None
     riding: dict[int, Args] | None = None
     one_chance: bool = False
+    urgent: bool = False
 
     @property
     def call(self) -> CallId:
@@ -428,6 +431,7 @@ class Header(Wire):
             self.along,
             self.riding,
             self.one_chance,
+            self.urgent,
         )
 
 

@@ -176,6 +176,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Whether it counts in a window, or waits for room there (`windows`).
     past
         What came before it in its session (`pasts`).
+    urgent
+        Whether it goes before the others of its client; no longer once it may have killed an executor.
     """
 
     number: int
@@ -224,6 +226,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     windowed: bool = False
     past: Past = NO_PAST
     seen: SeenByKey = _NOTHING
+    urgent: bool = False
 
     def take_past(self) -> None:
         """It is made now: note what a causal session has seen."""
@@ -330,7 +333,7 @@ def is_plain(call: OwnedCall) -> bool:
     return (
         not call.stores_first
         and call.continuation is None
-        and not (call.watched or call.pinned)
+        and not (call.watched or call.pinned or call.urgent)
         and len(call.args) == 1
         and None in call.args
     )

@@ -114,7 +114,8 @@ class Dispatcher:
         if self.silence.doubted:
             self.silence.look()
         self._turn += 1
-        schedule, floor = self._schedule(held), _floor_of(call, floor)
+        schedule = self._soonest(held, now) if call.urgent else self._schedule(held)
+        floor = _floor_of(call, floor)
         header = Header(
             self._name,
             call.number,
@@ -129,6 +130,7 @@ class Dispatcher:
             call.watched,
             _session_of(call, held, schedule, floor),
             one_chance=call.has_one_chance,
+            urgent=call.urgent,
         )
         sends = starts(call, header, held, self._riding_bytes_max)
         call.held = held
@@ -234,6 +236,14 @@ class Dispatcher:
             held.differences = differences
             held.schedule = assign(held.lease, held.topology, self.load, self._uniform, self._turn)
         return held.schedule
+
+    def _soonest(self, held: Held, now: Millis) -> list[PeerName]:
+        """The same for a call that waits only for what runs: that is likely to take the longer the longer it
+        has taken, and how many wait behind it says nothing."""
+        silent_ms = {
+            peer: 1 + int(now - self._owes_since.get(peer, now)) for peer, tasks in self.load.items() if tasks
+        }
+        return assign(held.lease, held.topology, silent_ms, self._uniform, self._turn)
 
     def _let_wait(self, header: Header, args: Args, now: Millis) -> Effects:
         """A call goes where others of this client wait already: it may go with those that follow."""

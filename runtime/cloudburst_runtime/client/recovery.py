@@ -234,6 +234,7 @@ class Recovery:
                 return self._resolve(call, Failure("ExecutorLost", message), now)
             call.retries -= 1
             call.retried += 1
+            call.urgent = False
         return self.begin_again(call, now)
 
     def begin_again(self, call: OwnedCall, now: Millis, begun: bool = True) -> Effects:

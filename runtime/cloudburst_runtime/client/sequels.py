@@ -7,6 +7,8 @@ Of ``[process(load(i)) for i in …]`` all loads are queued before the first has
 all that they give would be in memory at once, and nothing would be done until near the end. To go depth first
 takes no more space for each worker than one process needs (R. Blumofe and C. Leiserson, "Space-efficient
 scheduling of multithreaded computations", SIAM J. Computing 1998), and is what the steps of a DAG do.
+
+An *urgent* call is told of in the same way, of whatever kind it is and however many there are.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ def note(ended: OwnedCall, result: Result, waiting: list[OwnedCall], load: Mappi
 
 def is_sequel(call: OwnedCall) -> bool:
     """Whether it may go before other calls. One that is made again does not: it may kill its executor."""
-    return call.passes > 0 and not call.attempt
+    return call.urgent or (call.passes > 0 and not call.attempt)
 
 
 def _is_single(call: OwnedCall) -> bool:

@@ -68,7 +68,12 @@ class Windows:
         self._roomy: dict[_Key, None] = {}
 
     def admit(self, call: OwnedCall, now: Millis) -> bool:
-        """Whether a call may begin, which then counts until it has `ended`; else it waits."""
+        """Whether a call may begin, which then counts until it has `ended`; else it waits.
+
+        An urgent one may, and does not count.
+        """
+        if call.urgent:
+            return True
         window = self.open.get(key := _key_of(call))
         if window is None:
             window = self.open[key] = _Window(self._width_min, now + self._stall_ms)

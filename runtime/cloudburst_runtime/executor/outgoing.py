@@ -231,6 +231,7 @@ def _onward(header: Header, clock: Micros, floor: Vector, session: Session | Non
         header.along,
         header.riding,
         header.one_chance,
+        header.urgent,
     )
 
 

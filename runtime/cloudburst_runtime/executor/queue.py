@@ -4,7 +4,8 @@ Law: clients take turns: who makes one call is not to wait for the thousands of 
 as many as fit in the longest that the client has waited for: nor are thousands to wait for a long call each.
 Of one client's tasks, what a call has begun, or what has waited at another executor, goes before calls that
 have not begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited
-elsewhere; else in order of readiness. No operation costs more the more tasks there are.
+elsewhere; else in order of readiness. Those of urgent calls go before all these. No operation costs more the
+more tasks there are.
 """
 
 from __future__ import annotations
@@ -18,9 +19,9 @@ from typing import TypeAlias
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import Millis, PeerName
 
-Lanes: TypeAlias = tuple[deque[Task], deque[Task], deque[Task]]
+Lanes: TypeAlias = tuple[deque[Task], deque[Task], deque[Task], deque[Task]]
 """The tasks of one client."""
-BEGUN, PREFERRED, FRESH = range(3)
+URGENT, BEGUN, PREFERRED, FRESH = range(4)
 
 _is_cancelled = attrgetter("cancelled")
 
@@ -51,7 +52,7 @@ class Queue:
     def __init__(self) -> None:
         self._client: PeerName = ""
         """Whose turn it is; ``_lanes`` are its."""
-        self._lanes: Lanes = (deque(), deque(), deque())
+        self._lanes = _no_lanes()
         self._later: dict[PeerName, Lanes] = {}
         """Those of other clients, in the order of their turns. All have tasks, and ``_client`` too."""
         self._ran_last: PeerName = ""
@@ -72,7 +73,7 @@ class Queue:
 
     @property
     def has_preferred(self) -> bool:
-        return any(lanes[PREFERRED] for lanes in self._all())
+        return any(lanes[URGENT] or lanes[PREFERRED] for lanes in self._all())
 
     @property
     def waiting_since(self) -> Millis:
@@ -82,7 +83,9 @@ class Queue:
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
-        if task.hops and task.opens:  # what the one before it gives is to be used up first
+        if task.header.urgent:
+            lane = URGENT
+        elif task.hops and task.opens:  # what the one before it gives is to be used up first
             lane = PREFERRED
         elif task.inputs or task.unused or task.hops:
             lane = BEGUN
@@ -121,20 +124,20 @@ class Queue:
 
     def popleft(self) -> Task:
         """Take the one that is next."""
-        begun, preferred, fresh = self._lanes
-        task = (begun or preferred or fresh).popleft()
+        urgent, begun, preferred, fresh = self._lanes
+        task = (urgent or begun or preferred or fresh).popleft()
         self.count -= 1
         self._ran_last = self._client if self.count > 1 else ""
         if self._cancelled:
             self._pass_cancelled(self._lanes)
-        if self._later and not (begun or preferred or fresh):
+        if self._later and not (urgent or begun or preferred or fresh):
             self._pass_turn()
         return task
 
     def drop(self, count: int) -> None:
         """Take out so many that are next."""
-        begun, preferred, fresh = self._lanes
-        if self._cancelled or begun or preferred or (count >= len(fresh) and self._later):
+        urgent, begun, preferred, fresh = self._lanes
+        if self._cancelled or urgent or begun or preferred or (count >= len(fresh) and self._later):
             for _ in range(count):
                 self.popleft()
             return
@@ -179,7 +182,7 @@ class Queue:
             self._client, self._turn_ends = client, 0.0
         if client == self._client:
             return self._lanes
-        return self._later.get(client) or self._later.setdefault(client, (deque(), deque(), deque()))
+        return self._later.get(client) or self._later.setdefault(client, _no_lanes())
 
     def _pass_turn(self) -> None:
         self._client, self._turn_ends = next(iter(self._later)), 0.0
@@ -199,3 +202,7 @@ class Queue:
             self._later = {client: lanes for client, lanes in self._later.items() if any(lanes)}
         if self._later and not any(self._lanes):
             self._pass_turn()
+
+
+def _no_lanes() -> Lanes:
+    return deque(), deque(), deque(), deque()

@@ -62,6 +62,16 @@ def drive_backlogs(world: World) -> list[str]:
     return _drive(world, sessions.fill_backlogs)
 
 
+def drive_urgent(world: World) -> list[str]:
+    """Run it with volleys and backlogs, which calls of all kinds pass."""
+
+    def fill(session: Session) -> None:
+        session.urgent_share = 0.3
+        session.random.choice((sessions.fill, sessions.fill_many, sessions.fill_backlogs))(session)
+
+    return _drive(world, fill, [partial(Session.define, name=WIDE, variant=0)])
+
+
 def drive_swaps(world: World) -> list[str]:
     """Run it with functions that are replaced while their calls wait."""
     return _drive(world, sessions.fill_swaps)

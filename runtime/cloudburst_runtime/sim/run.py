@@ -94,6 +94,9 @@ SILENT = "silent"
 RELIEF = "relief"
 """The scenario in which nothing else goes wrong: no call is to begin twice."""
 
+URGENT = "urgent"
+"""The scenario of calls that go before others."""
+
 SWAPS = "swaps"
 """The scenario of calls that need versions for which the registry has no room."""
 
@@ -110,6 +113,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
+    URGENT: calls.drive_urgent,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
     BLOCKS: executions.drive_blocks,
@@ -170,7 +174,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.dying(seed, plan)
     if scenario == RELIEF:
         plan = faults.plan(seed, "calm")
-    if scenario in (SILENT, RELIEF):
+    if scenario in (SILENT, RELIEF) or (scenario == URGENT and seed % 2):
         plan = faults.silencing(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
@@ -189,7 +193,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, WEBS, SILENT, RELIEF) or scenario.endswith(VOLLEYS):
+    if scenario in (MANY, WEBS, SILENT, RELIEF, URGENT) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)

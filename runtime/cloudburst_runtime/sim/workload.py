@@ -124,6 +124,8 @@ class Session:
         self.results: dict[int, tuple[int, Result | None]] = {}
         self.block = ""
         """What its reads that go together have in common."""
+        self.urgent_share = 0.0
+        """Of the calls that it makes one by one."""
         self._blocks = 0
         self._ops = 0
         self._waits = False
@@ -305,6 +307,7 @@ class Session:
             # as numbers go that are given by name; the core does not look at what they are
             call.args, call.numbers = {}, {str(node): tuple(given) for node, given in args.items()}
         call.refs = tuple(refs)
+        call.urgent = bool(self.urgent_share) and self.random.random() < self.urgent_share
         call.plain = is_plain(call)
         self.results[op] = (number, None)
         self.client.submit(call, partial(self._resolved, op))

@@ -1,0 +1,55 @@
+"""Urgent calls with real processes: the others cannot end before these have."""
+
+import os
+import time
+
+import pytest
+
+import cloudburst_nb as cb
+
+
+@pytest.fixture(scope="module", autouse=True)
+def runtime():
+    with cb.up(executors=(1, 1)):
+        yield
+
+
+@cb.function
+def slow(gate):
+    if not os.path.exists(gate):
+        time.sleep(0.05)
+
+
+@cb.function
+def look(x, urgent_count=0):
+    return x
+
+
+@pytest.fixture
+def backlog(tmp_path):
+    """It would take minutes."""
+    futures = slow.map([tmp_path / "gate"] * 5_000)
+    yield futures
+    assert not futures[-1].done()
+    (tmp_path / "gate").touch()
+    assert cb.gather(futures) == [None] * len(futures)
+
+
+def test_functions_and_dags_pass_a_map(backlog):
+    twice = cb.dag("twice", look >> cb.function(lambda x: 2 * x, name="double"))
+    for turn in range(5):  # after some it is one task
+        assert twice(turn, urgent=True).get(timeout=60) == 2 * turn
+    assert look(1, urgent=True).get(timeout=60) == 1
+    assert look(look(2, urgent=True), urgent=True, consistency="atomic").get(timeout=60) == 2
+
+
+def test_a_function_keeps_an_argument_of_that_name():
+    own, any_name = cb.function(lambda urgent: urgent, name="own"), cb.function(lambda **x: x, name="any")
+    assert (own(urgent="yes").get(), any_name(urgent=True).get()) == ("yes", {"urgent": True})
+
+
+@pytest.mark.parametrize("given", [1, [3], None])
+def test_it_is_true_or_false(given):
+    for call in (look, cb.dag("alone", [look])):
+        with pytest.raises(TypeError, match="urgent is True or False"):
+            call(1, urgent=given)
