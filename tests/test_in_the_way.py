@@ -7,7 +7,7 @@ import pytest
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.load import HELD_UP_TIMER
 from cloudburst_runtime.executor.tasks import Measured
-from cloudburst_runtime.messages import Load, Shed
+from cloudburst_runtime.messages import A_DAG, Load, Shed
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
 from tests.scheduling import World, fn, spawned
 from tests.test_executor_core import BATCH, Bench, one
@@ -36,6 +36,19 @@ def test_one_takes_the_core_that_it_leaves_and_no_more_come() -> None:
     assert spawned(effects) == []
 
 
+@pytest.mark.parametrize(
+    "report", [Load(20, "serve", ["other", "work"], 20), Load(20, "serve", ["other"], 20, along=["work"])]
+)
+def test_so_it_is_if_only_some_of_their_functions_were_seen(report: Load) -> None:
+    assert spawned(world_with(COMPUTES).say("e1", report)) == ["e3"]
+
+
+@pytest.mark.parametrize(("called", "count"), [("other", 1), ("work", 3), (A_DAG, 20)])
+def test_behind_a_caller_only_if_it_does_not_wait_for_them(called: str, count: int) -> None:
+    report = Load(20, "serve", ["work"], 20, calling=True, called=[called])
+    assert len(spawned(world_with(COMPUTES).say("e1", report))) == count
+
+
 def test_not_beyond_the_maximum() -> None:
     assert spawned(world_with(COMPUTES, maximum=2).say("e1", BEHIND)) == []
 
@@ -44,8 +57,8 @@ def test_not_beyond_the_maximum() -> None:
     "report",
     [
         Load(20, "serve", ["other"], 20),
-        Load(20, "serve", ["work", "other"], 20),
         Load(20, "work", ["work"], 20),
+        Load(20, "work", ["work", "other"], 20),
     ],
 )
 def test_calls_that_may_wait_too_get_one_each(report: Load) -> None:

@@ -8,6 +8,8 @@ known before some have run. So their executors are started a few at a time, each
 take a core, too, and come no later for that. The others are not started once such calls keep the cores busy.
 
 That holds only while queues move: a call that computes may only look whether another one has begun.
+
+Nor does it say anything of other calls that a function is blocked ahead of them (`in_the_way`).
 """
 
 from __future__ import annotations
@@ -15,7 +17,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.messages import A_DAG
 
 if TYPE_CHECKING:
     from cloudburst_runtime.scheduler.pool import Executor
@@ -49,6 +52,19 @@ def room(ready: Sequence[Executor], cores: int, now: Millis) -> int | None:
     if not busy or all(now - executor.moved_at >= STILL_MS for executor in busy + queues):
         return None
     return max(0, PER_CORE * cores - len(busy))
+
+
+def in_the_way(ready: Sequence[Executor], now: Millis) -> set[PeerName]:
+    """Who is blocked, as a server is that waits for mail, ahead of calls that it has nothing to do with:
+    some are seen to compute elsewhere, none to wait, and no function waits for them."""
+    awaited = _awaited(ready)
+    if A_DAG in awaited:
+        return set()
+    blocked = [e for e in ready if e.queued and e.worth and not e.computing]
+    computed = {e.computed for e in ready if now - e.computed_at < COMPUTED_MS}
+    wanted = awaited.union(e.running for e in blocked)
+    behind = {e.name: {*e.waiting, *e.along} for e in blocked}
+    return {name for name, names in behind.items() if names & computed and not names & wanted}
 
 
 def _awaited(ready: Sequence[Executor]) -> set[str]:

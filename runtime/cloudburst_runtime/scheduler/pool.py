@@ -397,7 +397,7 @@ class Pool:
         if self.broken(now, further=True):
             return []
         loaded = [e for e in self.ready() if self.config.gpus or not any(f in gpu_only for f in e.waiting)]
-        in_the_way = _in_the_way(loaded, now)
+        in_the_way = awaited.in_the_way(loaded, now)
         blocked = self._affordable([e for e in loaded if not (e.computing or e.name in in_the_way)], now)
         computing = self._affordable([e for e in loaded if e.computing or e.name in in_the_way], now)
         nested, room = awaited.worth(loaded, now), awaited.room(loaded, self.config.cores, now)
@@ -502,14 +502,6 @@ def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
         executor.computed = ""
     elif message.computing:
         executor.computed, executor.computed_at = message.running, now
-
-
-def _in_the_way(ready: list[Executor], now: Millis) -> set[PeerName]:
-    """Who is blocked, as a server is that waits for mail, ahead of calls that compute wherever they run."""
-    blocked = [e for e in ready if e.queued and e.worth and not e.computing]
-    computed = {e.computed for e in ready if now - e.computed_at < awaited.COMPUTED_MS}
-    computed.difference_update(e.running for e in blocked)
-    return {e.name for e in blocked if not e.calling and e.waiting and computed.issuperset(e.waiting)}
 
 
 def _staying(loaded: Executor, withheld: set[str]) -> list[str]:
