@@ -525,3 +525,16 @@ def test_some_calls_stay_behind_that_of_another_client(client: Client, target: s
         client.tell(Received("e1", said), waits.now)
     for _ in range(3):
         assert places(look_behind(waits, waits.now + RECLAIM_MS)) == []
+
+
+@pytest.mark.parametrize(("runs", "made"), [(False, ["e1"]), (True, [])])
+def test_a_dag_is_if_its_only_source_was_handed_over_and_has_not_begun(
+    client: Client, runs: bool, made: list[str]
+) -> None:
+    client.executors = ["e1", "e2", "e3"]
+    assert client.call("again") + client.call("again") + client.call("two") == ["e1", "e2", "e3"]
+    client.tell(Received("e3", Moved(3, 0, 0, "e2", 1, along=[1])))
+    client.tell(Received("e2", Moved(3, 0, 0, "e2", 1, runs, True, [1])))
+    client.silent.add("e2")
+    client.tell(Received("e1", Result(1, 0, encode(1), [], None)))
+    assert [peer for times in (1, 2, 3) for peer in places(client.look(times * LOOK_MS))] == made

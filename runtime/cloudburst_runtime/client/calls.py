@@ -164,7 +164,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     came
         Grows from one task that was handed over to the next.
     ahead
-        Of a single task that was handed over: the client's first call that was there, by number; 0: none.
+        Of an only source that was handed over: the client's first call that was there, by number; 0: none.
     runs
         Whether the executor that it was handed over to has said that it has begun there.
     relays

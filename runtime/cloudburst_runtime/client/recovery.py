@@ -302,7 +302,7 @@ class Recovery:
         call.moved = {**call.moved, message.node: message.hops}
         self._moves = call.came = self._moves + 1
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
-        if len(header.schedule) == 1:  # else others may have begun what it is a part of
+        if call.held.topology.sources == (message.node,) and not call.pinned:  # else others may have begun
             call.ahead = self._first_at(message.executor)
             self._firsts[message.executor] = min(call.ahead or call.number, call.number)
         return [Dispatched(call.number, self._dispatcher.move(call, list(nodes), message.executor))]

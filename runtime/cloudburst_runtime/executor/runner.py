@@ -21,6 +21,7 @@ from typing import Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import function_names
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
@@ -175,8 +176,9 @@ class Runner:
         """What was handed over passes others: its client cannot tell by their order that it runs."""
         moved = [task for task in self.running if task.is_moved_call]
         return [
-            Send(task.id.client, Moved(*task.id[1:], self._name, task.hops, runs=True, arrived=True))
+            Send(task.id.client, report)
             for task in moved
+            for report in along.reports(task.header, Moved(*task.id[1:], self._name, task.hops, True, True))
         ]
 
     def _row(self, first: Task) -> list[Task]:

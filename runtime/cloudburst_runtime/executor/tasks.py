@@ -182,8 +182,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
 
     @property
     def is_moved_call(self) -> bool:
-        """Whether it was handed over, and its call has no other task: its client is told when it begins."""
-        return self.hops > 0 and len(self.header.schedule) == 1
+        """Whether it was handed over, and its call begins with it alone: its client is told when it does."""
+        return self.hops > 0 and self.known is not None and self.known.topology.sources == (self.id.node,)
 
     @property
     def opens(self) -> bool:
