@@ -17,7 +17,7 @@ import pytest
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import CAUSAL, LEVELS
-from cloudburst_runtime.sim import faults
+from cloudburst_runtime.sim import faults, nested
 from cloudburst_runtime.sim.__main__ import main
 from cloudburst_runtime.sim.mutants import MUTANTS
 from cloudburst_runtime.sim.run import (
@@ -27,6 +27,7 @@ from cloudburst_runtime.sim.run import (
     FILLING,
     KEYED,
     MANY,
+    NESTED,
     RELIEF,
     SILENT,
     SWAPS,
@@ -62,6 +63,7 @@ OVERTAKING_SEEDS = 4
 CHAINS_SEEDS = 4
 VOLLEYS_SEEDS = 3
 FUSED_SEEDS = 3
+NESTED_SEEDS = 4
 
 SHOWN_BY = {
     "atomic-record-early": 31,
@@ -79,6 +81,7 @@ SHOWN_BY = {
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,
     "snapshot-reverted": 20932,
+    "standstill-of-one": 16,
     "store-acknowledges-alone": 2,
     "store-reads-behind": 34,
     "store-waits-for-nobody": 8,
@@ -337,6 +340,14 @@ def test_what_travels_together_is_right_under_every_kind_of_fault(first):
 @pytest.mark.parametrize("seed", range(WEBS_SEEDS))
 def test_calls_that_wait_for_volleys_get_their_own_arguments_under_every_kind_of_fault(seed):
     check(seed, WEBS)
+
+
+@pytest.mark.parametrize("kind", nested.KINDS)
+def test_functions_that_wait_for_their_calls_end_or_their_notebook_is_told(kind):
+    for seed in range(NESTED_SEEDS):
+        check(seed, f"{NESTED}/{kind}")
+    warned = sum(ran(seed, f"{NESTED}/{kind}").met["warned"] for seed in range(NESTED_SEEDS))
+    assert bool(warned) == nested.KINDS[kind].may_stand
 
 
 @pytest.mark.parametrize("seed", range(KEYED_SEEDS))

@@ -48,6 +48,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.sim.mutant import Mutant
+from cloudburst_runtime.sim.nested_mutants import NESTED_MUTANTS
 from cloudburst_runtime.sim.store_mutants import STORE_MUTANTS
 from cloudburst_runtime.vectors import Vector
 
@@ -604,6 +605,7 @@ class _Rushing(NodeCore):
 
 MUTANTS: dict[str, Mutant] = {
     **STORE_MUTANTS,
+    **NESTED_MUTANTS,
     "executor-repeats": Mutant("an executor runs a repeated call again", executor=_Forgetful),
     "executor-keeps-task": Mutant("a task that is handed over stays in the queue", executor=_Keeping),
     "executor-keeps-stolen": Mutant("a task that is stolen stays in the queue", executor=_KeepingStolen),

@@ -115,6 +115,9 @@ class Process:
         self.core.validate()
         self.perform(effects)
 
+    def end(self) -> None:
+        """It was killed."""
+
     def perform(self, effects: list[Any]) -> None:
         """Carry out effects, in order."""
         for effect in effects:
@@ -306,6 +309,8 @@ class ClientProcess(Process):
 class ExecutorProcess(Process):
     """An executor whose user code runs in virtual time."""
 
+    code_type = UserCode
+
     def __init__(self, world: World, name: PeerName) -> None:
         super().__init__(world, name)
         self.core = world.mutant.executor(
@@ -380,7 +385,7 @@ class ExecutorProcess(Process):
             source = task.inputs[0].source if task.is_race and task.inputs else -1
             self.world.executions.append(Execution(self.name, task.id, source))
             self.world.record(self.name, f"runs {task.id}")
-        self.code = UserCode(self, tasks, tasks[0] if self._walk is None else self._walk.whole)
+        self.code = self.code_type(self, tasks, tasks[0] if self._walk is None else self._walk.whole)
         self.world.after(self.pace.uniform(0.01, 0.3), self.code.begin)
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome]) -> None:

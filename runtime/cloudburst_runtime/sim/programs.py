@@ -23,6 +23,7 @@ INVALID = "no good"
 
 RECV_MS = 2_000.0
 LOOK_AGAIN_MS = 40.0
+MEET_AGAIN_MS = 100.0
 
 
 class Get(NamedTuple):
@@ -59,6 +60,26 @@ class Sleep(NamedTuple):
     span: float
 
 
+class Job(NamedTuple):
+    """A call of a function or a DAG: it computes, sleeps, and makes calls, one round after the other.
+
+    ``meets``: the keys of those that wait for each other, or that it is to look for.
+    """
+
+    name: str
+    key: str
+    computes_ms: float = 0.0
+    sleeps_ms: float = 0.0
+    rounds: tuple[tuple[Job, ...], ...] = ()
+    meets: tuple[str, ...] = ()
+
+
+class Await(NamedTuple):
+    """Make calls, and wait for all: for the value of each, or the kind of its failure."""
+
+    jobs: tuple[Job, ...]
+
+
 class Who(NamedTuple):
     """What a running function knows of itself."""
 
@@ -68,7 +89,7 @@ class Who(NamedTuple):
     address: str
 
 
-Request: TypeAlias = Get | Put | Tell | Listen | Sleep
+Request: TypeAlias = Get | Put | Tell | Listen | Sleep | Await
 Steps: TypeAlias = Generator[Request, Any, Any]
 Program: TypeAlias = Callable[..., Steps]
 
@@ -175,6 +196,35 @@ def pinger(who: Who, box: str, body: Any) -> Steps:
     return term(who.name, who.version, [], [box, body])
 
 
+def work(who: Who, job: Job, *fed: Any) -> Steps:
+    """Do a job. After each round it reads what the first call of that has written."""
+    yield Sleep(job.computes_ms)
+    if job.sleeps_ms:
+        yield Listen(job.sleeps_ms)
+    yield Put(job.key, job.key)
+    done = []
+    for jobs in job.rounds:
+        yield Get(jobs[0].key)  # so that the cache has what is soon outdated
+        done.append([(yield Await(jobs)), (yield Get(jobs[0].key))])
+    return [job.key, done]
+
+
+def meet(who: Who, job: Job) -> Steps:
+    """Wait until all have come, and ask another function whether they have."""
+    yield Put(job.key, job.key)
+    while (yield Await((Job("look", job.key, meets=job.meets),))) != [True]:
+        yield Listen(MEET_AGAIN_MS)
+    return [job.key, []]
+
+
+def look(who: Who, job: Job) -> Steps:
+    """Whether all have come."""
+    for key in reversed(job.meets):
+        if (yield Get(key)) is None:
+            return False
+    return True
+
+
 PROGRAMS: dict[str, Program] = {
     "plain": plain,
     "left": plain,
@@ -195,9 +245,12 @@ PROGRAMS: dict[str, Program] = {
 }
 """Those that `workload` registers."""
 
-_ALL: dict[str, Program] = {**PROGRAMS, "referee": referee}
+NESTING: dict[str, Program] = {"outer": work, "middle": work, "inner": work, "meet": meet, "look": look}
+"""Those that `nested` registers."""
 
-ASKING = ("touch", "again", "visit", "ponger", "pinger")
+_ALL: dict[str, Program] = {**PROGRAMS, **NESTING, "referee": referee}
+
+ASKING = ("touch", "again", "visit", "ponger", "pinger", *NESTING)
 """Those that ask the user library for something."""
 
 

@@ -18,6 +18,7 @@ from cloudburst_runtime.sim import (
     executions,
     faults,
     filling,
+    nested,
     overtaking,
     races,
     restarts,
@@ -103,6 +104,9 @@ SWAPS = "swaps"
 ALONE = "alone"
 """The scenario of keys that are entrusted to whoever writes them, alone or jointly."""
 
+NESTED = "nested"
+"""How the names of those begin in which functions wait for calls of their own."""
+
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls": calls.drive,
     "calls" + STORES: calls.drive_several,
@@ -121,6 +125,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     VERSIONS + TIGHT: versions.drive,
     FILLING: filling.drive,
     FILLING + STORES: filling.drive,
+    **{f"{NESTED}/{name}": partial(nested.drive, kind) for name, kind in nested.KINDS.items()},
     **{level + stores: executions.at(level) for stores in ("", STORES, AMBUSH) for level in LEVELS},
     **{level + RACES + stores: races.at(level) for stores in ("", STORES) for level in LEVELS},
     **{level + FUSED + stores: executions.fused_at(level) for stores in ("", STORES) for level in LEVELS},
@@ -174,7 +179,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.dying(seed, plan)
     if scenario == RELIEF:
         plan = faults.plan(seed, "calm")
-    if scenario in (SILENT, RELIEF) or (scenario == URGENT and seed % 2):
+    if scenario in (SILENT, RELIEF) or (scenario.startswith((NESTED, URGENT)) and seed % 3 == 2):
         plan = faults.silencing(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
@@ -201,6 +206,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_narrow_windows(seed, config)
     if scenario == SWAPS:
         config = replace(config, function_versions_max=2)
+    if scenario.startswith(NESTED):
+        config = nested.KINDS[scenario.removeprefix(f"{NESTED}/")].configured(seed, config)
     if HEAVY in scenario:
         config = replace(config, records_bytes_max=0)
     return plan, config

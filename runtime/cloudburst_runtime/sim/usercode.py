@@ -115,6 +115,7 @@ class UserCode:
         elif isinstance(request, programs.Tell):
             self._do("send", request.to, encode(request.body))
         else:
+            assert isinstance(request, programs.Listen), "only the functions of `callers` have a client"
             self._listen(request.span)
 
     def _get(self, request: programs.Get) -> None:

@@ -59,15 +59,17 @@ DAGS: dict[str, list[tuple[list[str], list[tuple[str, str]]]]] = {
     "stateful": [(["touch", "again"], [("touch", "again")])],
 }
 WIDE = "wide"
-WIDE_DAGS = {
+THROUGH = "through"
+OTHER_DAGS = {
+    THROUGH: [(["plain", "middle", "left"], [("plain", "middle"), ("middle", "left")])],
     WIDE: [
         (
             ["plain", "left", "right", "wins", "join"],
             [(name, "join") for name in ("plain", "left", "right", "wins")],
         )
-    ]
+    ],
 }
-"""Of the scenario of many calls only."""
+"""Of the scenarios of nested calls, and of many, only."""
 MULTI = ("pick",)
 RETRIES = 3
 FEW_RETRIES = {"slow": 0, "right": 1}
@@ -82,7 +84,7 @@ class Given(NamedTuple):
 
 def shape(name: str, variant: int) -> tuple[list[str], list[tuple[str, str]]]:
     """Nodes and edges of one of the definitions of a DAG."""
-    shapes = DAGS.get(name) or WIDE_DAGS[name]
+    shapes = DAGS.get(name) or OTHER_DAGS[name]
     return shapes[variant % len(shapes)]
 
 

@@ -97,6 +97,7 @@ class World:
         self.executors_most = 0
         """How many executors there were at a time at most."""
         self.buffers = Buffers(self.random("buffers"))
+        self.executor_type = ExecutorProcess
         self.on_loss = unheeded
         """Told of each message that the network has lost."""
         self._hash = hashlib.blake2b(digest_size=16)
@@ -206,7 +207,7 @@ class World:
             self._exited(name, "it ended before it was ready")
             return
         role = "store" if is_store(name) else "executor"
-        self._add(StoreProcess(self, name, estates) if is_store(name) else ExecutorProcess(self, name))
+        self._add(StoreProcess(self, name, estates) if is_store(name) else self.executor_type(self, name))
         self.connect(name, NODE)
         self._deliver_later(name, NODE, pack(Hello(name, role, 1, 0, "here")), sure=True)
 
@@ -238,6 +239,7 @@ class World:
         if isinstance(process, FarProcess):
             process.part()
             process.host.start_soon()
+        process.end()
 
     def end_all(self) -> None:
         """End every process at once; nobody is told."""

@@ -1,0 +1,170 @@
+"""Executors whose functions make calls, by a client that lives and dies in the executor's process.
+
+Law: as in `processes`; compare `shell.executor`. The scheduler goes by what executors measure, so here that
+is not drawn but true: a function computes, or sleeps, or waits for its calls.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from cloudburst_runtime.effects import Told
+from cloudburst_runtime.executor.rounds import Tallied, Tally
+from cloudburst_runtime.executor.tasks import (
+    BeginMeasure,
+    Computed,
+    Measure,
+    Measured,
+    Outcome,
+    StillRunning,
+    Task,
+)
+from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.messages import Failure, Result
+from cloudburst_runtime.sim import programs
+from cloudburst_runtime.sim.processes import ExecutorProcess
+from cloudburst_runtime.sim.programs import Job
+from cloudburst_runtime.sim.usercode import STEP_MS, UserCode
+from cloudburst_runtime.sim.workload import THROUGH, Session
+from cloudburst_runtime.sim.world import World
+from cloudburst_runtime.values import decode
+
+REPORT_MS = 100.0
+"""Within this time the background thread finds that a call still runs."""
+
+
+class Caller(Session):
+    """The calls of a notebook, or of all functions of one executor."""
+
+    def __init__(self, world: World, name: PeerName) -> None:
+        super().__init__(world.start_client(name), world.random(f"workload/{name}"))
+        self.on_result: Callable[[], None] = lambda: None
+
+    def give(self, jobs: tuple[Job, ...]) -> list[int]:
+        """Make a call for each job, in one piece or one after the other; returns the operations' numbers."""
+        names = {job.name for job in jobs}
+        if len(names) == 1 and THROUGH not in names and self.random.random() < 0.5:
+            return self.call_all(jobs[0].name, [[job] for job in jobs])
+        return [self._give_one(job) for job in jobs]
+
+    def _give_one(self, job: Job) -> int:
+        if job.name == THROUGH:
+            return self.call(THROUGH, {None: [], "middle": [job]}, dag=True)
+        return self.call(job.name, {None: [job]})
+
+    def give_up(self) -> None:
+        """Cancel all that is under way."""
+        for op in list(self.pending):
+            self._cancel(op, self.results[op][0])
+
+    def _resolved(self, op: int, result: Result) -> None:
+        super()._resolved(op, result)
+        self.on_result()
+
+
+class CallingCode(UserCode):
+    """A running call that may make others."""
+
+    process: CallingExecutor
+
+    def _serve(self, request: programs.Request) -> None:
+        if not isinstance(request, programs.Await):
+            super()._serve(request)
+            return
+        core, caller = self.process.core, self.process.connected()
+        caller.client.take(Told(core.operations.levels.floor(self._asker), core.clock.last))
+        ops = caller.give(request.jobs)
+        caller.on_result = lambda: None if caller.pending or self._over else self._go_on(caller, ops)
+        caller.on_result()
+
+    def _go_on(self, caller: Caller, ops: list[int]) -> None:
+        def gathered() -> list[Any]:
+            self.process.take(Told(caller.client.core.floor, caller.client.core.clock.last))
+            return [_shown(caller.results[op][1]) for op in ops]
+
+        self._continue(STEP_MS, gathered)
+
+    def _finish(self, results: list[tuple[Any, Failure | None]]) -> None:
+        self._over = True
+        if self.process.caller is not None:
+            self.process.caller.give_up()  # there are some only if it was interrupted
+        super()._finish(results)
+
+
+def _shown(result: Result | None) -> Any:
+    assert result is not None
+    if result.failure is not None:
+        return result.failure.kind
+    assert result.value is not None
+    return decode(result.value)
+
+
+class CallingExecutor(ExecutorProcess):
+    """An executor that knows how much it computes, and has a client once a function needs one."""
+
+    code_type = CallingCode
+
+    def __init__(self, world: World, name: PeerName) -> None:
+        super().__init__(world, name)
+        self.caller: Caller | None = None
+        self._used_ms = self._computes_until = self._used_before_ms = 0.0
+        self._measured_from = (world.now, 0.0)
+        self.carry[BeginMeasure] = lambda effect: self._begin_measure()
+        self.carry[Measure] = lambda effect: self._measure()
+        self.carry[Tally] = lambda effect: self.take(Tallied(self._used()))
+
+    def connected(self) -> Caller:
+        """Its client."""
+        if self.caller is None:
+            self.caller = Caller(self.world, f"c{self.name}")
+            self.caller.client.core.leases.within = self.name
+        return self.caller
+
+    def end(self) -> None:
+        """Its client ends with it."""
+        if self.caller is not None:
+            self.world.kill(self.caller.client.name, "its executor ended")
+            self.caller.crashed()
+
+    def compute(self, span: Millis) -> Millis:
+        """While the interpreter is kept, its client reads nothing either."""
+        span = super().compute(span)
+        self._used_ms, self._computes_until = self._used() + span, self.world.now + span
+        if self.caller is not None:
+            self.caller.client.silent_until = self.silent_until
+        return span
+
+    def _used(self) -> Millis:
+        return self._used_ms - max(0.0, self._computes_until - self.world.now)
+
+    def _begin_measure(self) -> None:
+        self._measured_from = (self.world.now, self._used())
+
+    def _measure(self) -> None:
+        called = () if self.caller is None else tuple(sorted(self.caller.client.core.called()))
+        then, used_ms = self._measured_from
+        share = (self._used() - used_ms) / max(self.world.now - then, STEP_MS)
+        self._begin_measure()
+        self.take(Measured(share, bool(called), called=called))
+
+    def _begin(self, tasks: list[Task]) -> None:
+        super()._begin(tasks)
+        self._used_before_ms = self._used()
+        self.world.after(self.pace.uniform(0.0, REPORT_MS), self._report, self.code)
+
+    def _report(self, code: UserCode) -> None:
+        if self.code is not code:
+            return
+        if self.silent_until > self.world.now or len(self.core.running) > 1:
+            self.world.after(REPORT_MS, self._report, code)
+        else:
+            self.take(StillRunning("", ""))
+
+    def ended(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
+        """The last call that was taken over is measured."""
+        self._used_ms, self._computes_until = self._used(), 0.0
+        if tasks[0].hops and not self.core.runner.queue.count:
+            used_ms, took_ms = self._used_ms - self._used_before_ms, outcomes[0].ended - outcomes[0].started
+            self.take(Computed(used_ms - (took_ms - used_ms)))
+        super().ended(tasks, outcomes)

@@ -1,0 +1,50 @@
+"""Cores with a planted defect each, in what they do for functions that wait for calls.
+
+Law: as in `mutants`.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cloudburst_runtime.effects import Told
+from cloudburst_runtime.executor.core import ExecutorCore
+from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.node import NodeCore
+from cloudburst_runtime.sim.mutant import Mutant
+
+
+class _Unreserved(NodeCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.scheduler.pool._reserve._size = 0
+
+
+class _Mute(NodeCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.scheduler.standstill.look = lambda *args: []  # type: ignore[method-assign]
+
+
+class _Alarmist(NodeCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        pool = self.scheduler.pool
+        pool.all_wait_for_calls = lambda: any(e.calling for e in pool.ready())  # type: ignore[method-assign]
+
+
+class _Untold(ExecutorCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        return [] if type(event) is Told else super().handle(event, now)
+
+
+NESTED_MUTANTS: dict[str, Mutant] = {
+    "pool-keeps-none": Mutant("callers get every executor", node=_Unreserved, scenario="nested/crowded"),
+    "standstill-untold": Mutant("nobody is told of a standstill", node=_Mute, scenario="nested/cramped"),
+    "standstill-of-one": Mutant(
+        "one caller that waits is taken for a standstill", node=_Alarmist, scenario="nested/crowded"
+    ),
+    "caller-reads-the-old": Mutant(
+        "a function need not find what its calls wrote", executor=_Untold, scenario="nested/roomy"
+    ),
+}
