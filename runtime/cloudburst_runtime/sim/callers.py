@@ -32,6 +32,8 @@ from cloudburst_runtime.values import decode
 
 REPORT_MS = 100.0
 """Within this time the background thread finds that a call still runs."""
+PRINTS_MS = 2_000.0
+"""So often a function prints, and is reported again: only so its client learns that a `Cancel` was lost."""
 
 
 class Caller(Session):
@@ -154,12 +156,13 @@ class CallingExecutor(ExecutorProcess):
         self.world.after(self.pace.uniform(0.0, REPORT_MS), self._report, self.code)
 
     def _report(self, code: UserCode) -> None:
-        if self.code is not code:
+        if self.code is not code or not self.alive:
             return
         if self.silent_until > self.world.now or len(self.core.running) > 1:
             self.world.after(REPORT_MS, self._report, code)
         else:
             self.take(StillRunning("", ""))
+            self.world.after(PRINTS_MS, self._report, code)
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
         """The last call that was taken over is measured."""
