@@ -1057,7 +1057,8 @@ def test_an_executor_in_a_long_call_says_so_also_when_it_gave_its_queue_away(ben
     assert (load.queued, load.worth, load.computing) == (1, 1, False)
     shed(bench, "e2")
     bench.now = 200.0
-    peer, occupied = one(bench.take(Timer("pressure")), Load)
+    assert bench.take(Timer("pressure")) == [Measure()]
+    peer, occupied = one(bench.take(Measured(0.0)), Load)
     assert (peer, occupied.queued, occupied.running) == ("node", 0, load.running)
     assert occupied.running
     assert one(bench.ran(), Load)[1] == Load(0)

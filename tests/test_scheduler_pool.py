@@ -717,6 +717,19 @@ class TestStandstill:
                 assert self.report(world, "e1") == []
                 assert sent(world.say("e2", other), Standstill) == []
 
+    @pytest.mark.parametrize("still_waits", [True, False])
+    def test_it_is_one_though_fewer_calls_wait_than_there_are_executors(self, still_waits: bool) -> None:
+        """The call goes from one to the other; but what was said before that may not hold any more."""
+        world = self.full()
+        world.say("e2", Load(0, "outer", calling=True))
+        for _ in range(30):
+            world.wait(100.0)
+            assert self.report(world, "e1") == []
+        effects = world.say("e2", Load(1, "outer", ["inner"]))  # not measured yet
+        effects += world.say("e2", Load(0, "outer", calling=still_waits))
+        told = sent(effects, Standstill, to="c1") + self.report(world, "e1")
+        assert told == [Standstill(2, ["outer"], ["inner"])] * still_waits
+
     def test_it_is_none_while_there_may_be_more(self) -> None:
         world = self.full(executors_max=3)
         for _ in range(30):

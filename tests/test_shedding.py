@@ -39,6 +39,16 @@ def report(bench):
     return one(bench.take(Measured(0.0)), Load)[1]
 
 
+@pytest.mark.parametrize(("share", "waits"), [(0.0, True), (1.0, False)])
+def test_who_has_given_all_away_says_whether_its_function_waits_for_calls(share, waits):
+    bench = behind_another([SINGLE])
+    running = report(bench).running
+    shed(bench, "e2")
+    bench.now += 100
+    assert bench.take(Timer(PRESSURE_TIMER)) == [Measure()]
+    assert one(bench.take(Measured(share, calling=True)), Load)[1] == Load(0, running, calling=waits)
+
+
 def test_a_batch_goes_as_one_and_runs_as_one():
     _, batch = one(shed(behind_another([BATCH] * 5, batch_max=3), "e2"), Handovers)
     helper = Bench()

@@ -159,6 +159,7 @@ LEVEL_REGRESSIONS = (
     ("calls/tight", 1195),  # of many puts that had to load their key, the last took it along unwritten
     ("calls/tight", 1211),  # values left memory while a store listed its keys, which ended it
     ("atomic/races", 710015),  # the checker took a read of an own write for fractured, by an outrun step
+    ("nested/cramped", 37),  # nobody was told of a standstill in which one executor had no queue
 )
 
 

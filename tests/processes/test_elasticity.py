@@ -143,6 +143,22 @@ def test_functions_that_wait_for_calls_which_no_executor_can_take_are_told_of():
         assert futures[1].get(LIMIT) == 2
 
 
+def test_a_recursion_that_is_deeper_than_there_are_executors_is_told_of():
+    """One call waits, so all executors but one have no queue."""
+    with runtime(executors_min=3, executors_max=3, avoid_busy_ms=1_000.0):
+
+        @cb.function
+        def down(n):
+            import cloudburst_nb
+
+            return n and cloudburst_nb.get_function("down")(n - 1).get()
+
+        future = down(3)
+        with pytest.warns(RuntimeWarning, match=r"each of the 3 .* \('down'\), and calls of 'down'") as told:
+            eventually(lambda: len(told))
+        future.cancel()
+
+
 def test_what_a_cancelled_function_has_called_is_cancelled_too():
     """Else the executors go on, or wait for each other for ever, and nobody can end that."""
     with cb.up(executors=(3, 3)):

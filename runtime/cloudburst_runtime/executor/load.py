@@ -177,7 +177,7 @@ class LoadWatch:
         self._pressure_armed = False
         (then, done), self._looked = self._looked, (now, runner.ran_count)
         if not runner.queue:
-            return self._calm(runner, now)
+            return [Measure()] if self._pressed and self._is_held(runner, now) else self._calm(runner, now)
         self._pressure_armed = True
         period = self._config.pressure_after_ms
         due = runner.queue.waiting_since + period
@@ -204,7 +204,7 @@ class LoadWatch:
         polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX
         self._polls_since = _since(self._polls_since, polls, runner, now)
         if not runner.queue:
-            return self._calm(runner, now)
+            return self._calm(runner, now, event.calling and event.share <= COMPUTING_SHARE)
         report = self._report(event, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
 
@@ -327,7 +327,7 @@ class LoadWatch:
             return runs
         return min(runs, math.ceil(len(runner.queue) * runner.mean_run_ms / self._config.drain_ms))
 
-    def _calm(self, runner: Runner, now: Millis) -> Effects:
+    def _calm(self, runner: Runner, now: Millis, calling: bool = False) -> Effects:
         """It needs no more help: its tasks went elsewhere, one of them runs, or they are soon done here.
 
         If what runs does so for long, this executor is not free, whatever its queue says: the tasks that
@@ -336,9 +336,12 @@ class LoadWatch:
         self._asked_for, self._alike, self._pause_ms, self._is_held_up = 0, (), 0.0, False
         if not self._pressed:
             return []
-        if not runner.running or now - runner.since < self._config.pressure_after_ms:
+        if not self._is_held(runner, now):
             return self._free_again()
-        return [Send(NODE, Load(0, _running_name(runner)))]
+        return [Send(NODE, Load(0, _running_name(runner), calling=calling))]
+
+    def _is_held(self, runner: Runner, now: Millis) -> bool:
+        return bool(runner.running) and now - runner.since >= self._config.pressure_after_ms
 
     def _free_again(self) -> Effects:
         if not self._pressed:

@@ -91,8 +91,10 @@ class Executor:
     computing: bool = False
     calling: bool = False
     """What it runs has made calls that have not ended, and does nothing meanwhile."""
+    waited_at: Millis | None = None
+    """When what it runs was last seen to do so, with or without a queue; None if it was seen not to since."""
     called: list[str] = field(default_factory=list)
-    """The functions of these calls."""
+    """The functions of the calls that it waits for."""
     asking: bool = False
     """What it runs computes, but may only ask again and again for what another function is to do."""
     silent: bool = False
@@ -267,10 +269,11 @@ class Pool:
 
     # ------------------------------------------------------------ load
 
-    def all_wait_for_calls(self) -> bool:
-        """Whether there may be no more, and in each of them calls wait behind one that waits for calls."""
+    def all_waited_at(self) -> Millis | None:
+        """If there may be no more, and each was last seen to wait for calls: the earliest such time."""
         ready = self.ready()
-        return len(ready) >= self.maximum and all(e.calling and e.queued for e in ready)
+        times = [e.waited_at for e in ready if e.waited_at is not None]
+        return min(times) if len(times) == len(ready) >= self.maximum else None
 
     def is_calm(self) -> bool:
         """Whether nobody is avoided for its load."""
@@ -285,6 +288,7 @@ class Pool:
         soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
         executor.share = 2 * executor.share if free and soon else 1
         _note_progress(executor, message, now)
+        _note_waiting(executor, message, now)
         self._relax(executor)
         executor.running = message.running
         if free:
@@ -293,7 +297,7 @@ class Pool:
         executor.queued, executor.waiting = message.queued, dict(zip(message.functions, counts, strict=False))
         executor.served, executor.along = message.served, message.along
         executor.worth, executor.computing = message.worth, message.computing
-        executor.calling = message.calling and not message.computing
+        executor.calling = message.calling and not message.computing and message.queued > 0
         executor.called = message.called
         if executor.calling:
             self._reserve.note_calls(message.running, message.called)
@@ -502,6 +506,14 @@ def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
         executor.computed = ""
     elif message.computing:
         executor.computed, executor.computed_at = message.running, now
+
+
+def _note_waiting(executor: Executor, message: Load, now: Millis) -> None:
+    """Tasks that have only just come are reported before anything is measured: that tells nothing."""
+    if message.calling and not message.computing:
+        executor.waited_at = now
+    elif message.worth or message.computing or not message.queued:
+        executor.waited_at = None
 
 
 def _staying(loaded: Executor, withheld: set[str]) -> list[str]:

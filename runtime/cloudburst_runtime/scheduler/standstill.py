@@ -4,7 +4,8 @@ Law: this file looks at the pool and changes nothing. As long as more executors 
 (`pool`), and there is nothing to be said. After that somebody has to be told, for such calls never end.
 
 It is a guess, as an executor knows only that its function has made calls and does nothing: so a standstill is
-one that has lasted for a while.
+one that each of them has confirmed after a while. One without a queue does so when it is next taken for free,
+and given what waits elsewhere.
 """
 
 from __future__ import annotations
@@ -38,16 +39,17 @@ class StandstillWatch:
 
     def look(self, clients: dict[PeerName, None], now: Millis) -> list[Send]:
         """An executor has said how much waits there: tell the clients if nothing can go on."""
-        if not self._pool.all_wait_for_calls():
+        waited_at = self._pool.all_waited_at()
+        if waited_at is None:
             self._since = None
             return []
         if self._since is None:
             self._since = now
-        if now - self._since < LASTS_MS:
+        executors = self._pool.ready()
+        if waited_at - self._since < LASTS_MS or not any(executor.queued for executor in executors):
             return []
         self._since = now + AGAIN_MS - LASTS_MS
-        executors = self._pool.ready()
-        running = list(dict.fromkeys(executor.running for executor in executors))
+        running = list(dict.fromkeys(executor.running for executor in executors if executor.running))
         waiting = list(dict.fromkeys(name for executor in executors for name in executor.waiting))
         return [Send(client, Standstill(len(executors), running, waiting)) for client in clients]
 

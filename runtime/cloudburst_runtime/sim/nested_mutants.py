@@ -30,7 +30,9 @@ class _Alarmist(NodeCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
         pool = self.scheduler.pool
-        pool.all_wait_for_calls = lambda: any(e.calling for e in pool.ready())  # type: ignore[method-assign]
+        pool.all_waited_at = lambda: max(  # type: ignore[method-assign]
+            (e.waited_at for e in pool.ready() if e.waited_at is not None), default=None
+        )
 
 
 class _Untold(ExecutorCore):

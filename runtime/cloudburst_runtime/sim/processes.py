@@ -333,7 +333,7 @@ class ExecutorProcess(Process):
         self.carry[Interrupt] = self._interrupt
         self.carry[TakeBack] = lambda effect: self.take(self._row.take_back())
         self.carry[BeginMeasure] = lambda effect: None
-        self.carry[Measure] = lambda effect: self.take(self._measured(self.pace.random()))
+        self.carry[Measure] = lambda effect: self.take(self._measured())
         self.carry[Tally] = lambda effect: self.take(Tallied(0.0))
         self.carry[Leave] = lambda effect: world.kill(name, "it left")
 
@@ -350,8 +350,9 @@ class ExecutorProcess(Process):
         next_task = self.code.tasks[0] if self._walk is None else self._walk.whole
         return [self._run] if next_task is self._run[0] else []
 
-    def _measured(self, share: float) -> Measured:
-        """Often there is memory for few more."""
+    def _measured(self) -> Measured:
+        """Often there is memory for few more. Without a queue nothing here depends on what is measured."""
+        share = self.pace.random() if self.core.runner.queue else 0.0
         return Measured(share, places=int(100 * share) % 10)
 
     def compute(self, span: Millis) -> Millis:
