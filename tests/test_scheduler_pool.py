@@ -658,6 +658,28 @@ class TestRetirement:
         assert not sent(grown.wait(3_600_000), Retire)
         assert sent(grown.say("c1", Revoked(leaving.req)), Retire)
 
+    @pytest.mark.parametrize(
+        ("maximum", "told", "stays"), [(3, False, True), (3, True, False), (4, False, False)]
+    )
+    def test_one_that_is_waited_for_stays_if_its_place_is_needed(
+        self, maximum: int, told: bool, stays: bool
+    ) -> None:
+        world = World(executors_min=2, executors_max=maximum)
+        world.hello("e1", "e2")
+        world.join("c1")
+        world.register("c1", fn("f"))
+        world.say("e2", Load(0, "f"))
+        world.hello(*spawned(world.say("e1", Load(1, "f", ["f"], 1))))
+        world.wait(10_000)
+        (leaving,) = sent(world.say("e3", Idle()), Revoke)
+        if told:
+            world.say("c1", Revoked(leaving.req))
+        world.say("e2", Load(0, "f"))
+        effects = world.say("e1", Load(1, "f", ["f"], 1, calling=True))
+        assert sent(effects, Shed) == [Shed(["e3"])] * stays
+        later = world.say("c1", Revoked(leaving.req)) + world.wait(20_000)
+        assert bool(sent(later, Retire)) != stays
+
     def test_a_lost_client_is_not_waited_for(self, grown: World) -> None:
         grown.say("e3", Idle())
         assert receivers(grown.lose("c1"), Retire) == ["e3"]

@@ -395,6 +395,7 @@ class SchedulerCore:
 
     def _relieve(self, now: Millis) -> list[Effect]:
         """Move waiting tasks, after pinning their functions where they go."""
+        self._take_back()
         effects = self.pool.relieve(now, self.registry.gpu_only())
         pins: list[Effect] = []
         self.placing.moved()
@@ -404,6 +405,13 @@ class SchedulerCore:
                 for name in dict.fromkeys(effect.message.to):
                     pins += self.placing.welcome(self.pool.executors[name], [*loaded.waiting, *loaded.along])
         return pins + effects
+
+    def _take_back(self) -> None:
+        """One cannot leave before the DAGs end that it had a part in, and these may wait for its place."""
+        for executor in self.pool.missed():
+            if self.leases.holds_back(("drain", executor.name)):
+                self.leases.undrain(executor.name)
+                executor.phase, executor.retiring = READY, False
 
     def _idle(self, peer: PeerName, message: Idle, now: Millis) -> list[Effect]:
         if not self.pool.idle(peer):

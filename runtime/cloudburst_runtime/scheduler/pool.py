@@ -13,9 +13,10 @@ Law: this file decides about processes, not about calls; it does not know client
                                  Exited, or no word of it for a moment
 
 ``executors_min`` of them are *regular*: they take every function. Those above come under load for the
-functions that wait, and leave when they are idle. Names are numbered and never used again. An executor
-whose connection broke is *doubted* for a moment, because the supervisor's `Exited` knows the better
-reason. Starts that fail are repeated five times in ten seconds, then no more until somebody asks.
+functions that wait, and leave when they are idle; until one is told to, it may be taken back. Names are
+numbered and never used again. An executor whose connection broke is *doubted* for a moment, because the
+supervisor's `Exited` knows the better reason. Starts that fail are repeated five times in ten seconds, then
+no more until somebody asks.
 
 Load: an executor says every ``pressure_after_ms`` how many tasks wait in it. It is then avoided for a
 while, also when they were taken from it and its call goes on, and the waiting tasks go to executors that are
@@ -266,6 +267,15 @@ class Pool:
             return False
         executor.phase, executor.retiring = LEAVING, True
         return True
+
+    def missed(self) -> list[Executor]:
+        """Those that are leaving, if calls wait behind a blocked one and no other executor may be started."""
+        if len(self.executors) < self.maximum:
+            return []
+        leaving = [e for e in self.executors.values() if e.phase == LEAVING]
+        return (
+            leaving if leaving and any(e.queued and e.worth and not e.computing for e in self.ready()) else []
+        )
 
     # ------------------------------------------------------------ load
 
