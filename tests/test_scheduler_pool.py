@@ -555,6 +555,17 @@ class TestLoad:
         assert len(given_within(RESERVE_MS - 100, load)) == 6
         assert len(given_within(1_000, load)) == (6 if calling else 7)
 
+    def test_executors_are_kept_again_when_new_callers_come_amid_other_load(self) -> None:
+        world = World(executors_min=2, executors_max=8)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"))
+        waits = Load(99, "f", ["f"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", waits) + world.say("e1", waits)))
+        world.say("e1", Load(0, "f"))  # it is avoided for longer than any is kept
+        world.wait(RESERVE_MS + 500)
+        effects = world.say("e2", Load(99, "f", ["f"]))  # before anything is measured
+        assert len({name for shed in sent(effects, Shed) for name in shed.to}) == 5
+
     @pytest.mark.parametrize(
         ("waiting", "doing", "given_up"),
         [(3, "f", [1, 2, 3, 3, 3]), (4, "f", [0, 0, 0, 0, 0]), (3, "", [0, 0, 0, 0, 0])],

@@ -161,6 +161,7 @@ LEVEL_REGRESSIONS = (
     ("atomic/races", 710015),  # the checker took a read of an own write for fractured, by an outrun step
     ("nested/cramped", 37),  # nobody was told of a standstill in which one executor had no queue
     ("nested/roomy", 76),  # a DAG waited for the place of an executor that could not leave before it ended
+    ("nested/crowded", 653),  # new callers got the kept executor, for other load had hidden that they wait
 )
 
 

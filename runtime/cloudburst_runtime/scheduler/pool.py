@@ -311,6 +311,7 @@ class Pool:
         executor.called = message.called
         if executor.calling:
             self._reserve.note_calls(message.running, message.called)
+        self._reserve.note_waiting(message.functions, now)
         executor.runs = message.runs or message.queued
         executor.asking = message.asking
         executor.load_ms, executor.places = message.load_ms, message.places

@@ -27,6 +27,8 @@ RESERVE_MS = 3_000.0
 """None is kept if for so long no function was seen to wait for calls: they may wait for each other."""
 PATIENCE_MS = 2_000.0
 """So long outermost calls wait though there is room for all, until one more gets a kept executor."""
+PAUSE_MS = 2_000.0
+"""Outermost calls that wait after none has for so long are a new load. Reports of one are closer together."""
 UNSEEN_MS = 1_000.0
 """A call that waits may go unseen for so long, on its way from one busy executor to another."""
 NAMES_MAX = 10_000
@@ -55,11 +57,20 @@ class Reserve:
         """Since when outermost calls wait, and there is room for all of them."""
         self._waited_at: Millis = 0.0
         """When one was last seen to wait."""
+        self._reported_at: Millis = 0.0
+        """The same, also while no executor is kept."""
         self._is_overdue = False
 
     def renew(self, now: Millis) -> None:
         """A function waits for calls, or load begins."""
         self._until = now + RESERVE_MS
+
+    def note_waiting(self, functions: list[str], now: Millis) -> None:
+        """Calls of these wait. Other load says nothing of outermost ones, so theirs begins by itself."""
+        if any(name in self._callers and name not in self._called for name in functions):
+            if now - self._reported_at > PAUSE_MS:
+                self.renew(now)
+            self._reported_at = now
 
     def note_calls(self, caller: str, called: list[str]) -> None:
         """A function is seen to wait for calls of these."""
