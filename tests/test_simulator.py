@@ -28,6 +28,7 @@ from cloudburst_runtime.sim.run import (
     KEYED,
     MANY,
     NESTED,
+    PARTS,
     RELIEF,
     SILENT,
     SWAPS,
@@ -64,6 +65,7 @@ CHAINS_SEEDS = 4
 VOLLEYS_SEEDS = 3
 FUSED_SEEDS = 3
 NESTED_SEEDS = 4
+PARTS_SEEDS = 6
 
 SHOWN_BY = {
     "atomic-record-early": 31,
@@ -351,6 +353,13 @@ def test_functions_that_wait_for_their_calls_end_or_their_notebook_is_told(kind)
         check(seed, f"{NESTED}/{kind}")
     warned = sum(ran(seed, f"{NESTED}/{kind}").met["warned"] for seed in range(NESTED_SEEDS))
     assert bool(warned) == nested.KINDS[kind].may_stand
+
+
+def test_calls_get_the_parts_that_they_ask_for_under_every_kind_of_fault():
+    for seed in range(PARTS_SEEDS):
+        check(seed, PARTS)
+    met = sum((ran(seed, PARTS).met for seed in range(PARTS_SEEDS)), Counter())
+    assert min(met["part of what has ended"], met["part of what is to come"]) > 100
 
 
 @pytest.mark.parametrize("seed", range(KEYED_SEEDS))

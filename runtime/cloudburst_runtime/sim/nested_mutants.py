@@ -1,4 +1,4 @@
-"""Cores with a planted defect each, in what they do for functions that wait for calls.
+"""Cores with a planted defect each, in what they do for functions that wait for calls, and for parts.
 
 Law: as in `mutants`.
 """
@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from cloudburst_runtime.client.calls import OwnedCall
+from cloudburst_runtime.client.core import ClientCore
+from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.effects import Told
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.ids import Millis
@@ -40,6 +43,21 @@ class _Untold(ExecutorCore):
         return [] if type(event) is Told else super().handle(event, now)
 
 
+class _Mispicking(ClientCore):
+    def _on_submit(self, call: OwnedCall, now: Millis) -> Any:
+        for places in call.depends.values():
+            for pick in (slot for _, slot in places if isinstance(slot, Pick)):
+                if isinstance(pick.index, int) and pick.index < 0:
+                    pick.index = -pick.index - 1
+        return super()._on_submit(call, now)
+
+
+class _Belated(ClientCore):
+    def _on_submit(self, call: OwnedCall, now: Millis) -> Any:
+        call.arrived = None
+        return super()._on_submit(call, now)
+
+
 NESTED_MUTANTS: dict[str, Mutant] = {
     "pool-keeps-none": Mutant("callers get every executor", node=_Unreserved, scenario="nested/crowded"),
     "standstill-untold": Mutant("nobody is told of a standstill", node=_Mute, scenario="nested/cramped"),
@@ -48,5 +66,11 @@ NESTED_MUTANTS: dict[str, Mutant] = {
     ),
     "caller-reads-the-old": Mutant(
         "a function need not find what its calls wrote", executor=_Untold, scenario="nested/roomy"
+    ),
+    "part-miscounted": Mutant(
+        "an index from the end counts from the start", client=_Mispicking, scenario="parts"
+    ),
+    "part-of-failed": Mutant(
+        "a call waits for one that has failed already", client=_Belated, scenario="parts"
     ),
 }

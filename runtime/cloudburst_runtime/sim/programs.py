@@ -15,6 +15,7 @@ from typing import Any, NamedTuple, TypeAlias
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Failure
+from cloudburst_runtime.parted import Parts
 from cloudburst_runtime.sim.history import Access, is_term, term
 from cloudburst_runtime.values import decode
 
@@ -225,6 +226,15 @@ def look(who: Who, job: Job) -> Steps:
     return True
 
 
+def deal(who: Who, key: str, form: str, sizes: list[int]) -> Steps:
+    """Items of these sizes, as `Parts`, a list or a dict; no two are alike, nor those of two attempts."""
+    yield Sleep(0.2)
+    items = [f"{key}/{who.attempt}/{index}".encode().ljust(size) for index, size in enumerate(sizes)]
+    if form == "dict":
+        return {str(index): item for index, item in enumerate(items)}
+    return Parts(items) if form == "parts" else items
+
+
 PROGRAMS: dict[str, Program] = {
     "plain": plain,
     "left": plain,
@@ -248,7 +258,7 @@ PROGRAMS: dict[str, Program] = {
 NESTING: dict[str, Program] = {"outer": work, "middle": work, "inner": work, "meet": meet, "look": look}
 """Those that `nested` registers."""
 
-_ALL: dict[str, Program] = {**PROGRAMS, **NESTING, "referee": referee}
+_ALL: dict[str, Program] = {**PROGRAMS, **NESTING, "referee": referee, "deal": deal}
 
 ASKING = ("touch", "again", "visit", "ponger", "pinger", *NESTING)
 """Those that ask the user library for something."""

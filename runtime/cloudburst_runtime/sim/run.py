@@ -22,6 +22,7 @@ from cloudburst_runtime.sim import (
     overtaking,
     races,
     restarts,
+    shuffles,
     versions,
     volleys,
 )
@@ -104,6 +105,9 @@ SWAPS = "swaps"
 ALONE = "alone"
 """The scenario of keys that are entrusted to whoever writes them, alone or jointly."""
 
+PARTS = "parts"
+"""The scenario of calls that get one item each of what others give."""
+
 NESTED = "nested"
 """How the names of those begin in which functions wait for calls of their own."""
 
@@ -113,6 +117,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
     WEBS: calls.drive_webs,
+    PARTS: shuffles.drive,
     KEYED: calls.drive_keyed,
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
@@ -179,7 +184,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.dying(seed, plan)
     if scenario == RELIEF:
         plan = faults.plan(seed, "calm")
-    if scenario in (SILENT, RELIEF) or (scenario.startswith((NESTED, URGENT)) and seed % 3 == 2):
+    if scenario in (SILENT, RELIEF) or (scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2):
         plan = faults.silencing(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
@@ -198,7 +203,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, WEBS, SILENT, RELIEF, URGENT) or scenario.endswith(VOLLEYS):
+    if scenario in (MANY, WEBS, PARTS, SILENT, RELIEF, URGENT) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)
