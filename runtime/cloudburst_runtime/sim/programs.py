@@ -10,6 +10,7 @@ returns a tuple, which becomes two arguments of what follows; ``pick`` drops wha
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from itertools import count
 from typing import Any, NamedTuple, TypeAlias
 
 from cloudburst_runtime.executor.tasks import Task
@@ -211,9 +212,15 @@ def work(who: Who, job: Job, *fed: Any) -> Steps:
 
 
 def meet(who: Who, job: Job) -> Steps:
-    """Wait until all have come, and ask another function whether they have."""
-    yield Put(job.key, job.key)
-    while (yield Await((Job("look", job.key, meets=job.meets),))) != [True]:
+    """Wait until all have come, and ask another function whether they have.
+
+    Its key is written again now and then: a cache notices that an update was lost only by the next one.
+    """
+    for turn in count():
+        if turn % 10 == 0:
+            yield Put(job.key, job.key)
+        if (yield Await((Job("look", job.key, meets=job.meets),))) == [True]:
+            break
         yield Listen(MEET_AGAIN_MS)
     return [job.key, []]
 
