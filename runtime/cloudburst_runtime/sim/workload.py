@@ -60,14 +60,10 @@ DAGS: dict[str, list[tuple[list[str], list[tuple[str, str]]]]] = {
 }
 WIDE = "wide"
 THROUGH = "through"
+_SOURCES = ("plain", "left", "right", "wins")
 OTHER_DAGS = {
     THROUGH: [(["plain", "middle", "left"], [("plain", "middle"), ("middle", "left")])],
-    WIDE: [
-        (
-            ["plain", "left", "right", "wins", "join"],
-            [(name, "join") for name in ("plain", "left", "right", "wins")],
-        )
-    ],
+    WIDE: [([*_SOURCES, "join"], [(name, "join") for name in _SOURCES])],
 }
 """Of the scenarios of nested calls, and of many, only."""
 MULTI = ("pick",)
