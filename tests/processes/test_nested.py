@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime import inplace
 from cloudburst_runtime.vectors import covers
 from tests.processes.watching import runtime
 
@@ -55,3 +56,20 @@ def test_the_calls_of_a_function_are_told_of_what_it_has_written():
     written, told, _ = writes_and_calls().get(LIMIT)
     assert written
     assert covers(told, written)
+
+
+@pytest.mark.parametrize("by_map", [False, True])
+def test_other_executors_know_of_a_function_that_makes_calls_until_it_ends(by_map):
+    @cb.function
+    def is_calling(executor):
+        return inplace.is_calling(executor)
+
+    @cb.function
+    def asks_about_itself():
+        before, ask = inplace.is_calling(inplace.executor), cb.get_function("is_calling")
+        call = ask.map([inplace.executor] * 2)[0] if by_map else ask(inplace.executor)
+        heeds = call._client._shell.core.dispatcher._callers is not None
+        return inplace.executor, [before, call.get(), heeds]
+
+    executor, seen = asks_about_itself().get(LIMIT)
+    assert [*seen, is_calling(executor).get(LIMIT)] == [False, True, True, False]

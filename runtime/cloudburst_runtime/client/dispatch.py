@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from cloudburst_runtime.anna import sessions
+from cloudburst_runtime.client.callers import Callers
 from cloudburst_runtime.client.calls import Dispatched, Held, OwnedCall
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.client.silence import Silence
@@ -101,6 +102,12 @@ class Dispatcher:
         self._owes_since: dict[PeerName, Millis] = {}
         """When each was sent the first call since one has run there."""
         self.silence = Silence(self.load, has_read)
+        self._cores = config.cores
+        self._callers: Callers | None = None
+
+    def mind_callers(self, is_calling: Callable[[PeerName], bool]) -> None:
+        """This is the client of a function, and can tell of each executor whether that runs such a one."""
+        self._callers = Callers(is_calling, self._cores, self.load)
 
     def send(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
         """Begin an attempt; ``floor`` is the client's.
@@ -161,7 +168,10 @@ class Dispatcher:
         """Where the next call on a lease will begin if no other is under way; None: that cannot be told."""
         lease, source = held.lease, held.topology.sources[0]
         if lease.policy == "locality":
-            return lease.placement[source][0] if held.warmth is None else None
+            near = lease.placement[source]
+            if self._callers is not None and held.simple:
+                near = self._callers.for_one(held, near)
+            return near[0] if held.warmth is None else None
         if lease.policy == "random":
             return None
         return pick(lease.placement[source], self.load, lease.policy, self._uniform, self._turn + 1 + source)
@@ -175,10 +185,12 @@ class Dispatcher:
         elif held.warmth is not None:
             peer = least(near, held.warmth.loads_for_one(near, load))
         else:
+            if self._callers is not None:
+                near = self._callers.for_one(held, near)
             peer = near[0]
             if load.get(peer):
                 loads = self._loads_for(held, near, now)
-                peer = self._one_for(held, 1, loads) or least(near, loads)
+                peer = self._one_for(held, near, 1, loads) or least(near, loads)
         if held.brief < BRIEF_MIN:
             self._occupied[peer] = None
         load[peer] = load.get(peer, 0) + 1
@@ -206,7 +218,9 @@ class Dispatcher:
                     loads = {**loads, peer: loads.get(peer, 0) + BEHIND_MAX}
         return loads
 
-    def _one_for(self, held: Held, count: int, loads: dict[PeerName, int]) -> PeerName | None:
+    def _one_for(
+        self, held: Held, near: list[PeerName], count: int, loads: dict[PeerName, int]
+    ) -> PeerName | None:
         """Who is best sent so many more calls, though others may have fewer: of brief ones, the nearest
         executor that has no others."""
         if held.brief < BRIEF_MIN:
@@ -214,8 +228,7 @@ class Dispatcher:
         if not is_brief(held.last):
             held.brief = 0
             return None
-        assert held.nearest is not None
-        for peer in held.nearest:
+        for peer in near:
             if peer not in self._occupied:
                 return peer if loads.get(peer, 0) + count <= BEHIND_MAX else None
         return None
@@ -279,8 +292,10 @@ class Dispatcher:
     ) -> Iterable[tuple[PeerName, list[OwnedCall]]]:
         """Who gets which. A few brief ones go to one: split up, the calls that wait for them would be split
         again, and so on."""
+        if self._callers is not None:
+            near = self._callers.passed_over(held, near, len(calls))
         loads = self._loads_for(held, near, now) if len(calls) <= BEHIND_MAX else self.load
-        one = self._one_for(held, len(calls), loads)
+        one = self._one_for(held, near, len(calls), loads)
         if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:
             one = least(near, loads)
         if one is not None:

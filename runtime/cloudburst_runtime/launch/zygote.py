@@ -45,6 +45,7 @@ from cloudburst_runtime.launch.children import (
 )
 from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
+from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import make_clock
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
@@ -109,6 +110,7 @@ class Supervisor:
         self.pids: dict[str, int] = {}
         self.reasons: dict[str, str] = {}
         self.slates: dict[str, Slate] = {}
+        self.board = Board()
         self.undemanded = config.preload_on_demand
         self.gateways_left = GATEWAYS_MAX if config.listen else 0
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
@@ -328,7 +330,7 @@ class Supervisor:
             limit = self.config.executor_memory_bytes + further * THREAD_BYTES
             resource.setrlimit(getattr(resource, "RLIMIT_DATA", resource.RLIMIT_AS), (limit, limit))
         try:
-            ExecutorProcess(self.directory, name, self.config, self.slates[name]).run()
+            ExecutorProcess(self.directory, name, self.config, self.slates[name], self.board).run()
         except NoThread as error:
             self.slates[name].give_up(str(error))
             raise

@@ -188,6 +188,7 @@ class ClientShell:
         if self._seen_here is not None:
             inplace.clients.add(self)
             self.core.leases.within = inplace.executor
+            self.core.dispatcher.mind_callers(inplace.is_calling)
         self._start()
         _SHELLS.add(self)
 
@@ -243,6 +244,7 @@ class ClientShell:
         if self.closed_because:
             self.check()
         if self._seen_here is not None:
+            inplace.calls()
             self._hear_executor()
         self._sinks[call.number] = sink
         if call.watched:
@@ -293,6 +295,7 @@ class ClientShell:
         self.check()
         self._interrupts.prepare()  # as in `begin`
         if self._seen_here is not None:
+            inplace.calls()
             self._hear_executor()
         if self._company.calls:
             self._submit_company()

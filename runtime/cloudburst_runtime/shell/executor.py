@@ -58,6 +58,7 @@ from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
+from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
@@ -118,10 +119,13 @@ class ExecutorProcess:
         The runtime's configuration.
     slate
         Where it notes what runs.
+    board
+        Where all executors note that this has made calls.
     """
 
-    def __init__(self, directory: str, name: str, config: Config, slate: Slate) -> None:
+    def __init__(self, directory: str, name: str, config: Config, slate: Slate, board: Board) -> None:
         self._slate = slate
+        self._board = board
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
@@ -146,6 +150,7 @@ class ExecutorProcess:
             self._lending.lend,
         )
         inplace.library, inplace.seen = self.sandbox.library_in_place, self._seen
+        inplace.calls, inplace.is_calling = self._note_calls, board.names
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -245,6 +250,8 @@ class ExecutorProcess:
             self._sentry.begin()
             outcomes = self._run_taken_over(tasks) if task.hops else self.sandbox.run(tasks)
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
+        if self._board.own:
+            self._board.wipe()
         if inplace.answers != self._answers_heard:
             self._hear_clients()
         if task.header.output_key is not None and len(tasks) == 1:
@@ -281,6 +288,8 @@ class ExecutorProcess:
                 self._hear_clients()
             outcomes.append(outcome)
             done((task, outcome))
+        if self._board.own:
+            self._board.wipe()
         ran = row.ran()
         if ran is not None:
             self.loop.post(ran)
@@ -498,6 +507,11 @@ class ExecutorProcess:
     def _seen(self) -> Told:
         tasks = self.sandbox.tasks
         return Told(self.core.operations.levels.floor(tasks[0]) if tasks else {}, self.core.clock.last)
+
+    def _note_calls(self) -> None:
+        """Not those of a thread or a process that a function has left behind: nobody would wipe that."""
+        if not self._board.own and self.sandbox.tasks and not self.sandbox.forked:
+            self._board.write(self.core.name)
 
     def _hear_clients(self) -> None:
         """What runs has seen all that they have: what it has put by them, and what its calls have."""

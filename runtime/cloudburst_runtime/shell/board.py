@@ -1,0 +1,57 @@
+"""Which executors run a function that has made calls, written where all of them can read it.
+
+Law: the board is a hint. It may miss an executor whose place another has taken, and name one that was killed;
+nobody waits for it, and nothing is locked.
+
+To tell each other by messages, all would have to wake all at the beginning and the end of each such run.
+"""
+
+from __future__ import annotations
+
+import mmap
+from zlib import crc32
+
+from cloudburst_runtime.ids import PeerName
+
+PLACES = 4_096
+"""An executor's place follows from its name. It writes a checksum of that, for names are never used again."""
+
+
+class Board:
+    """Memory that a process shares with those that it forks afterwards.
+
+    Attributes
+    ----------
+    own
+        Whom this process has put on it, if anybody.
+
+    Examples
+    --------
+    >>> board = Board()
+    >>> board.write("e1")
+    >>> board.names("e1"), board.names("e2")
+    (True, False)
+    >>> board.wipe()
+    >>> board.names("e1")
+    False
+    """
+
+    def __init__(self) -> None:
+        self._marks = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
+        self.own: PeerName = ""
+
+    def write(self, name: PeerName) -> None:
+        """What the executor of this process runs has made a call."""
+        mark, self.own = crc32(name.encode()), name
+        self._marks[mark % PLACES] = mark
+
+    def wipe(self) -> None:
+        """That has ended."""
+        name, self.own = self.own, ""
+        if self.names(name):
+            self._marks[crc32(name.encode()) % PLACES] = 0
+
+    def names(self, name: PeerName) -> bool:
+        """Whether this executor is on it."""
+        mark = crc32(name.encode())
+        return self._marks[mark % PLACES] == mark
