@@ -76,6 +76,7 @@ class CallingCode(UserCode):
             return
         core, caller = self.process.core, self.process.connected()
         caller.client.take(Told(core.operations.levels.floor(self._asker), core.clock.last))
+        self.process.has_called = True
         ops = caller.give(request.jobs)
         caller.on_result = lambda: None if caller.pending or self._over else self._go_on(caller, ops)
         caller.on_result()
@@ -110,6 +111,8 @@ class CallingExecutor(ExecutorProcess):
     def __init__(self, world: World, name: PeerName) -> None:
         super().__init__(world, name)
         self.caller: Caller | None = None
+        self.has_called = False
+        """What it has on the board (`shell.board`)."""
         self._used_ms = self._computes_until = self._used_before_ms = 0.0
         self._measured_from = (world.now, 0.0)
         self.carry[BeginMeasure] = lambda effect: self._begin_measure()
@@ -121,7 +124,13 @@ class CallingExecutor(ExecutorProcess):
         if self.caller is None:
             self.caller = Caller(self.world, f"c{self.name}")
             self.caller.client.core.leases.within = self.name
+            if self.world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
+                self.caller.client.core.dispatcher.mind_callers(self._is_calling)
         return self.caller
+
+    def _is_calling(self, name: PeerName) -> bool:
+        other = self.world.processes.get(name)
+        return isinstance(other, CallingExecutor) and other.has_called
 
     def end(self) -> None:
         """Its client ends with it."""
@@ -166,7 +175,7 @@ class CallingExecutor(ExecutorProcess):
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
         """The last call that was taken over is measured."""
-        self._used_ms, self._computes_until = self._used(), 0.0
+        self._used_ms, self._computes_until, self.has_called = self._used(), 0.0, False
         if tasks[0].hops and not self.core.runner.queue.count:
             used_ms, took_ms = self._used_ms - self._used_before_ms, outcomes[0].ended - outcomes[0].started
             self.take(Computed(used_ms - (took_ms - used_ms)))
