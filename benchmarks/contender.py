@@ -137,6 +137,14 @@ class Contender:
         """A call makes ``widths[0]`` calls and waits, each of them ``widths[1]``, …; the last compute."""
         return None
 
+    def beside_server(self, *seconds: float) -> Probe | None:
+        """As `uneven`, while one more call waits all the time; the system may start processes for that."""
+        return None
+
+    def behind_own(self, *seconds: float) -> Probe | None:
+        """A no-op behind such calls of its own client, with what the system has to let it pass them."""
+        return None
+
     def beside_map(self, count: int, seconds: float) -> Probe | None:
         """No-op calls while another client process has so many calls computed, for so long each."""
         return None

@@ -6,6 +6,7 @@ Law: that of `benchmarks.ours`, of which this is a part.
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -29,6 +30,11 @@ def in_parts(seed: int, size: int, width: int) -> list[Any]:
     import cloudburst_nb as cb
 
     return cb.Parts(programs.split(seed, size, width))
+
+
+def serving() -> None:
+    """Waits until it is cancelled."""
+    time.sleep(3_600)
 
 
 class Programs(Runtime):
@@ -60,3 +66,22 @@ class Programs(Runtime):
     def tree(self, widths: list[int], seconds: float) -> Probe:
         root = self._function("branch", branch)
         return rehearsed(timed(lambda: root(widths, seconds).get(), expect=math.prod(widths)))
+
+    def beside_server(self, *seconds: float) -> Probe:
+        compute, serve = self._function("compute", work.compute), self._function("serve", serving)
+        probe = timed(lambda: self.cb.gather(compute.map(seconds)), expect=list(seconds))
+
+        def block(count: int, seconds_max: float) -> list[float]:
+            server = serve()
+            time.sleep(programs.BEGUN_SECONDS)
+            samples = probe(count, seconds_max)
+            server.cancel()
+            return samples
+
+        return block
+
+    def behind_own(self, *seconds: float) -> Probe:
+        compute = self._function("compute", work.compute)
+        return programs.passing(
+            lambda: compute.map(seconds), self.cb.gather, lambda: self.same(1, urgent=True).get()
+        )

@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 import itertools
 import random
+import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import FIRST_COMPLETED, wait
 from typing import Any
@@ -21,6 +22,7 @@ Map = Callable[..., Iterable[Any]]
 """As the built-in ``map``."""
 Summary = tuple[int, float, float, float]
 LENGTH_MAX_SECONDS = 0.03
+BEGUN_SECONDS = 0.05
 
 # ---------------------------------------------------------------- a shuffle: random numbers are sorted
 
@@ -123,3 +125,21 @@ def refilling_futures(
         return float(future.result())
 
     return refilling(lambda each: flying.append(call(each)), take, in_flight, seconds)
+
+
+# ---------------------------------------------------------------- a short call behind many
+
+
+def passing(
+    begin: Callable[[], list[Any]], finish: Callable[[list[Any]], object], short: Callable[[], object]
+) -> Probe:
+    """A sample is one ``short`` call, which gives 1, a moment after its client has begun many others."""
+
+    def block(_count: int, _seconds: float) -> list[float]:
+        futures = begin()
+        time.sleep(BEGUN_SECONDS)
+        samples = timed(short, expect=1)(1, 0.0)
+        finish(futures)
+        return samples
+
+    return block

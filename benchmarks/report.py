@@ -99,6 +99,7 @@ half of the work in one process; for a round of calls, its longest call if that 
 - Where *calls make calls* and wait for them, this project may fork more than two executors, as it does by
   default, Ray starts more processes, and Dask more threads. To start processes is not counted. The pools and
   ipyparallel have no such thing.
+- Of a *no-op behind* many calls only that is timed. It is `urgent` here, and has a priority in Dask.
 """
 
 BESIDE_NOTE = f"""\

@@ -581,6 +581,8 @@ SMALL = {
     "in_rounds": ((0.001, 0.0), (0.0, 0.002)),
     "refilled": (2, 0.001, 0.0, 0.002, 0.0, 0.0),
     "tree": ((2, 2), 0.001),
+    "beside_server": (0.001, 0.001),
+    "behind_own": (0.001, 0.001),
     "beside_map": (10, 0.001),
 }
 
@@ -592,7 +594,13 @@ def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
     result = run.Bench(TINY, ["futures"], lambda line: None).run(wanted)
     assert [case["notes"] for case in result["cases"]] == [{}] * len(SMALL)
     roles = [" ".join(row["role"] for row in case["rows"]) for case in result["cases"]]
-    assert roles == ["limit ours ours peer", *["limit ours peer"] * 2, "limit ours", "ours"]
+    assert roles == [
+        "limit ours ours peer",
+        *["limit ours peer"] * 2,
+        *["limit ours"] * 2,
+        "ours peer",
+        "ours",
+    ]
     page = report.page(result)
     assert report.PROGRAMS_NOTE in page
     assert report.BESIDE_NOTE in page

@@ -26,6 +26,7 @@ TREES = (
     ("calls that make two calls, three deep, and 8 of 20 ms at the end", (2, 2, 2), 0.02),
 )
 MAP, MAP_QUICK, MAP_CALL_SECONDS = 1_500, 300, 0.002
+OWN_MAP = 400
 
 
 @cases_of
@@ -79,6 +80,25 @@ def _tree(effort: Effort, name: str, widths: tuple[int, ...], seconds: float) ->
     args, limit = (widths, seconds), ("half_of_it", (math.prod(widths) * seconds,))
     rows = (Row("ray", "tree_of_tasks", args, TASKS, NO_ACTORS),)
     return Case(GROUP, name, "tree", args, limit=limit, rows=rows, options=GROWING, **_long(effort))
+
+
+@cases_of
+def beside_server(effort: Effort) -> list[Case]:
+    """The worker that waits is to be replaced, by one and not by dozens."""
+    name = f"{OWN_MAP} calls of {MAP_CALL_SECONDS * 1e3:g} ms beside one that waits"
+    seconds, options = (MAP_CALL_SECONDS,) * OWN_MAP, {**GROWING, "only_for": "server"}
+    limit = ("half_of_it", (sum(seconds),))
+    case = Case(GROUP, name, "beside_server", seconds, limit=limit, options=options, **_long(effort))
+    return [] if effort.quick else [case]
+
+
+@cases_of
+def behind_own(effort: Effort) -> list[Case]:
+    """As when one looks something up in the next cell."""
+    name = f"a no-op behind {OWN_MAP} calls of {MAP_CALL_SECONDS * 1e3:g} ms of its own client"
+    seconds = (MAP_CALL_SECONDS,) * OWN_MAP
+    rows = (Row("ray", "behind_own_tasks", seconds, TASKS, NO_ACTORS),)
+    return [] if effort.quick else [Case(GROUP, name, "behind_own", seconds, rows=rows, options=OWN)]
 
 
 @cases_of

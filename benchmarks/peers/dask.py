@@ -177,6 +177,14 @@ cluster.close()
         submit = self.client.submit
         return timed(lambda: submit(branch, widths, seconds, pure=False).result(), expect=math.prod(widths))
 
+    def behind_own(self, *seconds: float) -> Probe:
+        client = self.client
+        return programs.passing(
+            lambda: client.map(work.compute, seconds, pure=False),
+            client.gather,
+            lambda: client.submit(work.same, 1, pure=False, priority=1).result(),
+        )
+
     def beside_map(self, count: int, seconds: float) -> Probe | None:
         """Without a priority, a task waits for all that were submitted before it."""
         short = timed(lambda: self.client.submit(work.same, 1, pure=False, priority=1).result(), expect=1)

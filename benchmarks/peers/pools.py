@@ -72,6 +72,14 @@ class Pool(Contender):
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         return programs.refilling_futures(partial(self.pool.submit, work.compute), in_flight, seconds)
 
+    def behind_own(self, *seconds: float) -> Probe:
+        submit = self.pool.submit
+        return programs.passing(
+            lambda: [submit(work.compute, each) for each in seconds],
+            lambda futures: [future.result() for future in futures],
+            lambda: submit(work.same, 1).result(),
+        )
+
     def shuffle(self, width: int, size: int) -> Probe:
         return programs.shuffling_by(self.pool.map, width, size)
 

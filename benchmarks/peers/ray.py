@@ -226,6 +226,13 @@ ray.shutdown()
 
         return programs.refilling(lambda each: flying.append(compute.remote(each)), take, in_flight, seconds)
 
+    def behind_own_tasks(self, *seconds: float) -> Probe:
+        """There are no priorities, but functions take turns at the workers."""
+        ray, compute, same = self.ray, self.ray.remote(work.compute), self.ray.remote(work.same)
+        return programs.passing(
+            lambda: [compute.remote(each) for each in seconds], ray.get, lambda: ray.get(same.remote(1))
+        )
+
     def shuffle_by_client(self, width: int, size: int) -> Probe:
         tasks = {raw: self.ray.remote(raw) for raw in (programs.split, programs.merge)}
 
