@@ -8,7 +8,6 @@ function that refers to names which do not exist yet is packed at its first use 
 from __future__ import annotations
 
 import functools
-import re
 import sys
 import types
 from collections.abc import Callable, Iterable
@@ -23,6 +22,7 @@ from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.interrupting import refusing
 from cloudburst_nb.local import Inline, filled
 from cloudburst_nb.packaging import Packed, raw_reduce, unpack
+from cloudburst_nb.reading import may_take
 from cloudburst_nb.typed import P, T_co
 from cloudburst_runtime import inplace
 
@@ -186,8 +186,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
     def _take_options(self, kwargs: dict[str, Any]) -> dict[str, Any]:
         """Take out of arguments those that are not the function's own."""
-        own = _OPTIONS if "**" in self.signature else re.findall(r"\w+", self.signature)
-        return {name: kwargs.pop(name) for name in _OPTIONS.intersection(kwargs).difference(own)}
+        given = _OPTIONS.intersection(kwargs)
+        return {name: kwargs.pop(name) for name in given if not may_take(name, self.signature, self.raw)}
 
     @refusing
     def map(self, *iterables: Iterable[Any]) -> list[CloudburstFuture[T_co]]:

@@ -10,6 +10,7 @@ import functools
 import inspect
 import linecache
 import os
+import re
 import textwrap
 import types
 from collections.abc import Callable, Iterable, Iterator
@@ -135,3 +136,22 @@ def signature_of(entry: Callable[..., Any], *, drop: int = 0) -> str:
     if len(text) <= SIGNATURE_CHARACTERS_MAX:
         return text
     return f"{text[: SIGNATURE_CHARACTERS_MAX - 1]}…"
+
+
+def may_take(name: str, told: str, raw: object) -> bool:
+    """Whether a function may have a parameter of this name; it may if its signature is not known in full.
+
+    Parameters
+    ----------
+    told, raw
+        What `signature_of` gave; the function, if it is here: a wrapper may have more than it tells.
+
+    Examples
+    --------
+    >>> [may_take("y", told, None) for told in ("(x, y: int = 1)", "(**more)", "", "(x='y', yy=y)")]
+    [True, True, True, False]
+    """
+    code = raw.__code__ if isinstance(raw, types.FunctionType) else None
+    if code is not None and name in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]:
+        return True
+    return not told or told.endswith("…") or bool(re.search(rf"(^\(|, )(\*\*|{name}[,:=)])", told))

@@ -49,6 +49,16 @@ def test_behind_a_caller_only_if_it_does_not_wait_for_them(called: str, count: i
     assert len(spawned(world_with(COMPUTES).say("e1", report))) == count
 
 
+def test_nor_do_those_take_a_core_that_wait_without_a_queue() -> None:
+    world = World(executors_min=4, executors_max=32, cores=2)
+    world.hello("e1", "e2", "e3", "e4")
+    world.register("c1", fn("serve"), fn("work"), fn("other"))
+    for name, function in (("e1", "serve"), ("e3", "serve"), ("e4", "other")):
+        world.say(name, Load(0, function))
+    world.say("e2", COMPUTES)
+    assert spawned(world.say("e1", BEHIND)) == ["e5"]
+
+
 def test_not_beyond_the_maximum() -> None:
     assert spawned(world_with(COMPUTES, maximum=2).say("e1", BEHIND)) == []
 

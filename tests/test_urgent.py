@@ -4,6 +4,7 @@ import pytest
 
 from cloudburst_runtime.client.calls import OwnedCall, SendNow, Submit, SubmitAll, is_plain
 from cloudburst_runtime.client.recovery import may_have_begun
+from cloudburst_runtime.client.silence import SILENT_LOAD
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.messages import Args, Call, ExecutorLost, Handover, Shed
 from cloudburst_runtime.values import encode
@@ -65,6 +66,21 @@ def test_so_are_all_steps_of_a_dag_however_many_of_its_calls_wait_for_room():
     assert pair.order()[:6] == [1, 26, 26, 26, 26, 2]
 
 
+def test_of_several_dags_one_ends_before_the_next_begins():
+    pair = Pair()
+    pair.submit(urgent(21, "join", "dag"), urgent(22, "join", "dag"))
+    assert pair.order()[:10] == [1, *[21] * 4, *[22] * 4, 2]
+
+
+def test_a_dag_that_it_has_come_between_is_known_to_have_begun():
+    pair, other = Pair(), urgent(21, "join", "dag")
+    pair.order()
+    other.urgent = False
+    pair.submit(other, own(22), urgent(23))
+    assert pair.end() + pair.executor.row() == [21, 23]
+    assert sorted(may_have_begun(list(pair.client.core.calls.values()), 1)) == [21, 23]
+
+
 def test_it_passes_calls_that_were_handed_over_too():
     pair, other = Pair(), Executor("e2")
     handed = sent(pair.executor.tell(Shed(["e2"] * 5), "node"), Handover)
@@ -103,3 +119,14 @@ def test_it_goes_where_calls_end_not_where_few_wait(answers):
     client.result(dict(sent(effects))[answers].numbers[0])
     client.core.load[answers] += 100
     assert [peer for peer, _ in sent(client.take(Submit(urgent(5))), Call)] == [answers]
+
+
+@pytest.mark.parametrize(("first", "last"), [("e1", "e2"), ("e2", "e1")])
+@pytest.mark.parametrize("is_silent", [False, True])
+def test_that_is_where_one_has_ended_last_unless_nothing_is_read_there(first, last, is_silent):
+    client = Client(places=["e1", "e2"])
+    calls = dict(sent(client.take(SubmitAll([own(number) for number in range(1, 9)]))))
+    for peer, place in ((last, 0), (first, 0), (last, 1)):
+        client.result(calls[peer].numbers[place])
+    client.core.load[last] += SILENT_LOAD * is_silent
+    assert [peer for peer, _ in sent(client.take(Submit(urgent(9))), Call)] == [first if is_silent else last]

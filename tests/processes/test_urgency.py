@@ -1,5 +1,6 @@
 """Urgent calls with real processes: the others cannot end before these have."""
 
+import functools
 import os
 import time
 
@@ -46,6 +47,15 @@ def test_functions_and_dags_pass_a_map(backlog):
 def test_a_function_keeps_an_argument_of_that_name():
     own, any_name = cb.function(lambda urgent: urgent, name="own"), cb.function(lambda **x: x, name="any")
     assert (own(urgent="yes").get(), any_name(urgent=True).get()) == ("yes", {"urgent": True})
+
+
+def test_also_if_its_signature_does_not_show_that():
+    @functools.wraps(abs)
+    def wrapper(x, urgent=False):
+        return urgent
+
+    assert cb.function(wrapper, name="wrapper")(1, urgent=True).get() is True
+    assert cb.function("{urgent}".format, name="text")(urgent=True).get() == "True"
 
 
 @pytest.mark.parametrize("given", [1, [3], None])

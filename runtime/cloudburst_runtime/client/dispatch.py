@@ -17,7 +17,7 @@ from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.client.callers import Callers
 from cloudburst_runtime.client.calls import Dispatched, Held, OwnedCall
 from cloudburst_runtime.client.gathering import Gathered
-from cloudburst_runtime.client.silence import Silence
+from cloudburst_runtime.client.silence import SILENT_LOAD, Silence
 from cloudburst_runtime.client.starts import starts, together
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
@@ -101,6 +101,8 @@ class Dispatcher:
         """Those that were sent other calls than brief ones since they last had none."""
         self._owes_since: dict[PeerName, Millis] = {}
         """When each was sent the first call since one has run there."""
+        self._answered: dict[PeerName, None] = {}
+        """Those that have run a call and have had others ever since; last, who did so last."""
         self.silence = Silence(self.load, has_read)
         self._cores = config.cores
         self._callers: Callers | None = None
@@ -253,10 +255,16 @@ class Dispatcher:
     def _soonest(self, held: Held, now: Millis) -> list[PeerName]:
         """The same for a call that waits only for what runs: that is likely to take the longer the longer it
         has taken, and how many wait behind it says nothing."""
-        silent_ms = {
-            peer: 1 + int(now - self._owes_since.get(peer, now)) for peer, tasks in self.load.items() if tasks
-        }
-        return assign(held.lease, held.topology, silent_ms, self._uniform, self._turn)
+        answered = {peer: rank for rank, peer in enumerate(reversed(self._answered))}
+
+        def silence(peer: PeerName) -> tuple[bool, float, Millis]:
+            is_doubted = self.load[peer] >= SILENT_LOAD
+            return is_doubted, answered.get(peer, math.inf), -self._owes_since.get(peer, now)
+
+        busy = sorted((peer for peer, tasks in self.load.items() if tasks), key=silence)
+        steps = len(held.lease.placement)  # its own branches do not outweigh that
+        ranks = {peer: rank * steps for rank, peer in enumerate(busy, 1)}
+        return assign(held.lease, held.topology, ranks, self._uniform, self._turn)
 
     def _let_wait(self, header: Header, args: Args, now: Millis) -> Effects:
         """A call goes where others of this client wait already: it may go with those that follow."""
@@ -345,6 +353,9 @@ class Dispatcher:
                 load[peer] = count - tasks if count > tasks else 0
             if has_run or not load.get(peer):
                 self._owes_since.pop(peer, None)
+                self._answered.pop(peer, None)
+                if load.get(peer):
+                    self._answered[peer] = None
             if self._occupied and not load.get(peer):
                 self._occupied.pop(peer, None)
 

@@ -83,13 +83,16 @@ def may_have_begun(had: list[OwnedCall], row_max: int) -> dict[int, None]:
     It begins plain calls in the order in which they were sent, and tells of each, or of each row, before it
     begins the next; so it does with those of a DAG that it has for itself. So what killed it is among the
     first that it has not told of. A DAG, a sequel, and a call that was made again, runs in no row: if it is
-    the first, it alone has begun.
+    the first, it alone has begun. But an urgent one may have come between two steps of the next DAG.
     """
     begun = {call.number: None for call in had if not _is_in_order(call)}
     queue = sorted((call for call in had if _is_in_order(call)), key=lambda call: call.turn)
     row = queue[:1] + list(
         takewhile(lambda call: not (_is_alone(queue[0]) or _is_alone(call)), queue[1:row_max])
     )
+    if row and row[0].urgent and not row[0].turn:
+        passed = next((call for call in queue if not call.urgent), None)
+        row += [passed] if passed is not None and passed.held is not None and not passed.held.simple else []
     return begun | {call.number: None for call in row}
 
 

@@ -41,7 +41,7 @@ def note(ended: OwnedCall, result: Result, waiting: list[OwnedCall], load: Mappi
 
 
 def is_sequel(call: OwnedCall) -> bool:
-    """Whether it may go before other calls. One that is made again does not: it may kill its executor."""
+    """Whether it may go before other calls: not when made again, as it may kill executors, unless urgent."""
     return call.urgent or (call.passes > 0 and not call.attempt)
 
 

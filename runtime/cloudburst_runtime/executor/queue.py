@@ -83,15 +83,15 @@ class Queue:
 
     def append(self, task: Task) -> None:
         """A task is ready; one with inputs is of a call that has begun, one with hops was next elsewhere."""
-        if task.header.urgent:
-            lane = URGENT
+        lanes = self._lanes_of(task.id.client)
+        if task.header.urgent:  # one call after the other: what its steps give is not to pile up
+            (lanes[URGENT].appendleft if task.inputs else lanes[URGENT].append)(task)
         elif task.hops and task.opens:  # what the one before it gives is to be used up first
-            lane = PREFERRED
+            lanes[PREFERRED].append(task)
         elif task.inputs or task.unused or task.hops:
-            lane = BEGUN
+            lanes[BEGUN].append(task)
         else:
-            lane = PREFERRED if task.is_sequel else FRESH
-        self._lanes_of(task.id.client)[lane].append(task)
+            lanes[PREFERRED if task.is_sequel else FRESH].append(task)
         self.count += 1
 
     def extend(self, tasks: list[Task]) -> None:

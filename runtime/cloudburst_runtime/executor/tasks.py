@@ -193,9 +193,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
     @property
     def is_sequel(self) -> bool:
         """Whether it goes before calls that came earlier. A batching function would have no batches then."""
+        if self.header.urgent:
+            return True
         if self.args is None or not self.args.inline:
-            return self.header.urgent
-        return self.header.urgent or (self.args.inline[-1].sequel and not (self.id.attempt or self.batching))
+            return False
+        return self.args.inline[-1].sequel and not (self.id.attempt or self.batching)
 
     @property
     def is_batchable(self) -> bool:

@@ -67,6 +67,14 @@ def in_the_way(ready: Sequence[Executor], now: Millis) -> set[PeerName]:
     return {name for name, names in behind.items() if names & computed and not names & wanted}
 
 
+def asleep(ready: Sequence[Executor], ahead: set[PeerName]) -> int:
+    """How many leave a core to what waits behind those ``ahead``: these, and who is in a long call of a third
+    function without a queue, for that is not measured."""
+    behind = {name for e in ready if e.name in ahead for name in (*e.waiting, *e.along)}
+    others = [e for e in ready if not e.queued and (e.running or e.doing) not in ("", *behind)]
+    return len(ahead) + len(others) if ahead else 0
+
+
 def _awaited(ready: Sequence[Executor]) -> set[str]:
     return {name for executor in ready if executor.calling for name in executor.called}
 

@@ -411,7 +411,7 @@ class SchedulerCore:
         for executor in self.pool.missed():
             if self.leases.holds_back(("drain", executor.name)):
                 self.leases.undrain(executor.name)
-                executor.phase, executor.retiring = READY, False
+                self.pool.take_back(executor)
 
     def _idle(self, peer: PeerName, message: Idle, now: Millis) -> list[Effect]:
         if not self.pool.idle(peer):

@@ -158,7 +158,7 @@ class Leases:
         return self._settle([(client, req) for req in self.notices.pop(client, {})])
 
     def undrain(self, executor: PeerName) -> None:
-        """The executor is gone, its drain is void."""
+        """The executor is gone, or is to stay: its drain is void."""
         self.gates.pop(("drain", executor), None)
         for client, notices in list(self.notices.items()):
             for req, notice in list(notices.items()):

@@ -268,6 +268,10 @@ class Pool:
         executor.phase, executor.retiring = LEAVING, True
         return True
 
+    def take_back(self, executor: Executor) -> None:
+        """One that was leaving stays."""
+        executor.phase, executor.retiring = READY, False
+
     def missed(self) -> list[Executor]:
         """Those that are leaving, if calls wait behind a blocked one and no other executor may be started."""
         if len(self.executors) < self.maximum:
@@ -423,7 +427,8 @@ class Pool:
         owed = min(count, nested)
         worth = computing - max(0, coming - blocked)
         total = present + coming + count
-        count += self._grow_for_computing(worth, total, len(in_the_way), self._useful(loaded), now)
+        asleep = awaited.asleep(loaded, in_the_way)
+        count += self._grow_for_computing(worth, total, asleep, self._useful(loaded), now)
         self._owed += owed
         return self._further(count - owed, now)
 
