@@ -484,12 +484,14 @@ class TestLoad:
         world.wait(SILENT_MS)
         assert world.lease("c1", "g").placement == [["e1", "e2", "e3"]]
 
-    def test_a_client_is_told_if_a_silent_one_runs_only_what_others_have_called(self, world: World) -> None:
+    def test_a_client_is_told_which_of_its_calls_a_silent_one_runs(self, world: World) -> None:
         world.join("c2")
         assert Peek("e1", "c1", 7.0) in world.say("c1", Unread("e1", Load(0, "f"), 7.0))
         own, other = TaskId("c1", 1, 0, 0), TaskId("c2", 1, 0, 0)
         assert world.event(Peeked("e1", "c1", 7.0, (other,))) == [Send("c1", Behind("e1", 7.0))]
-        for running in ((own,), (other, own), (), None):
+        for both in ((own,), (other, own)):
+            assert world.event(Peeked("e1", "c1", 7.0, both)) == [Send("c1", Behind("e1", 7.0, [1]))]
+        for running in ((), None):
             assert world.event(Peeked("e1", "c1", 7.0, running)) == []
 
     def test_what_a_client_says_of_one_that_is_gone_is_nothing(self, world: World) -> None:

@@ -527,6 +527,50 @@ def test_some_calls_stay_behind_that_of_another_client(client: Client, target: s
         assert places(look_behind(waits, waits.now + RECLAIM_MS)) == []
 
 
+def with_references(client: Client) -> Waits:
+    """As `lone`, but there are three calls, which need not begin in their order."""
+    waits = Waits(client)
+    waits.end(2, 4, 6)
+    for call in client.core.calls.values():
+        call.refs = ("k",)
+    client.silent.add("e1")
+    waits.look()
+    assert len(unread(waits.look())) == 1
+    return waits
+
+
+def look_amid(waits: Waits, running: int, at: float = 0.0) -> float:
+    """The scheduler answers that the executor runs this call; returns the time of the next question."""
+    waits.client.tell(Received("node", Behind("e1", at, [running])), waits.now)
+    return max((asked.at for asked in unread(waits.look())), default=0.0)
+
+
+@pytest.mark.parametrize("running", [1, 3, 5])
+def test_calls_with_references_go_but_for_the_one_that_runs(client: Client, running: int) -> None:
+    waits, at = with_references(client), 0.0
+    for _ in range(6):
+        at = look_amid(waits, running, at)
+        waits.end(*waits.at("e2"))
+    assert list(client.core.calls) == waits.at("e1") == [running]
+
+
+def test_one_stays_that_has_begun_since_the_first_word(client: Client) -> None:
+    waits = with_references(client)
+    at = look_amid(waits, 5)
+    client.tell(Received("node", Behind("e1", at, [1])), waits.now)
+    look_amid(waits, 5)  # a late one
+    assert 1 in waits.at("e1")
+
+
+def test_those_stay_that_may_have_run_and_wait_for_the_store(client: Client) -> None:
+    waits, at = with_references(client), 0.0
+    for call in client.core.calls.values():
+        call.output_key, call.plain = "out", False
+    for _ in range(6):
+        at = look_amid(waits, 1, at)
+    assert waits.at("e1") == [1, 3, 5]
+
+
 @pytest.mark.parametrize(("runs", "made"), [(False, ["e1"]), (True, [])])
 def test_a_dag_is_if_its_only_source_was_handed_over_and_has_not_begun(
     client: Client, runs: bool, made: list[str]

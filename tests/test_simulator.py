@@ -29,6 +29,7 @@ from cloudburst_runtime.sim.run import (
     MANY,
     NESTED,
     PARTS,
+    REFERRING,
     RELIEF,
     SILENT,
     SWAPS,
@@ -78,7 +79,7 @@ SHOWN_BY = {
     "executor-misfills": 1,
     "executor-obeys-first": 8,
     "executor-withholds": 2,
-    "executor-yields": 182,
+    "executor-yields": 140,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,
@@ -382,6 +383,11 @@ def test_calls_end_though_executors_read_nothing_for_a_while(first):
 def test_no_call_begins_twice_because_an_executor_reads_nothing_for_a_while():
     for seed in range(SILENT_SEEDS):
         check(seed, RELIEF)
+
+
+def test_nor_does_one_with_a_reference():
+    for seed in range(SILENT_SEEDS):
+        check(seed, REFERRING)
 
 
 @pytest.mark.parametrize("level", sorted(CAUSAL))

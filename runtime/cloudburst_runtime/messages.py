@@ -1809,10 +1809,14 @@ class Unread(Wire, tag=90):
 
 
 class Behind(Wire, tag=175):
-    """Scheduler → client: after its `Unread` of that time, this executor ran only calls of other clients."""
+    """Scheduler → client: after its `Unread` of that time, this executor was in user code.
+
+    ``running``: the numbers of this client's calls that it ran then; none, if it ran those of others.
+    """
 
     executor: PeerName
     at: float
+    running: list[int] = []
 
 
 class Idle(Wire, tag=84):

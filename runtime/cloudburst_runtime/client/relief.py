@@ -15,9 +15,10 @@ before has come, and it will read before it begins anything: then they are taken
 What has begun follows from the order of the calls, and from what the executor has said of its row. How long
 other calls took says nothing: each executor goes by its own runs, also those for other clients.
 
-By that order the first call has begun. But what keeps the interpreter may be another client's: the scheduler
-finds that out when it is told of the silence, and says so (`Behind`). Then the first is reclaimed, too. It
-may have begun since that word, so it is taken only on another, asked for when it could begin no more.
+By that order the first call has begun, and so may any that keeps no order, as one with references. But what
+keeps the interpreter is one of these at most, or another client's: the scheduler finds that out when it is
+told of the silence, and says so (`Behind`). Then the others are reclaimed, too. They may have begun since
+that word, so they are taken only on another, asked for when they could begin no more.
 """
 
 from __future__ import annotations
@@ -72,8 +73,8 @@ class Relief:
         self._rows: dict[PeerName, InRow] = {}
         self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
         """By executor, number and attempt: from when on a call is taken without an answer."""
-        self._behind: dict[PeerName, Millis] = {}
-        """Those that run only calls of others, and after when that was found; until it is asked again."""
+        self._behind: dict[PeerName, Behind] = {}
+        """The latest word on what each runs; until it is asked again."""
         self._began: dict[PeerName, tuple[int, int]] = {}
         """By executor, number and attempt of the last call that it said it runs."""
         self._calls = calls
@@ -105,7 +106,8 @@ class Relief:
 
     def on_behind(self, message: Behind, now: Millis) -> Effects:
         """It is for the next look: to act at once might be to ask again at once, and so on."""
-        self._behind[message.executor] = max(message.at, self._behind.get(message.executor, 0.0))
+        if message.at >= self._behind.get(message.executor, message).at:
+            self._behind[message.executor] = message
         return []
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
@@ -130,7 +132,7 @@ class Relief:
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         doubted = self._silence.doubted
         self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
-        self._behind = {peer: at for peer, at in self._behind.items() if peer in doubted}
+        self._behind = {peer: word for peer, word in self._behind.items() if peer in doubted}
         return [effect for peer in silent for effect in self._relieve(peer, now)]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
@@ -156,7 +158,7 @@ class Relief:
             return self._ask(unknown, now) if unknown else self._tell(peer, had, waiting, now)
         moving, asked = moving[: (len(moving) + 1) // 2], self._reclaimed.get(peer, {})
         due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= now]
-        found = self._behind.get(peer, 0.0)
+        found = self._behind[peer].at if cleared else 0.0
         sure = [c for c in due if c.number not in cleared or asked[c.number, c.attempt] <= found]
         if sure:
             return self._forestall(peer, sure[:MANY]) + self._make_again(sure, now)
@@ -173,13 +175,16 @@ class Relief:
     def _is_cleared(self, call: OwnedCall, peer: PeerName) -> bool:
         """Whether a call does not run, as the scheduler says, and it would be known if it had."""
         began = call.runs or self._began.get(peer) == (call.number, call.attempt)
-        return peer in self._behind and _is_one_run(call) and not began
+        word = self._behind.get(peer)
+        return word is not None and call.number not in word.running and _is_one_run(call) and not began
 
     def _tell(self, peer: PeerName, had: list[OwnedCall], waiting: list[OwnedCall], now: Millis) -> Effects:
-        """Tell the scheduler, which answers anew if the executor is at another client's call."""
-        if self._behind.pop(peer, None) is None:
+        """Tell the scheduler, which answers anew what the executor runs."""
+        word = self._behind.pop(peer, None)
+        if word is None:
             return [Send(NODE, Unread(peer, _load(had, waiting)))]
-        return [Send(NODE, Unread(peer, _load([], waiting), now))]
+        running = [call for call in had if call.number in word.running]
+        return [Send(NODE, Unread(peer, _load(running, waiting), now))]
 
     def _reclaim(self, peer: PeerName, calls: list[OwnedCall], now: Millis) -> Effects:
         """In pieces: who wakes is to know of the next calls before it has read of all."""

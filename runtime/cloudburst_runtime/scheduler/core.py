@@ -512,14 +512,15 @@ class SchedulerCore:
         return effects + self._relieve(now) + self.grants.refresh(now)
 
     def _peeked(self, event: Peeked, now: Millis) -> list[Effect]:
-        """A client takes its first call at a silent executor for the one that runs, unless it is told.
+        """A client leaves at a silent executor all that may be running there, unless it is told what is.
 
         And nobody says `Unwanted` for a client that is gone.
         """
         callers = {task.client for task in event.running or ()}
-        if not event.running or event.client in callers or event.client in self._lost_clients:
+        if not event.running or event.client in self._lost_clients:
             return []
-        effects: list[Effect] = [Send(event.client, Behind(event.name, event.at))]
+        own = [task.number for task in event.running if task.client == event.client]
+        effects: list[Effect] = [Send(event.client, Behind(event.name, event.at, own))]
         if all(self._lost_clients.get(caller, now) + ORPHANED_MS <= now for caller in callers):
             effects.append(Kill(event.name, ORPHANED, event.running))
         return effects

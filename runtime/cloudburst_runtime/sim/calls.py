@@ -57,6 +57,11 @@ def drive_relief(world: World) -> list[str]:
     return [*_drive(world, sessions.fill_volleys), *checkers.begun_once(world.begun)]
 
 
+def drive_referring(world: World) -> list[str]:
+    """The same with references."""
+    return [*_drive(world, sessions.fill_referring), *checkers.begun_once(world.begun)]
+
+
 def drive_backlogs(world: World) -> list[str]:
     """Run it with many calls of one DAG."""
     return _drive(world, sessions.fill_backlogs)

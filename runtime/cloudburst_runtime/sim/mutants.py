@@ -31,6 +31,7 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
+    Behind,
     Calls,
     CallsEnded,
     Due,
@@ -385,6 +386,12 @@ class _RowBlind(ClientCore):
         self._handlers[InRow] = lambda message, now: []
 
 
+class _SlateBlind(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._handlers[Behind] = lambda message, now: self.relief.on_behind(replace(message, running=[]), now)
+
+
 class _RowBound(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -711,6 +718,7 @@ MUTANTS: dict[str, Mutant] = {
     "client-ignores-rows": Mutant(
         "what has run in a row is made elsewhere", client=_RowBlind, scenario="relief"
     ),
+    "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
     "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
     "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),

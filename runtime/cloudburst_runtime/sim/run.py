@@ -96,6 +96,9 @@ SILENT = "silent"
 RELIEF = "relief"
 """The scenario in which nothing else goes wrong: no call is to begin twice."""
 
+REFERRING = "relief/refs"
+"""The same with calls that have references."""
+
 URGENT = "urgent"
 """The scenario of calls that go before others."""
 
@@ -122,6 +125,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     BACKLOGS: calls.drive_backlogs,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
+    REFERRING: calls.drive_referring,
     URGENT: calls.drive_urgent,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
@@ -182,9 +186,11 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.in_ambush(seed, plan)
     if scenario.endswith(ESTATES):
         plan = faults.dying(seed, plan)
-    if scenario == RELIEF:
+    if scenario.startswith(RELIEF):
         plan = faults.plan(seed, "calm")
-    if scenario in (SILENT, RELIEF) or (scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2):
+    if scenario in (SILENT, RELIEF, REFERRING) or (
+        scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2
+    ):
         plan = faults.silencing(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
@@ -203,7 +209,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, WEBS, PARTS, SILENT, RELIEF, URGENT) or scenario.endswith(VOLLEYS):
+    if scenario in (MANY, WEBS, PARTS, SILENT, RELIEF, REFERRING, URGENT) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)

@@ -74,6 +74,17 @@ def fill_volleys(session: Session) -> None:
     session.to_do += [volley, session.wait] * (VOLLEYS // 2)
 
 
+def fill_referring(session: Session) -> None:
+    """The same of calls of which some have a reference, and so do not begin in their order."""
+    random, key = session.random, f"late/{session.unique()}"
+
+    def volley() -> None:
+        args = [random.choice((Given("ref", key), session.unique())) for _ in range(random.randint(4, 24))]
+        session.call_all("plain", [[arg] for arg in args])
+
+    session.to_do += [partial(session.put, key), session.wait, *[volley, session.wait] * (VOLLEYS // 2)]
+
+
 def fill_keyed(session: Session) -> None:
     """Give a session calls of short DAGs that have output keys, and references for their later steps."""
     _fill_around(session, [_keyed] * 3)
