@@ -276,6 +276,36 @@ def test_what_waits_at_a_silent_executor_is_made_where_there_is_nothing_to_do(cl
     assert waits.at("e1") == [1]  # which runs
 
 
+def half_has_gone(client: Client) -> Waits:
+    """Eight calls waited behind the first at ``e1``, which is silent; four of them are at ``e2`` now."""
+    waits = Waits(client)
+    for _ in range(12):
+        client.call("again")
+    client.silent.add("e1")
+    waits.look()
+    waits.end(*waits.at("e2"))
+    waits.look()
+    assert (waits.at("e1"), waits.at("e2")) == ([1, 11, 13, 15, 17], [3, 5, 7, 9])
+    return waits
+
+
+def test_once_one_half_has_ended_elsewhere_all_the_rest_goes(client: Client) -> None:
+    waits = half_has_gone(client)
+    waits.end(3, 5, 7, 9)
+    waits.look()
+    assert waits.at("e1") == [1]
+
+
+def test_not_if_the_executor_has_read_in_between(client: Client) -> None:
+    waits = half_has_gone(client)
+    waits.end(3, 5, 7, 9)
+    client.silent.clear()
+    waits.look()
+    client.silent.add("e1")
+    waits.look()
+    assert waits.at("e1") == [1, 15, 17]
+
+
 def test_while_it_is_not_known_who_reads_calls_stay_and_come_as_ever(client: Client) -> None:
     waits = Waits(client)
     client.unknown |= {"e1", "e2"}

@@ -79,7 +79,7 @@ SHOWN_BY = {
     "executor-misfills": 1,
     "executor-obeys-first": 8,
     "executor-withholds": 2,
-    "executor-yields": 140,
+    "executor-yields": 184,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,

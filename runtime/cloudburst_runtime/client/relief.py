@@ -77,6 +77,8 @@ class Relief:
         """The latest word on what each runs; until it is asked again."""
         self._began: dict[PeerName, tuple[int, int]] = {}
         """By executor, number and attempt of the last call that it said it runs."""
+        self._went: dict[PeerName, list[int]] = {}
+        """By executor, the numbers of the first calls that were taken from it the last time."""
         self._calls = calls
         self._leases = leases
         self._load = dispatcher.load
@@ -133,6 +135,7 @@ class Relief:
         doubted = self._silence.doubted
         self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
         self._behind = {peer: word for peer, word in self._behind.items() if peer in doubted}
+        self._went = {peer: numbers for peer, numbers in self._went.items() if peer in doubted}
         return [effect for peer in silent for effect in self._relieve(peer, now)]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
@@ -146,7 +149,7 @@ class Relief:
         return late
 
     def _relieve(self, peer: PeerName, now: Millis) -> Effects:
-        """Have half of what waits there made elsewhere: that may take long, too."""
+        """Have a share of what waits there made elsewhere."""
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
         first = self._first_of(had, peer)
         cleared = {call.number for call in had if call.number in first and self._is_cleared(call, peer)}
@@ -156,14 +159,22 @@ class Relief:
         if not moving:
             unknown = dict.fromkeys(key for key in map(_key, waiting) if key not in self._leases.held)
             return self._ask(unknown, now) if unknown else self._tell(peer, had, waiting, now)
-        moving, asked = moving[: (len(moving) + 1) // 2], self._reclaimed.get(peer, {})
+        moving, asked = self._share(moving, peer), self._reclaimed.get(peer, {})
         due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= now]
         found = self._behind[peer].at if cleared else 0.0
         sure = [c for c in due if c.number not in cleared or asked[c.number, c.attempt] <= found]
         if sure:
+            self._went[peer] = [call.number for call in sure[:MANY]]
             return self._forestall(peer, sure[:MANY]) + self._make_again(sure, now)
         new = [call for call in moving if (call.number, call.attempt) not in asked]
         return self._reclaim(peer, new, now) + (self._tell(peer, had, waiting, now) if due else [])
+
+    def _share(self, moving: list[OwnedCall], peer: PeerName) -> list[OwnedCall]:
+        """Half, for they may take long, too; but all if the last ones have ended within the same silence."""
+        went = self._went.get(peer)
+        if went and self._calls.keys().isdisjoint(went):
+            return moving
+        return moving[: (len(moving) + 1) // 2]
 
     def _first_of(self, had: list[OwnedCall], peer: PeerName) -> dict[int, None]:
         """Which of its calls an executor may have begun, going by their order."""
