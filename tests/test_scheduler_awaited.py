@@ -134,3 +134,31 @@ def test_so_does_one_that_is_passed_over_for_long_while_others_move(world: World
     for done in range(int(PASSED_OVER_MS / 100)):
         assert spawned(reports(world, e1=leaves(5), e2=leaves(999 - done))) == []
     assert started(world, reports(world, e1=leaves(5), e2=leaves(500))) == 5
+
+
+def behind_leaves(world: World, *functions: str) -> list[Any]:
+    """``root`` was once seen to wait for ``other``; later these wait at a worker that goes on computing."""
+    world.say("e1", Load(1, "root", ["other"], calling=True, called=["other"]))
+    world.say("e1", Load(0, "root"))
+    world.wait(1_000)
+    count = len(functions)
+    return world.say("e3", Load(count, "leaf", [*functions], count, computing=True, served=[*functions]))
+
+
+def test_what_callers_wait_for_gets_one_however_many_others_compute(world: World) -> None:
+    assert spawned(behind_leaves(world, "other")) == ["e7"]
+
+
+def test_and_no_more_once_it_runs_there(world: World) -> None:
+    world.hello(*spawned(behind_leaves(world, "other")))
+    world.say("e7", Load(0, "other"))
+    assert spawned(behind_leaves(world, "other")) == []
+
+
+def test_none_that_calls_which_compute_would_take(world: World) -> None:
+    assert spawned(behind_leaves(world, "other", "leaf")) == []
+
+
+def test_nor_one_for_what_nobody_waits_for(world: World) -> None:
+    world.register("c1", fn("unawaited"))
+    assert spawned(behind_leaves(world, "unawaited")) == []

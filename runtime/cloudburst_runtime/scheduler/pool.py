@@ -469,9 +469,10 @@ class Pool:
         """Up to how many executors may help though those that there are compute.
 
         Beyond the cores nothing is done sooner, and each takes memory. But functions may wait for each other
-        by asking again and again; and among those that run nowhere there may be a quick one.
+        by asking again and again; and among those that run nowhere there may be a quick one. If callers
+        wait for that, it does not matter how many others compute.
         """
-        if any(executor.asking for executor in loaded):
+        if any(executor.asking for executor in loaded) or self._reserve.is_starved(self.executors.values()):
             return self.maximum
         running = {
             name for executor in self.executors.values() for name in (executor.running, executor.doing)

@@ -119,6 +119,13 @@ class Reserve:
         """A kept executor gets an overdue call: the next one has to wait as long."""
         self._fit_since, self._is_overdue = now, False
 
+    def is_starved(self, executors: Collection[Executor]) -> bool:
+        """Whether a caller runs, and all that waits anywhere is of functions that callers are known to wait
+        for, and that run nowhere. One executor more is all theirs, and nothing else would take it."""
+        waiting = {name for executor in executors for name in executor.waiting}
+        running = {name for executor in executors for name in (executor.running, executor.doing)}
+        return bool(waiting and running & self._callers) and waiting <= self._called - running
+
     def _is_held(self, executor: Executor) -> bool:
         """Whether it is in a long call that no function waits for: that may never end."""
         return bool(executor.doing) and executor.doing not in self._called
