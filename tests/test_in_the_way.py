@@ -88,8 +88,13 @@ def test_and_if_it_is_long_ago_that_one_has_computed() -> None:
     assert len(spawned(world.say("e1", BEHIND))) == 20
 
 
-@pytest.mark.parametrize(("calling", "first"), [(False, 1), (True, 10)])
-def test_its_first_report_leaves_others_time_to_tell_whether_they_compute(calling: bool, first: int) -> None:
+@pytest.mark.parametrize(
+    ("calling", "called", "first"),
+    [(False, (), 1), (True, (), 10), (True, ("f",), 10), (True, (A_DAG,), 10), (True, ("serve",), 1)],
+)
+def test_its_first_report_leaves_others_time_to_tell_whether_they_compute(
+    calling: bool, called: tuple[str, ...], first: int
+) -> None:
     bench = Bench()
     bench.call(1, BATCH)
     bench.now += 1_000
@@ -97,6 +102,6 @@ def test_its_first_report_leaves_others_time_to_tell_whether_they_compute(callin
         bench.call(number)
     bench.take(Timer(HELD_UP_TIMER))
     bench.tell("node", Shed(["e2"]))
-    assert one(bench.take(Measured(0.0, calling=calling)), Load)[1].worth == first
+    assert one(bench.take(Measured(0.0, calling=calling, called=called)), Load)[1].worth == first
     bench.tell("node", Shed(["e2"]))
-    assert one(bench.take(Measured(0.0, calling=calling)), Load)[1].worth == 9
+    assert one(bench.take(Measured(0.0, calling=calling, called=called)), Load)[1].worth == 9

@@ -28,7 +28,7 @@ from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import Rounds, Tallied, Tally
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
-from cloudburst_runtime.messages import Doing, Idle, Load, Retire
+from cloudburst_runtime.messages import A_DAG, Doing, Idle, Load, Retire
 
 if TYPE_CHECKING:
     from cloudburst_runtime.executor.runner import Runner
@@ -74,6 +74,11 @@ def _is_loading_alone(event: Measured) -> bool:
     Each further executor would have to load it as well, and keep it in memory. So that counts as computing.
     """
     return event.loading and not (event.calling or event.looking)
+
+
+def _may_await(event: Measured, load: Load) -> bool:
+    """Whether what runs may be waiting for some of the tasks behind it."""
+    return event.calling and not (event.called and {A_DAG, *load.functions}.isdisjoint(event.called))
 
 
 def _since(since: Millis | None, does: bool, runner: Runner, now: Millis) -> Millis | None:
@@ -254,7 +259,7 @@ class LoadWatch:
             load.computing = True
         elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them
             load.worth = self._asked_for = min(load.worth, 2 * self._asked_for or 1)
-        elif was_held_up and load.running not in load.functions and not event.calling:
+        elif was_held_up and load.running not in load.functions and not _may_await(event, load):
             load.worth = min(load.worth, 1)  # others are about to tell whether these compute
         if load.functions == [load.running] and not (event.calling or event.looking):
             load.places = event.places
