@@ -9,7 +9,8 @@ take a core, too, and come no later for that. The others are not started once su
 
 That holds only while queues move: a call that computes may only look whether another one has begun.
 
-Nor does it say anything of other calls that a function is blocked ahead of them (`in_the_way`).
+Nor does it say anything of other calls that a function is blocked ahead of them (`in_the_way`), or that it
+computes (`sleepers`).
 """
 
 from __future__ import annotations
@@ -73,6 +74,12 @@ def asleep(ready: Sequence[Executor], ahead: set[PeerName]) -> int:
     behind = {name for e in ready if e.name in ahead for name in (*e.waiting, *e.along)}
     others = [e for e in ready if not e.queued and (e.running or e.doing) not in ("", *behind)]
     return len(ahead) + len(others) if ahead else 0
+
+
+def sleepers(ready: Sequence[Executor], function: str) -> int:
+    """How many calls of a function, of which one was just seen to sleep, wait behind others that compute."""
+    ahead = [e for e in ready if e.computing and e.worth and e.running != function]
+    return sum(min(e.runs, e.waiting.get(function, 0)) for e in ahead)
 
 
 def _awaited(ready: Sequence[Executor]) -> set[str]:

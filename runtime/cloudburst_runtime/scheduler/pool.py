@@ -145,7 +145,7 @@ class Pool:
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
         self._owed = 0
-        """So many are to be started for awaited calls, each when another is ready."""
+        """So many are to be started for awaited or sleeping calls, each when another is ready."""
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -305,6 +305,8 @@ class Pool:
         _note_waiting(executor, message, now)
         self._relax(executor)
         executor.running = message.running
+        if message.slept and awaited.sleepers(self.ready(), message.slept) > 1 + self._owed + self.starting():
+            self._owed += 1  # besides itself: so they double for as long as such calls sleep
         if free:
             return []
         counts = message.counts or [message.queued] * len(message.functions)
