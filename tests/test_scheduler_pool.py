@@ -484,6 +484,14 @@ class TestLoad:
         world.wait(SILENT_MS)
         assert world.lease("c1", "g").placement == [["e1", "e2", "e3"]]
 
+    def test_a_batching_function_has_another_executor_while_its_own_is_silent(self, world: World) -> None:
+        world.register("c1", fn("b", batching=True))
+        assert world.lease("c1", "b").placement == [["e2"]]
+        world.say("c1", Unread("e2", Load(3, "f", ["b"], 3, computing=True)))
+        assert world.lease("c1", "b").placement == [["e1"]]
+        world.wait(SILENT_MS)
+        assert world.lease("c1", "b").placement == [["e2"]]
+
     def test_a_client_is_told_which_of_its_calls_a_silent_one_runs(self, world: World) -> None:
         world.join("c2")
         assert Peek("e1", "c1", 7.0) in world.say("c1", Unread("e1", Load(0, "f"), 7.0))
