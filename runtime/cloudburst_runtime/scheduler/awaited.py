@@ -8,9 +8,6 @@ known before some have run. So their executors are started a few at a time, each
 take a core, too, and come no later for that. The others are not started once such calls keep the cores busy.
 
 That holds only while queues move: a call that computes may only look whether another one has begun.
-
-Nor does it say anything of other calls that a function is blocked ahead of them (`in_the_way`), or that it
-computes (`sleepers`).
 """
 
 from __future__ import annotations
@@ -18,8 +15,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import A_DAG
+from cloudburst_runtime.ids import Millis
 
 if TYPE_CHECKING:
     from cloudburst_runtime.scheduler.pool import Executor
@@ -38,7 +34,7 @@ PASSED_OVER_MS = 10_000.0
 
 def worth(ready: Sequence[Executor], now: Millis) -> int:
     """How many executors the awaited calls are worth that wait behind callers, also between two calls."""
-    awaited, callers = _awaited(ready), {e.running for e in ready if e.calling}
+    awaited, callers = functions(ready), {e.running for e in ready if e.calling}
     queues = [
         e for e in ready if e.running in callers and not e.computing and now - e.moved_at < PASSED_OVER_MS
     ]
@@ -47,7 +43,7 @@ def worth(ready: Sequence[Executor], now: Millis) -> int:
 
 def room(ready: Sequence[Executor], cores: int, now: Millis) -> int | None:
     """For how many more that compute awaited calls there is a core; None if none is seen to get on."""
-    awaited = _awaited(ready)
+    awaited = functions(ready)
     busy = [e for e in ready if e.computed and e.computed in awaited and now - e.computed_at < COMPUTED_MS]
     queues = [e for e in ready if e.queued and not awaited.isdisjoint(e.waiting)]
     if not busy or all(now - executor.moved_at >= STILL_MS for executor in busy + queues):
@@ -55,34 +51,8 @@ def room(ready: Sequence[Executor], cores: int, now: Millis) -> int | None:
     return max(0, PER_CORE * cores - len(busy))
 
 
-def in_the_way(ready: Sequence[Executor], now: Millis) -> set[PeerName]:
-    """Who is blocked, as a server is that waits for mail, ahead of calls that it has nothing to do with:
-    some are seen to compute elsewhere, none to wait, and no function waits for them."""
-    awaited = _awaited(ready)
-    if A_DAG in awaited:
-        return set()
-    blocked = [e for e in ready if e.queued and e.worth and not e.computing]
-    computed = {e.computed for e in ready if now - e.computed_at < COMPUTED_MS}
-    wanted = awaited.union(e.running for e in blocked)
-    behind = {e.name: {*e.waiting, *e.along} for e in blocked}
-    return {name for name, names in behind.items() if names & computed and not names & wanted}
-
-
-def asleep(ready: Sequence[Executor], ahead: set[PeerName]) -> int:
-    """How many leave a core to what waits behind those ``ahead``: these, and who is in a long call of a third
-    function without a queue, for that is not measured."""
-    behind = {name for e in ready if e.name in ahead for name in (*e.waiting, *e.along)}
-    others = [e for e in ready if not e.queued and (e.running or e.doing) not in ("", *behind)]
-    return len(ahead) + len(others) if ahead else 0
-
-
-def sleepers(ready: Sequence[Executor], function: str) -> int:
-    """How many calls of a function, of which one was just seen to sleep, wait behind others that compute."""
-    ahead = [e for e in ready if e.computing and e.worth and e.running != function]
-    return sum(min(e.runs, e.waiting.get(function, 0)) for e in ahead)
-
-
-def _awaited(ready: Sequence[Executor]) -> set[str]:
+def functions(ready: Sequence[Executor]) -> set[str]:
+    """Those whose calls are waited for."""
     return {name for executor in ready if executor.calling for name in executor.called}
 
 

@@ -23,11 +23,7 @@ while, also when they were taken from it and its call goes on, and the waiting t
 free, or else to new ones. How long they will take is not known, so each gets one at first; who is soon free
 again gets twice as many, and so on, and new executors are started only for what still waits at the next
 report: so hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes.
-
-What takes long to load is brought to as many executors at a time as there are cores: once they have it, what
-still waits tells whether more would help. And no more are started than there is memory for, unless functions
-are seen to wait for others: those could wait for ever. The last ones are kept for what they wait for
-(`reserve`), and few are started for that if it computes (`awaited`).
+How many are started is for `growth`; the last ones are kept for calls that functions wait for (`reserve`).
 """
 
 from __future__ import annotations
@@ -40,9 +36,9 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import A_DAG, Hello, Load, Shed
-from cloudburst_runtime.scheduler import awaited
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
-from cloudburst_runtime.scheduler.policy import Seat, executors_spare, executors_wanted
+from cloudburst_runtime.scheduler.growth import Growth
+from cloudburst_runtime.scheduler.policy import Seat, executors_spare
 from cloudburst_runtime.scheduler.reserve import Reserve
 
 STARTING, READY, DOUBTED, LEAVING = "starting", "ready", "doubted", "leaving"
@@ -59,8 +55,6 @@ DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
 GONE_MAX = 1_000
-FILL_MS = 1_000.0
-"""So long after its start an executor may not have taken the memory yet that its calls need."""
 
 
 @dataclass(slots=True)
@@ -144,13 +138,10 @@ class Pool:
         self.last_reason = ""
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
-        self._owed = 0
-        """So many are to be started for awaited or sleeping calls, each when another is ready."""
+        self._growth = Growth(self, self._reserve)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
-        self._compute_grown_at: Millis = config.computing_growth_ms
-        """When the next executor beyond the cores may be added for calls that compute."""
 
     # ------------------------------------------------------------ who is there
 
@@ -305,8 +296,8 @@ class Pool:
         _note_waiting(executor, message, now)
         self._relax(executor)
         executor.running = message.running
-        if message.slept and awaited.sleepers(self.ready(), message.slept) > 1 + self._owed + self.starting():
-            self._owed += 1  # besides itself: so they double for as long as such calls sleep
+        if message.slept:
+            self._growth.note_slept(message.slept)
         if free:
             return []
         counts = message.counts or [message.queued] * len(message.functions)
@@ -359,7 +350,11 @@ class Pool:
                 if not loaded.silent:  # else its client gives them away
                     shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
         effects: list[Effect] = [Send(name, Shed(to, but)) for (name, *but), to in shed.items()]
-        return effects + ([] if gives else self._grow(now, gpu_only)) + self._follow(now)
+        effects += [] if gives else self._further(self._growth.wanted(now, gpu_only), now)
+        return effects + self._further(self._growth.due(now), now)
+
+    def _further(self, count: int, now: Millis) -> list[Effect]:
+        return [effect for _ in range(count) for effect in self.spawn(now, regular=False)]
 
     def _free(self, now: Millis) -> list[Executor]:
         """Those with no report of load that were not given a task just now.
@@ -412,86 +407,6 @@ class Pool:
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
             brought = [name for name in (*loaded.waiting, *loaded.along) if name not in but]
             free.functions.update(dict.fromkeys(brought))
-        return count
-
-    def _grow(self, now: Millis, gpu_only: dict[str, None]) -> list[Effect]:
-        if self.broken(now, further=True):
-            return []
-        loaded = [e for e in self.ready() if self.config.gpus or not any(f in gpu_only for f in e.waiting)]
-        in_the_way = awaited.in_the_way(loaded, now)
-        blocked = self._affordable([e for e in loaded if not (e.computing or e.name in in_the_way)], now)
-        computing = self._affordable([e for e in loaded if e.computing or e.name in in_the_way], now)
-        nested, room = awaited.worth(loaded, now), awaited.room(loaded, self.config.cores, now)
-        if room is not None and nested > room:
-            blocked, nested = max(0, blocked - nested + room), room
-        present, coming = len(self.executors) - self.starting(), self.starting() + self._owed
-        count = executors_wanted(blocked, coming, present, self.maximum)
-        owed = min(count, nested)
-        worth = computing - max(0, coming - blocked)
-        total = present + coming + count
-        asleep = awaited.asleep(loaded, in_the_way)
-        count += self._grow_for_computing(worth, total, asleep, self._useful(loaded), now)
-        self._owed += owed
-        return self._further(count - owed, now)
-
-    def _follow(self, now: Millis) -> list[Effect]:
-        """Start the next of those that are owed, unless what they are for is gone, or was seen to compute."""
-        if not self._owed:
-            return []
-        ready = self.ready()
-        if self.broken(now, further=True) or not any(executor.queued for executor in ready):
-            self._owed = 0
-        elif (room := awaited.room(ready, self.config.cores, now)) is not None:
-            self._owed = min(self._owed, room)
-        self._owed = min(self._owed, max(0, self.maximum - len(self.executors)))
-        count = max(0, min(self._owed, self.config.cores + awaited.AHEAD - self.starting()))
-        self._owed -= count
-        return self._further(count, now)
-
-    def _further(self, count: int, now: Millis) -> list[Effect]:
-        return [effect for _ in range(count) for effect in self.spawn(now, regular=False)]
-
-    def _affordable(self, loaded: list[Executor], now: Millis) -> int:
-        """How many more executors what waits in these is worth, with time and memory for them."""
-        worths = [(e, min(e.worth, e.runs)) for e in loaded if e.worth and e.queued]
-        load_ms = max((e.load_ms for e, _ in worths), default=0.0)
-        slow = sum(worth for e, worth in worths if e.load_ms)
-        count = sum(worth for e, worth in worths if not e.load_ms)
-        count += max(0, min(slow, self.config.cores - self._younger(load_ms, now)))
-        places = [e.places for e, _ in worths if e.places is not None]
-        if places and len(places) == len(worths):
-            count = max(0, min(count, min(places) - self._younger(max(load_ms, FILL_MS), now)))
-        return count
-
-    def _younger(self, age: Millis, now: Millis) -> int:
-        """How many there are that came under load, and so lately that they may still be loading functions."""
-        return sum(not e.regular and now - e.began < age for e in self.ready())
-
-    def _useful(self, loaded: list[Executor]) -> int:
-        """Up to how many executors may help though those that there are compute.
-
-        Beyond the cores nothing is done sooner, and each takes memory. But functions may wait for each other
-        by asking again and again; and among those that run nowhere there may be a quick one. If callers
-        wait for that, it does not matter how many others compute.
-        """
-        if any(executor.asking for executor in loaded) or self._reserve.is_starved(self.executors.values()):
-            return self.maximum
-        running = {
-            name for executor in self.executors.values() for name in (executor.running, executor.doing)
-        }
-        running.update(name for executor in loaded if executor.waiting for name in executor.served)
-        if any(name not in running for executor in loaded for name in executor.waiting):
-            return min(self.maximum, 2 * self.config.cores)
-        return 0
-
-    def _grow_for_computing(self, worth: int, total: int, asleep: int, useful: int, now: Millis) -> int:
-        """How many executors to add to ``total`` for calls that compute: up to the cores at once, beyond them
-        one now and then. ``asleep``: so many of these use no core."""
-        count = max(0, min(worth, self.config.cores + asleep - total, self.maximum - total))
-        if not count and worth > 0 and total < useful and now >= self._compute_grown_at:
-            count = 1
-        if count:
-            self._compute_grown_at = now + self.config.computing_growth_ms
         return count
 
     def _relax(self, executor: Executor) -> None:
