@@ -139,7 +139,7 @@ def signature_of(entry: Callable[..., Any], *, drop: int = 0) -> str:
 
 
 def may_take(name: str, told: str, raw: object) -> bool:
-    """Whether a function may have a parameter of this name; it may if its signature is not known in full.
+    """Whether a function takes an argument of this name, as far as that is known.
 
     Parameters
     ----------
@@ -149,9 +149,9 @@ def may_take(name: str, told: str, raw: object) -> bool:
     Examples
     --------
     >>> [may_take("y", told, None) for told in ("(x, y: int = 1)", "(**more)", "", "(x='y', yy=y)")]
-    [True, True, True, False]
+    [True, True, False, False]
     """
     code = raw.__code__ if isinstance(raw, types.FunctionType) else None
     if code is not None and name in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]:
         return True
-    return not told or told.endswith("…") or bool(re.search(rf"(^\(|, )(\*\*|{name}[,:=)])", told))
+    return bool(re.search(rf"(^\(|, )(\*\*|{name}[,:=)])", told))

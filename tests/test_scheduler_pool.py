@@ -484,14 +484,6 @@ class TestLoad:
         world.wait(SILENT_MS)
         assert world.lease("c1", "g").placement == [["e1", "e2", "e3"]]
 
-    def test_a_batching_function_has_another_executor_while_its_own_is_silent(self, world: World) -> None:
-        world.register("c1", fn("b", batching=True))
-        assert world.lease("c1", "b").placement == [["e2"]]
-        world.say("c1", Unread("e2", Load(3, "f", ["b"], 3, computing=True)))
-        assert world.lease("c1", "b").placement == [["e1"]]
-        world.wait(SILENT_MS)
-        assert world.lease("c1", "b").placement == [["e2"]]
-
     def test_a_client_is_told_which_of_its_calls_a_silent_one_runs(self, world: World) -> None:
         world.join("c2")
         assert Peek("e1", "c1", 7.0) in world.say("c1", Unread("e1", Load(0, "f"), 7.0))
@@ -501,6 +493,7 @@ class TestLoad:
             assert world.event(Peeked("e1", "c1", 7.0, both)) == [Send("c1", Behind("e1", 7.0, [1]))]
         for running in ((), None):
             assert world.event(Peeked("e1", "c1", 7.0, running)) == []
+        assert world.event(Peeked("e1", "c1", 7.0, (own,), unsent=True)) == []
 
     def test_what_a_client_says_of_one_that_is_gone_is_nothing(self, world: World) -> None:
         world.exit("e1")

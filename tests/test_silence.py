@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import CancelCall, OwnedCall, SendNow, Submit, SubmitAll
 from cloudburst_runtime.client.core import ClientCore
@@ -590,6 +591,18 @@ def test_one_stays_that_has_begun_since_the_first_word(client: Client) -> None:
     client.tell(Received("node", Behind("e1", at, [1])), waits.now)
     look_amid(waits, 5)  # a late one
     assert 1 in waits.at("e1")
+
+
+def test_those_of_a_batching_function_stay(client: Client) -> None:
+    """Who woke had made its next batch before it read the `Reclaim`, and all of that ran twice."""
+    waits, at = with_references(client), 0.0
+    for call in client.core.calls.values():
+        assert call.held is not None
+        plan = replace(call.held.lease.plan, nodes=[DagNode("again", batching=True)])
+        call.held.lease = replace(call.held.lease, plan=plan)
+    for _ in range(6):
+        at = look_amid(waits, 1, at)
+    assert waits.at("e1") == [1, 3, 5]
 
 
 def test_those_stay_that_may_have_run_and_wait_for_the_store(client: Client) -> None:

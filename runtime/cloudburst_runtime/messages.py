@@ -1951,12 +1951,13 @@ class Peek(Wire, tag=104):
 
 
 class Peeked(Wire, tag=105):
-    """Supervisor → node: the answer; ``running`` as of `Exited`."""
+    """Supervisor → node: the answer; ``running`` as of `Exited`. ``unsent``: outcomes may still lie there."""
 
     name: PeerName
     client: PeerName
     at: float
     running: tuple[TaskId, ...] | None
+    unsent: bool = False
 
 
 class Stop(Wire, tag=103):

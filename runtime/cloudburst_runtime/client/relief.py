@@ -184,7 +184,12 @@ class Relief:
         return may_have_begun(in_turn, 1)
 
     def _is_cleared(self, call: OwnedCall, peer: PeerName) -> bool:
-        """Whether a call does not run, as the scheduler says, and it would be known if it had."""
+        """Whether a call does not run, as the scheduler says, and it would be known if it had.
+
+        Not one of a batch: who wakes has made the next one before it reads, and cannot take it apart.
+        """
+        if call.held is None or call.held.lease.plan.nodes[0].batching:
+            return False
         began = call.runs or self._began.get(peer) == (call.number, call.attempt)
         word = self._behind.get(peer)
         return word is not None and call.number not in word.running and _is_one_run(call) and not began

@@ -256,7 +256,9 @@ class Supervisor:
         elif type(message) is Kill:
             self._end_executor(message.name, message.reason)
         elif type(message) is Peek:
-            self.hub.send(NODE, Peeked(message.name, message.client, message.at, self._running(message.name)))
+            name, running = message.name, self._running(message.name)
+            unsent = bool(running) and self.slates[name].had_unsent()
+            self.hub.send(NODE, Peeked(name, message.client, message.at, running, unsent))
         elif type(message) is Exited:  # of a store on another host, by the gateway
             self.hub.send(NODE, message)
         elif type(message) is Stop:

@@ -514,13 +514,16 @@ class SchedulerCore:
     def _peeked(self, event: Peeked, now: Millis) -> list[Effect]:
         """A client leaves at a silent executor all that may be running there, unless it is told what is.
 
+        It is not while results may lie there: it would take their calls for not begun.
         And nobody says `Unwanted` for a client that is gone.
         """
         callers = {task.client for task in event.running or ()}
         if not event.running or event.client in self._lost_clients:
             return []
         own = [task.number for task in event.running if task.client == event.client]
-        effects: list[Effect] = [Send(event.client, Behind(event.name, event.at, own))]
+        effects: list[Effect] = (
+            [] if event.unsent else [Send(event.client, Behind(event.name, event.at, own))]
+        )
         if all(self._lost_clients.get(caller, now) + ORPHANED_MS <= now for caller in callers):
             effects.append(Kill(event.name, ORPHANED, event.running))
         return effects

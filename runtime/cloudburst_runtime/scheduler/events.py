@@ -43,12 +43,13 @@ class Peek(NamedTuple):
 
 
 class Peeked(NamedTuple):
-    """What it runs, if that is known."""
+    """What it runs, if that is known; and whether it may not have sent all that it has run before."""
 
     name: PeerName
     client: PeerName
     at: Millis
     running: tuple[TaskId, ...] | None
+    unsent: bool = False
 
 
 class Stop(NamedTuple):

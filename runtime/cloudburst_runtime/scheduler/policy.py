@@ -32,7 +32,6 @@ class Seat(NamedTuple):
 
     ``regular``: it takes every function; else only the ``functions`` that were brought to it under load.
     ``avoided``: it reported that tasks wait, and gets no new ones while others can take them.
-    ``silent``: it reads nothing, so it cannot hand them over either.
     """
 
     name: PeerName
@@ -41,7 +40,6 @@ class Seat(NamedTuple):
     regular: bool = True
     avoided: bool = False
     functions: Mapping[str, None] = {}
-    silent: bool = False
 
 
 # ---------------------------------------------------------------- one call
@@ -287,8 +285,6 @@ def place(
     brought = [seat for seat in able if not seat.regular and function in seat.functions]
     if batching:
         mine = _own_seat(function, regular, batchers)
-        if any(seat.silent for seat in mine):
-            mine += _own_seat(function, [seat for seat in regular if not seat.silent], batchers)
     else:
         mine = _unreserved(regular, batchers)
     pinned = _in_order(able, [*mine, *brought])

@@ -87,7 +87,6 @@ class Connection:
         "read",
         "rest",
         "sock",
-        "writing",
     )
 
     def __init__(self, sock: Stream, peer: PeerName = "") -> None:
@@ -97,7 +96,6 @@ class Connection:
         self.large: bytearray | mmap.mmap | None = None
         self.filled = 0
         self.out: deque[memoryview] = deque()
-        self.writing = False
         self.line: lines.Line | None = None
         self.read = 0  # bytes out of the socket, but for rings
         self.handed: deque[tuple[int, Any]] = deque()

@@ -240,7 +240,9 @@ class ExecutorProcess:
 
     def _run_next(self, tasks: list[Task]) -> None:
         task = tasks[0]
-        self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [task.id])
+        self._slate.write(
+            [each.id for each in tasks] if len(tasks) > 1 else [task.id], bool(self.hub.backlogs)
+        )
         if len(tasks) > 1 and not task.batching:
             self._run_row(tasks)
             return

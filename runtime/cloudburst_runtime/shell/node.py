@@ -54,7 +54,7 @@ class _Supervised:
         if type(event) is Received and event.peer == SUPERVISOR:
             message = event.message
             if isinstance(message, messages.Peeked):
-                event = Peeked(message.name, message.client, message.at, message.running)
+                event = Peeked(message.name, message.client, message.at, message.running, message.unsent)
                 return self.core.handle(event, now)
             assert isinstance(message, messages.Exited)
             return self.core.handle(Exited(message.name, message.reason, message.running), now)

@@ -1,7 +1,7 @@
 """What an executor is running, written where the supervisor can read it when the executor cannot say.
 
-Law: a slate names tasks from before their user code begins until their outcomes are sent, and else none,
-at whatever moment the process is killed.
+Law: a slate names tasks from before their user code begins until their outcomes are sent or wait for a
+socket, and else none, at whatever moment the process is killed.
 
 A message for each task that begins would cost a system call, and wake somebody.
 """
@@ -17,8 +17,8 @@ from cloudburst_runtime.ids import TaskId
 BYTES = 1 << 16
 """Enough for some thousand tasks; only pages that are written to take memory."""
 
-_HEAD_BYTES = 16
-"""A length, and whether modules are in demand."""
+_HEAD_BYTES = 24
+"""A length, whether modules are in demand, and whether messages were unsent."""
 _WORDS = 1
 """In the place of a length: there are no tasks, but last words."""
 
@@ -35,16 +35,20 @@ class Slate:
     >>> slate.read()
     (TaskId(client='c1', number=7, attempt=0, node=2),)
     >>> slate.wipe()
-    >>> slate.read()
-    ()
+    >>> slate.read(), slate.had_unsent()
+    ((), False)
+    >>> slate.write([TaskId("c1", 8, 0, 0)], has_unsent=True)
+    >>> slate.had_unsent()
+    True
     """
 
     def __init__(self) -> None:
         self._memory = mmap.mmap(-1, BYTES)
         self._head = memoryview(self._memory).cast("Q")
 
-    def write(self, tasks: list[TaskId]) -> None:
+    def write(self, tasks: list[TaskId], has_unsent: bool = False) -> None:
         """These begin. The slate is to be clean; if they are too many, it cannot be read."""
+        self._head[2] = has_unsent
         data = _pack(tasks)
         end = _HEAD_BYTES + len(data)
         if end <= BYTES:
@@ -56,6 +60,10 @@ class Slate:
     def wipe(self) -> None:
         """They have ended."""
         self._head[0] = 0
+
+    def had_unsent(self) -> bool:
+        """Whether sockets had not taken all when they began, such as the outcomes of earlier ones."""
+        return bool(self._head[2])
 
     def demand(self) -> None:
         """It has imported what further executors would import, too (`Config.preload_on_demand`)."""

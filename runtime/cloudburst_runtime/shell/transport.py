@@ -97,6 +97,8 @@ class Hub:
         """In which order to take what several peers have left."""
         self.on_backlog: Callable[[], None] = lambda: None
         """Called when a socket has not taken all: the rest leaves only while somebody calls `collect`."""
+        self.backlogs: set[Connection] = set()
+        """Those that have such a rest."""
         self._leaving: dict[PeerName, Connection] = {}
         self._fence = threading.Lock()
 
@@ -205,6 +207,7 @@ class Hub:
         if self.connections.pop(fd, None) is None:
             return
         self._poller.remove(fd)
+        self.backlogs.discard(connection)
         connection.sock.close()
         if (line := connection.line) is not None:
             self._poller.lines.forget(line)
@@ -360,8 +363,8 @@ class Hub:
             self._flush_later(connection)
 
     def _flush_later(self, connection: Connection) -> None:
-        if not connection.writing:
-            connection.writing = True
+        if connection not in self.backlogs:
+            self.backlogs.add(connection)
             self._poller.want_write(connection.sock.fileno(), True)
             self.wake()
             self.on_backlog()
@@ -545,7 +548,7 @@ class Hub:
                 self.drop(connection, "the connection broke")
                 return False
             if not connection.out:
-                connection.writing = False
+                self.backlogs.discard(connection)
                 self._poller.want_write(connection.sock.fileno(), False)
         return bool(flags & ~select.POLLOUT)
 
