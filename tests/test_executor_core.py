@@ -6,7 +6,7 @@ import pytest
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.executor.core import ExecutorCore
-from cloudburst_runtime.executor.load import AHEAD_MAX, SLEPT_MS
+from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
     Computed,
@@ -837,18 +837,6 @@ def test_who_is_free_again_says_once_whether_what_it_ran_last_has_computed(bench
     assert one(bench.ran(), Load) == ("node", Load(0, computed=computed))
     bench.tell("e2", msgspec.structs.replace(second, hops=2))
     assert one(bench.ran(), Load) == ("node", Load(0))
-
-
-@pytest.mark.parametrize(("load_ms", "slept"), [(0.0, "f"), (500.0, "")])
-def test_or_that_it_has_slept_unless_that_may_have_been_to_load_it(bench, load_ms, slept):
-    bench.call(1)
-    bench.call(2)
-    handed = one(shed(bench, "e2"), Handover)[1]
-    bench.ran()
-    bench.tell("e2", msgspec.structs.replace(handed, hops=2))
-    bench.core.handle(Computed(-SLEPT_MS), bench.now)
-    ran = Ran(bench.core.running, [Outcome(encode(1), None, bench.now, bench.now, load_ms=load_ms)])
-    assert one(bench.take(ran), Load) == ("node", Load(0, slept=slept))
 
 
 def test_who_was_given_a_task_says_when_it_is_free_again(bench):

@@ -105,28 +105,3 @@ def test_its_first_report_leaves_others_time_to_tell_whether_they_compute(
     assert one(bench.take(Measured(0.0, calling=calling, called=called)), Load)[1].worth == first
     bench.tell("node", Shed(["e2"]))
     assert one(bench.take(Measured(0.0, calling=calling, called=called)), Load)[1].worth == 9
-
-
-def behind_computing(running: str, count: int) -> World:
-    """So many calls of ``other`` wait behind a long call that computes, and ``e2`` has taken one more."""
-    world = world_with(Load(0, "other"))
-    assert spawned(world.say("e1", Load(count, running, ["other"], count, computing=True))) == []
-    return world
-
-
-def test_nor_does_one_that_computes_keep_sleeping_calls_from_getting_more() -> None:
-    assert spawned(behind_computing("work", 20).say("e2", Load(0, slept="other"))) == ["e3"]
-
-
-@pytest.mark.parametrize(
-    ("running", "count", "said"),
-    [
-        ("work", 20, Load(0, computed="other")),
-        ("work", 20, Load(0, slept="serve")),
-        ("other", 20, Load(0, slept="other")),
-        ("work", 1, Load(0, slept="other")),
-    ],
-    ids=["they compute", "another has slept", "some of them compute", "it takes the last one itself"],
-)
-def test_none_comes_for_other_calls_behind_it(running: str, count: int, said: Load) -> None:
-    assert spawned(behind_computing(running, count).say("e2", said)) == []

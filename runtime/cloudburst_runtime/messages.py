@@ -1777,8 +1777,7 @@ class Load(Wire, tag=83):
     with them. ``served``: those of ``functions`` that have their turns here, though they do not run just now.
     ``called``: the functions whose calls the one that runs waits for, or `A_DAG`. ``counts``: how many of the
     next tasks are of each of ``functions``; empty: each may have all that are ``queued``. ``computed``, of
-    one that is free again: the function of the last call that it took over, if that computed more than slept;
-    ``slept``: the same if it did little but sleep.
+    one that is free again: the function of the last call that it took over, if that computed more than slept.
     """
 
     queued: int
@@ -1796,7 +1795,6 @@ class Load(Wire, tag=83):
     called: list[str] = []
     counts: list[int] = []
     computed: str = ""
-    slept: str = ""
 
 
 class Unread(Wire, tag=90):

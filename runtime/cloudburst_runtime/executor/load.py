@@ -50,9 +50,6 @@ ROOM = 4
 """It may also be a tight loop that looks at a flag. So it counts as waiting only if there is memory for so
 many times all the executors that there may be."""
 
-SLEPT_MS = 20.0
-"""A call that has slept so much more than it has computed did not only wait for a store."""
-
 AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
 
@@ -122,7 +119,7 @@ class LoadWatch:
         """Whether tasks have come to wait behind a long run, and it has not been measured since."""
         self._retiring = False
         self._said_doing = ""
-        self._computed = self._slept = ""
+        self._computed = ""
         """The function that was `Computed` since the node was last told that this executor is free."""
         self.rounds = Rounds(config)
         self._asks_since: Millis | None = None
@@ -354,15 +351,12 @@ class LoadWatch:
     def _free_again(self) -> Effects:
         if not self._pressed:
             return []
-        may_have_loaded = any(name == self._slept for name, _ in self._load_ms)
-        load = Load(0, computed=self._computed, slept="" if may_have_loaded else self._slept)
-        self._pressed, self._computed, self._slept = False, "", ""
-        return [Send(NODE, load)]
+        self._pressed, computed, self._computed = False, self._computed, ""
+        return [Send(NODE, Load(0, computed=computed))]
 
     def on_computed(self, surplus_ms: Millis, runner: Runner) -> Effects:
         """More executors would not help with calls like the one that ends, if it computed more than slept."""
         self._computed = _running_name(runner) if surplus_ms > 0 else ""
-        self._slept = _running_name(runner) if surplus_ms <= -SLEPT_MS else ""
         return []
 
     def helps(self) -> None:

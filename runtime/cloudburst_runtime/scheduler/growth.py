@@ -3,8 +3,8 @@
 Law: this file looks at the pool and changes nothing there; it keeps only what it has promised, and when.
 
 Calls behind one that is blocked get an executor each, those behind one that computes as many as there are
-cores. But what a function does says nothing of other functions that wait behind it: where these have been
-seen to compute or to sleep elsewhere, that counts.
+cores. But that a function is blocked says nothing of other functions that wait behind it: where these have
+been seen to compute elsewhere, that counts.
 
 What takes long to load is brought to as many executors at a time as there are cores: once they have it, what
 still waits tells whether more would help. And no more are started than there is memory for, unless functions
@@ -38,14 +38,9 @@ class Growth:
         self._reserve = reserve
         self._config = config = pool.config
         self._owed = 0
-        """So many are to be started for awaited or sleeping calls, each when another is ready."""
+        """So many are to be started for awaited calls, each when another is ready."""
         self._compute_grown_at: Millis = config.computing_growth_ms
         """When the next executor beyond the cores may be added for calls that compute."""
-
-    def note_slept(self, function: str) -> None:
-        """A helper has slept through a call: one more is owed, so they double while such calls do."""
-        if _sleepers(self._pool.ready(), function) > 1 + self._owed + self._pool.starting():
-            self._owed += 1
 
     def wanted(self, now: Millis, gpu_only: dict[str, None]) -> int:
         """How many to start now for what waits; further ones may be owed then."""
@@ -152,9 +147,3 @@ def _asleep(ready: Sequence[Executor], ahead: set[PeerName]) -> int:
     behind = {name for e in ready if e.name in ahead for name in (*e.waiting, *e.along)}
     others = [e for e in ready if not e.queued and (e.running or e.doing) not in ("", *behind)]
     return len(ahead) + len(others) if ahead else 0
-
-
-def _sleepers(ready: Sequence[Executor], function: str) -> int:
-    """How many calls of a function, of which one was just seen to sleep, wait behind others that compute."""
-    ahead = [e for e in ready if e.computing and e.worth and e.running != function]
-    return sum(min(e.runs, e.waiting.get(function, 0)) for e in ahead)

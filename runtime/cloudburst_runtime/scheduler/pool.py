@@ -296,8 +296,6 @@ class Pool:
         _note_waiting(executor, message, now)
         self._relax(executor)
         executor.running = message.running
-        if message.slept:
-            self._growth.note_slept(message.slept)
         if free:
             return []
         counts = message.counts or [message.queued] * len(message.functions)
