@@ -75,9 +75,9 @@ SHOWN_BY = {
     "cache-overlooks-gap": 2,
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
-    "client-snatches": 9,
+    "client-snatches": 8,
     "executor-misfills": 1,
-    "executor-obeys-first": 8,
+    "executor-obeys-first": 12,
     "executor-withholds": 2,
     "executor-yields": 184,
     "gossip-on-any-base": 16,
@@ -120,6 +120,7 @@ LEVEL_REGRESSIONS = (
     (SILENT, 51400),  # a task that was sent to an executor that had left cost its call a retry
     (SILENT, 900142),  # a pinned input hid that a task's handover was lost, and its call never ended
     (RELIEF, 8),  # an executor that woke obeyed an old `Shed` before it read a `Reclaim`
+    (RELIEF, 12),  # the same
     ("atomic/stores", 2067),  # after a put that changed nothing, its writer read what was before it
     ("atomic/stores", 1161),  # the checker took what a losing attempt had read back for published
     ("versions", 130031),  # a store that was removed while it was added counted as two less
