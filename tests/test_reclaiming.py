@@ -254,15 +254,18 @@ def test_calls_of_a_row_that_has_begun_are_not():
     assert executor.tell(Reclaim([attempt])) == [Send("c1", Reclaimed("e1", []))]
 
 
-def test_nor_is_one_of_a_batch_which_would_run_with_the_others():
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_so_it_is_with_one_of_a_batch(has_begun):
     executor, plan = Executor(), Plan(9, "all", [DagNode("all", batching=True)], [1], [])
     executor.tell(Pin([FunctionSpec("all", 1, b"", batching=True)], [plan]), "node")
     executor.calls(7)
     executor.calls(1, 2, plan=plan.number)
     executor.ran()
-    executor.core.upcoming = lambda: [executor.core.running]
+    executor.core.upcoming = lambda: [] if has_begun else [executor.core.running]
     assert executor.row() == [1, 2]
-    assert executor.tell(Reclaim([Cancel("c1", 2, 0, 1)])) == [Send("c1", Reclaimed("e1", []))]
+    attempts = [Cancel("c1", 2, 0, 1)]
+    assert sent(executor.tell(Reclaim(attempts))) == [("c1", Reclaimed("e1", [] if has_begun else attempts))]
+    assert [task.cancelled for task in executor.core.running] == [False, not has_begun]
 
 
 def test_a_call_that_was_handed_over_and_begins_before_an_earlier_one_stays():

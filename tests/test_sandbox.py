@@ -67,7 +67,7 @@ def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
 # ---------------------------------------------------------------- batches
 
 
-def run_batch(batching, *requests):
+def run_batch(batching, *requests, cancelled=()):
     """The outcomes of requests, as (args, kwargs), that have waited together."""
     function = FunctionSpec("f", 1, pickle.dumps(batching))
     headers = [Header("c1", number, 0, 1, ["e1"]) for number in range(len(requests))]
@@ -76,8 +76,19 @@ def run_batch(batching, *requests):
         for header, request in zip(headers, requests, strict=True)
     ]
     for task in tasks:
-        task.batching = True
+        task.batching, task.cancelled = True, task.id.number in cancelled
     return Sandbox(SimpleNamespace(), Streams(100)).run(tasks)
+
+
+def with_all(xs):
+    return [xs] * len(xs)
+
+
+@pytest.mark.parametrize(("cancelled", "served"), [([0], [1, 2]), ([1], [0, 2]), ([0, 1, 2], [])])
+def test_what_is_cancelled_before_its_batch_begins_is_left_out(cancelled, served):
+    outcomes = run_batch(with_all, *(((x,), {}) for x in range(3)), cancelled=cancelled)
+    gave = [outcome.failure.kind if outcome.failure else decode(outcome.value) for outcome in outcomes]
+    assert gave == ["CallCancelled" if x in cancelled else served for x in range(3)]
 
 
 class Series:

@@ -26,7 +26,5 @@ def unbegun(
 
 
 def _may_be_left_out(task: Task, upcoming: Sequence[list[Task]]) -> bool:
-    """A row passes over what is cancelled; a batch does not, unless that is all of it."""
-    if task.state in ("waiting", "queued"):
-        return True
-    return [task] in upcoming if task.batching else any(task in run for run in upcoming)
+    """A row or a batch that has yet to begin passes over what is cancelled."""
+    return task.state in ("waiting", "queued") or any(task in run for run in upcoming)

@@ -29,7 +29,7 @@ from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.seeding import Seeds
-from cloudburst_runtime.executor.tasks import Outcome, Sessionless, Task
+from cloudburst_runtime.executor.tasks import LEFT_OUT, Outcome, Sessionless, Task, wanted_of
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
@@ -380,11 +380,11 @@ class Sandbox:
         """Call a batching function with a list per argument, and deal the results out.
 
         That is one call if the requests have the same parameters, else one for each kind; seen from outside
-        it is one run, for which the first task asks.
+        it is one run, for which the first task asks. What was cancelled before that is left out.
         """
         self.tasks = tasks
-        batch, runs = arguments.Batch(tasks, self._arguments), []
-        given: dict[TaskId, Given] = {}
+        batch, runs = arguments.Batch(wanted_of(tasks), self._arguments), []
+        given: dict[TaskId, Given] = dict.fromkeys((task.id for task in tasks), (None, LEFT_OUT, False))
         while batch.left:
             failure, results, *times = self._attempt(batch.left[0], batch.columns)
             runs.append(times)

@@ -402,3 +402,12 @@ class BeginMeasure(Record, frozen=True):
 
 class Leave(Record, frozen=True):
     """End this process: it was retired and has nothing left to do."""
+
+
+LEFT_OUT = Failure("CallCancelled", "the call was cancelled")
+"""The outcome of a task that nobody waits for."""
+
+
+def wanted_of(batch: list[Task]) -> list[Task]:
+    """The requests that a batching function is called with; if nobody wants any, it is not called."""
+    return [task for task in batch if not task.cancelled] or batch

@@ -399,11 +399,9 @@ def once(executions: list[Execution]) -> list[str]:
     return violations
 
 
-def begun_once(begun: list[tuple[str, int]]) -> list[str]:
-    """The function of no call begins twice, in whichever attempts."""
-    return [
-        f"begun once: call {call} began {times} times" for call, times in Counter(begun).items() if times > 1
-    ]
+def begun_once(begun: list[tuple[str, int, int]]) -> list[str]:
+    """No step of a call begins twice, in whichever attempts; ``begun``: client, number and node of each."""
+    return [f"begun once: {step} began {times} times" for step, times in Counter(begun).items() if times > 1]
 
 
 def steps(ended: list[Result]) -> list[str]:

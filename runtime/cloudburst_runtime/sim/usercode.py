@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.executor.session import Levels
-from cloudburst_runtime.executor.tasks import Op, Outcome, Task
+from cloudburst_runtime.executor.tasks import LEFT_OUT, Op, Outcome, Task, wanted_of
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.lattices.wrap import delta, reveal, siblings
 from cloudburst_runtime.messages import Failure
@@ -33,6 +33,7 @@ class UserCode:
         self.process = process
         self.world = process.world
         self.tasks = tasks
+        self._served = tasks
         self._asker = asker
         self.spot = spot_of(tasks[0], process.name, self.world.executions)
         self._noted = len(self.world.executions) - len(tasks)
@@ -56,9 +57,11 @@ class UserCode:
         if all(task.cancelled for task in self.tasks):
             self.interrupt()
             return
-        self.world.begun += [task.id[:2] for task in self.tasks]
+        self._note_given_back()
+        self._served = wanted_of(self.tasks)
+        self.world.begun += [(task.id.client, task.id.number, task.id.node) for task in self._served]
         address = self.process.core.mail_id(self.tasks[0])
-        self._steps = programs.begin(self.tasks, address)
+        self._steps = programs.begin(self._served, address)
         self._resume(self._turn, None)
 
     def look(self) -> None:
@@ -76,10 +79,15 @@ class UserCode:
     def interrupt(self) -> None:
         """Some task was cancelled: stop if nobody wants this any more."""
         if not self._over and self.process.alive and all(task.cancelled for task in self.tasks):
-            if not self.has_begun and self.tasks[0].id[:3] in self.process.core.past.reclaimed:
-                runs = self.world.executions
-                runs[self._noted] = runs[self._noted]._replace(given_back=True)
-            self._finish([(None, Failure("CallCancelled", "the call was cancelled"))] * len(self.tasks))
+            if not self.has_begun:
+                self._note_given_back()
+            self._finish([(None, LEFT_OUT)] * len(self.tasks))
+
+    def _note_given_back(self) -> None:
+        runs = self.world.executions
+        for index, task in enumerate(self.tasks, self._noted):
+            if task.cancelled and task.id[:3] in self.process.core.past.reclaimed:
+                runs[index] = runs[index]._replace(given_back=True)
 
     # ------------------------------------------------------------ steps
 
@@ -184,8 +192,8 @@ class UserCode:
 
     def _outcomes(self, result: Any) -> Iterator[tuple[Any, Failure | None]]:
         results = result if self.tasks[0].batching else [result]
-        for value in results:
-            yield value, None
+        given = {task.id: (value, None) for task, value in zip(self._served, results, strict=True)}
+        return (given.get(task.id, (None, LEFT_OUT)) for task in self.tasks)
 
     def _finish(self, results: list[tuple[Any, Failure | None]]) -> None:
         self._over = True

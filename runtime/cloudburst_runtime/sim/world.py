@@ -77,8 +77,8 @@ class World:
         self.trace = trace
         self.now: Millis = 0.0
         self.history = History()
-        self.begun: list[tuple[PeerName, int]] = []
-        """Client and number of a call, each time that user code begins for it."""
+        self.begun: list[tuple[PeerName, int, int]] = []
+        """Client, number and node of a step, each time that user code begins for it."""
         self.executions: list[Execution] = []
         self.results: list[Result] = []
         """What calls have ended with."""
