@@ -12,7 +12,7 @@ from cloudburst_runtime.client.recovery import CLEAN_SPARED_MAX, SPARED_MAX, may
 from cloudburst_runtime.ids import NODE, TaskId
 from cloudburst_runtime.launch.zygote import Supervisor
 from cloudburst_runtime.messages import ExecutorLost, Kill
-from cloudburst_runtime.shell.slate import BYTES, Slate
+from cloudburst_runtime.shell.slate import Slate
 from tests.test_client_core import Bench
 
 
@@ -85,18 +85,11 @@ def test_a_call_without_retries_is_never_made_again():
 def test_an_executor_is_ended_for_a_call_only_if_it_is_still_at_that(client, status):
     supervisor, slate = Supervisor.__new__(Supervisor), Slate()
     slate.write([TaskId(client, 1, 0, 0)])
+    slate.mark()
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
         supervisor.pids, supervisor.slates, supervisor.reasons = {"e1": process.pid}, {"e1": slate}, {}
         supervisor._end_amid(Kill("e1", "for nobody", (TaskId("gone", 1, 0, 0),)))
     assert process.returncode == status
-
-
-def test_a_slate_names_all_or_nothing():
-    slate = Slate()
-    slate.write([TaskId("c1", number, 0, 0) for number in range(BYTES)])
-    assert slate.read() is None
-    slate.wipe()
-    assert slate.read() == ()
 
 
 @pytest.mark.parametrize("kind", ["reference", "level", "branches"])

@@ -28,7 +28,6 @@ from cloudburst_runtime.lattices.causal import EMPTY
 from cloudburst_runtime.lattices.wrap import delta, dotted
 from cloudburst_runtime.levels import LEVELS
 from cloudburst_runtime.messages import (
-    Along,
     Args,
     Call,
     Calls,
@@ -189,14 +188,6 @@ def test_the_client_hears_of_an_input_that_lay_in_memory_that_is_gone(bench):
     assert bench.tell("e2", lost) == [Send("c1", Unknown(1, 0, 2))]
     assert bench.tell("e2", Handover(head, 2, None, [lost], {}, 1, [])) == [Send("c1", Unknown(1, 0, 2))]
     assert not bench.core.tasks
-
-
-@pytest.mark.parametrize(("plan", "is_told"), [(CHAIN, True), (JOIN, False)])
-def test_the_client_is_told_when_an_only_source_begins_that_was_handed_over(bench, plan, is_told):
-    bench.call(1)
-    header = Header("c1", 2, 0, plan, ["e1", "e1", "e3"], along=Along(0, 1, [1]))
-    bench.tell("e2", Handover(header, 0, Args(encode(((), {}))), [], {}, 1, []))
-    assert messages(bench.ran(), Moved) == [("c1", Moved(2, 0, 0, "e1", 1, True, True, [1]))] * is_told
 
 
 def test_what_was_next_elsewhere_does_not_wait_behind_all_that_is_here(bench):

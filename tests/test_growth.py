@@ -332,7 +332,7 @@ def test_a_handover_costs_the_client_the_same_behind_hundreds_of_older_calls() -
         for move in moves[:2]:
             caller.tell("e1", move)
         costs.append(bytecodes(lambda c=caller, rest=moves[2:]: [c.tell("e1", move) for move in rest]))
-        assert caller.core.calls[caller.submitted].ahead == moves[0].number
+        assert caller.core.calls[caller.submitted].needs("e2")
     assert max(costs) <= costs[0] * EXTRA
 
 

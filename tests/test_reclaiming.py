@@ -1,14 +1,20 @@
 """What is taken from behind C code runs once, whenever its executor reads again."""
 
+from math import inf
+
 import pytest
 
 from cloudburst_runtime.client.calls import SendNow, SubmitAll
+from cloudburst_runtime.client.relief import RECLAIM_TIMER
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
 from cloudburst_runtime.executor import orders, stealing
+from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     Backlog,
+    Begun,
     Cancel,
     DagNode,
+    ExecutorLost,
     FunctionSpec,
     Handover,
     Moved,
@@ -19,7 +25,9 @@ from cloudburst_runtime.messages import (
     Revoke,
     Shed,
     Steal,
+    Trigger,
 )
+from cloudburst_runtime.values import encode
 from tests.test_silence import PLANS, Client
 from tests.test_together import Executor, sent, shapes
 
@@ -33,6 +41,7 @@ class Scene:
         self.client, self.now, self.timers = Client(), 0.0, {}
         self.executors = {name: Executor(name, row_max=1) for name in ("e1", "e2")}
         self.mail = {"c1": [], "e1": [], "e2": [], "node": []}
+        self.slates = {name: [] for name in self.executors}
         self.numbers, self.begun = list(range(1, count + 1)), []
         for executor in self.executors.values():
             executor.tell(Pin([FunctionSpec("again", 1, b"")], [PLAN]), "node")
@@ -51,6 +60,10 @@ class Scene:
 
     def tell(self, event):
         self.client.silent = {name for name in self.executors if self.mail[name]}
+        for name, executor in self.executors.items():
+            running = [task.id for task in executor.core.running]
+            begun = [task[1:3] for task in (*self.slates[name], *running) if task.client == "c1"]
+            self.client.slates[name] = (tuple(running), Begun(begun, inf))
         self.carry("c1", self.client.tell(event, self.now))
 
     def carry(self, sender, effects):
@@ -83,7 +96,9 @@ class Scene:
                 self.carry(name, self.executors[name].take(event))
 
     def begin(self, name):
-        self.begun += [task.id for [task] in self.upcoming(self.executors[name].core) if not task.cancelled]
+        tasks = [task.id for [task] in self.upcoming(self.executors[name].core) if not task.cancelled]
+        self.begun += tasks
+        self.slates[name] += tasks
 
     def run(self, name, most):
         for _ in range(most):
@@ -121,7 +136,7 @@ def test_an_executor_is_only_busy_and_a_lease_comes_just_after_it_was_roused():
     scene.read("e2")
     scene.run("e2", 1)
     scene.tell(scene.mail["c1"].pop())
-    scene.carry("c1", scene.client.core.relief.relieve(scene.now))
+    scene.tell(Timer(RECLAIM_TIMER))
     scene.assert_each_runs_once()
 
 
@@ -167,6 +182,14 @@ def test_who_wakes_hands_over_only_what_was_not_reclaimed_though_it_reads_the_sc
     sheds = [Received("node", Shed([name])) for name in ("e2", "e3")]
     effects = wake(executor, *sheds, Received("c1", Reclaim([Cancel("c1", 2, 0, 1)])))
     assert handed(effects) == [("e2", 3), ("e3", 4)]
+
+
+def test_nor_to_an_executor_that_has_left_meanwhile():
+    """The task was lost, and a DAG began again of which steps had run."""
+    executor = Executor()
+    executor.calls(1, 2, 3)
+    sheds = [Received("node", Shed([name])) for name in ("e2", "e3")]
+    assert handed(wake(executor, *sheds, Received("node", ExecutorLost("e2", retired=True)))) == [("e3", 2)]
 
 
 def test_nor_does_an_offer_that_is_renewed_on_waking_let_an_old_thief_have_it():
@@ -225,6 +248,17 @@ def test_calls_are_not_lost_with_the_word_that_they_were_given_back():
         scene.wait_for_mail("e1")
         scene.settle()
     scene.assert_each_runs_once()
+
+
+def test_an_input_that_is_sent_again_does_not_begin_what_was_given_back():
+    """It crossed the word of that, and the rest of the DAG ran there and in its next attempt."""
+    executor, attempt = Executor(), Cancel("c1", 1, 0, 1)
+    executor.calls(7)
+    executor.calls(1)
+    pinned = Trigger(executor.core.tasks[TaskId("c1", 1, 0, 0)].header, 1, 0, encode(1), {}, asked=2)
+    executor.tell(Reclaim([attempt]))
+    assert executor.tell(pinned) == [Send("c1", Reclaimed("e1", [Cancel("c1", 1, 0)]))]
+    assert [task.number for task in executor.core.tasks] == [7]
 
 
 def test_a_call_is_not_taken_over_where_it_had_been_before_either():
@@ -294,10 +328,10 @@ def test_a_call_that_was_handed_over_and_begins_before_an_earlier_one_stays():
     scene.assert_each_runs_once()
 
 
-def test_an_executor_says_once_that_a_call_runs_which_was_handed_over():
+def test_an_executor_says_once_that_it_has_a_call_which_was_handed_over():
     victim, thief = Executor(), Executor("e2")
     victim.calls(1, 2, 3)
     [(_, first), (_, second)] = sent(victim.tell(Shed(["e2"] * 2), "node"), Handover)
-    assert sent(thief.tell(first, "e1"), Moved) == [("c1", Moved(2, 0, 0, "e2", 1, True, True))]
-    assert sent(thief.tell(second, "e1"), Moved) == [("c1", Moved(3, 0, 0, "e2", 1, False, True))]
-    assert sent(thief.ran(), Moved) == [("c1", Moved(3, 0, 0, "e2", 1, True, True))]
+    assert sent(thief.tell(first, "e1"), Moved) == [("c1", Moved(2, 0, 0, "e2", 1, arrived=True))]
+    assert sent(thief.tell(second, "e1"), Moved) == [("c1", Moved(3, 0, 0, "e2", 1, arrived=True))]
+    assert sent(thief.ran(), Moved) == []

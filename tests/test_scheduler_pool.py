@@ -10,7 +10,7 @@ from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     A_DAG,
-    Behind,
+    Begun,
     Doing,
     ExecutorLost,
     Failed,
@@ -19,6 +19,8 @@ from cloudburst_runtime.messages import (
     Inherit,
     Inherited,
     Load,
+    Peek,
+    Peeked,
     Pin,
     Place,
     Placed,
@@ -31,7 +33,7 @@ from cloudburst_runtime.messages import (
     Unwanted,
 )
 from cloudburst_runtime.scheduler.core import ORPHANED, ORPHANED_MS
-from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked
+from cloudburst_runtime.scheduler.events import Kill
 from cloudburst_runtime.scheduler.pool import SILENT_MS, Executor
 from cloudburst_runtime.scheduler.reserve import PATIENCE_MS, RESERVE_MS
 from tests.scheduling import World, dag, fn, killed, receivers, sent, spawned
@@ -188,12 +190,13 @@ class TestLoss:
         world.join("c2", "c3")
         world.lose("c2")
         orphan = TaskId("c2", 1, 0, 0)
-        assert world.event(Peeked("e1", "c1", 0.0, (orphan,))) == [Send("c1", Behind("e1", 0.0))]
+        word = Peeked("e1", "c1", 0.0, (orphan,), None)
+        assert world.event(word) == [Send("c1", word)]
         world.wait(ORPHANED_MS)
-        assert Kill("e1", ORPHANED, (orphan,)) in world.event(Peeked("e1", "c1", 0.0, (orphan,)))
+        assert Kill("e1", ORPHANED, (orphan,)) in world.event(word)
         assert world.lease("c1", "f").placement == [["e1", "e2"]], "it may have gone on, and is spared then"
         for running in ((orphan, TaskId("c1", 1, 0, 0)), (orphan, TaskId("c3", 1, 0, 0)), (), None):
-            assert killed(world.event(Peeked("e1", "c1", 0.0, running))) == []
+            assert killed(world.event(Peeked("e1", "c1", 0.0, running, None))) == []
 
     def test_a_name_that_was_given_up_is_not_taken_back(self, world: World) -> None:
         world.exit("e1")
@@ -484,16 +487,13 @@ class TestLoad:
         world.wait(SILENT_MS)
         assert world.lease("c1", "g").placement == [["e1", "e2", "e3"]]
 
-    def test_a_client_is_told_which_of_its_calls_a_silent_one_runs(self, world: World) -> None:
-        world.join("c2")
-        assert Peek("e1", "c1", 7.0) in world.say("c1", Unread("e1", Load(0, "f"), 7.0))
-        own, other = TaskId("c1", 1, 0, 0), TaskId("c2", 1, 0, 0)
-        assert world.event(Peeked("e1", "c1", 7.0, (other,))) == [Send("c1", Behind("e1", 7.0))]
-        for both in ((own,), (other, own)):
-            assert world.event(Peeked("e1", "c1", 7.0, both)) == [Send("c1", Behind("e1", 7.0, [1]))]
-        for running in ((), None):
-            assert world.event(Peeked("e1", "c1", 7.0, running)) == []
-        assert world.event(Peeked("e1", "c1", 7.0, (own,), unsent=True)) == []
+    def test_a_client_is_told_what_the_slate_of_a_silent_one_says(self, world: World) -> None:
+        assert world.say("c1", Peek("e1", "c1", 7.0, 1)) == [Peek("e1", "c1", 7.0, 1)]
+        for running in ((TaskId("c1", 1, 0, 0),), (), None):
+            word = Peeked("e1", "c1", 7.0, running, Begun([(1, 0)], 50.0))
+            assert world.event(word) == [Send("c1", word)]
+        world.lose("c1")
+        assert world.event(word) == []
 
     def test_what_a_client_says_of_one_that_is_gone_is_nothing(self, world: World) -> None:
         world.exit("e1")

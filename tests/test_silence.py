@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from math import inf
 from typing import Any
 
 import pytest
@@ -14,26 +16,26 @@ from cloudburst_runtime.client.relief import TIMER as RELIEF_TIMER
 from cloudburst_runtime.client.silence import PATIENCE_MS, TIMER
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
-from cloudburst_runtime.ids import HybridClock
+from cloudburst_runtime.ids import HybridClock, TaskId
 from cloudburst_runtime.messages import (
     Args,
-    Behind,
+    Begun,
     Call,
     Calls,
     Cancel,
     DagNode,
     ExecutorLost,
-    InRow,
     Lease,
     Load,
     Moved,
+    Peek,
+    Peeked,
     Place,
     Placed,
     Plan,
     Reclaim,
     Result,
     Revoke,
-    Running,
     Step,
     Unread,
     Unwanted,
@@ -47,14 +49,23 @@ PLANS = {
 }
 
 
+def slate_of(*running: int, ran: Sequence[int] = (), attempt: int = 0) -> tuple[tuple[TaskId, ...], Begun]:
+    """That of an executor which runs these calls of ``c1``, or else one of another client."""
+    tasks = tuple(TaskId("c1", number, attempt, 0) for number in running) or (TaskId("c2", 1, 0, 0),)
+    return tasks, Begun([(number, attempt) for number in (*ran, *running)], inf)
+
+
 class Client:
     """A client of two executors. One that is ``silent`` has read nothing of late; of one that is ``unknown``,
-    that is not known yet."""
+    that is not known yet. It runs the first call that it was sent, unless its ``slates`` say otherwise."""
 
     def __init__(self) -> None:
         self.silent: set[str] = set()
         self.unknown: set[str] = set()
+        self.slates: dict[str, tuple[tuple[TaskId, ...] | None, Begun | None]] = {}
         self.executors = ["e1", "e2"]
+        self.placed: dict[str, list[str]] = {}
+        """Functions that are not on all of them."""
         self.core = ClientCore(Config(), "c1", HybridClock(0), lambda: 0.5, has_read=self.has_read)
         self.number = 0
         self.serial = 1
@@ -64,13 +75,29 @@ class Client:
 
     def tell(self, event: Any, now: float = 0.0) -> list[Any]:
         effects = self.core.handle(event, now)
-        for effect in effects:
-            if isinstance(effect, Send) and isinstance(effect.message, Place):
+        for effect in list(effects):
+            if isinstance(effect, Send) and isinstance(effect.message, Peek):
+                place = effects.index(effect)
+                word = Peeked(effect.message.executor, "c1", now, *self.slate(effect.message.executor))
+                effects[place : place + 1] = self.tell(Received("node", word), now)
+            elif isinstance(effect, Send) and isinstance(effect.message, Place):
                 target = effect.message.target
                 plan = next(plan for plan in PLANS.values() if target in (plan.target, str(plan.number)))
-                lease = Lease(plan, [self.executors] * len(plan.nodes), "locality", self.serial)
+                lease = Lease(
+                    plan,
+                    [self.placed.get(node.function, self.executors) for node in plan.nodes],
+                    "locality",
+                    self.serial,
+                )
                 return effects + self.tell(Received("node", Placed(effect.message.req, lease)), now)
         return effects
+
+    def slate(self, peer: str) -> tuple[tuple[TaskId, ...] | None, Begun | None]:
+        sent = [call for call in self.core.calls.values() if call.needs(peer) and not call.moved]
+        first = min(sent, key=lambda call: call.turn, default=None)
+        return self.slates.get(peer) or (
+            slate_of(first.number, attempt=first.attempt) if first else slate_of()
+        )
 
     def look(self, now: float) -> list[Any]:
         """Look for silent executors, and wait in vain for what is reclaimed."""
@@ -384,7 +411,7 @@ def test_calls_without_retries_stay_at_a_silent_executor(client: Client) -> None
 
 def test_so_do_those_that_it_may_have_run_together(client: Client) -> None:
     waits = Waits(client)
-    client.tell(Received("e1", InRow("e1", 1, [1, 3, 5])))
+    client.slates["e1"] = slate_of(1, 3, 5)
     client.silent.add("e1")
     waits.look()
     waits.end(2, 4, 6)
@@ -420,7 +447,8 @@ def test_what_is_behind_a_stolen_call_goes_on_and_that_stays(client: Client, vic
     waits.end(1, 3)
     if victim_says_so:
         client.tell(Received("e2", Moved(6, 0, 0, "e1", 1)))
-    client.tell(Received("e1", Moved(6, 0, 0, "e1", 1, runs=True)))  # 5 was still on its way
+    client.tell(Received("e1", Moved(6, 0, 0, "e1", 1, arrived=True)))
+    client.slates["e1"] = slate_of(6)  # 5 was still on its way
     client.silent.add("e1")
     waits.look()
     waits.end(2, 4)
@@ -454,7 +482,8 @@ def test_not_if_the_executor_has_done_something_since(client: Client) -> None:
     waits = Waits(client)
     waits.end(5)
     client.tell(Received("e2", Moved(6, 0, 0, "e1", 1)))
-    waits.end(1)  # then what was handed over is next
+    waits.end(1)
+    client.slates["e1"] = slate_of(3, ran=[6])  # what was handed over was next
     client.silent.add("e1")
     waits.look()
     waits.end(2, 4)
@@ -468,7 +497,7 @@ def test_nor_if_it_is_of_a_dag_which_others_have_begun(client: Client) -> None:
     client.tell(Received("e3", Moved(3, 0, 1, "e2", 1)))
     client.tell(Received("e1", Result(1, 0, encode(1), [], None)))
     for times in (1, 2, 3):
-        assert places(client.tell(Timer(RELIEF_TIMER), times * LOOK_MS)) == []
+        assert places(client.look(times * LOOK_MS)) == []
 
 
 def test_what_was_made_again_is_behind_what_was_there(client: Client) -> None:
@@ -494,17 +523,17 @@ def test_calls_do_not_go_from_one_silent_executor_to_another(client: Client) -> 
     assert (waits.at("e1"), waits.at("e2")) == ([1, 3, 5], [2, 4, 6])
 
 
-# ---------------------------------------------------------------- behind the call of another client
+# ---------------------------------------------------------------- what its slate says
 
 
 def lone(client: Client, target: str = "again") -> Waits:
-    """The only call is at an executor that was found silent, and the scheduler has been told."""
+    """The only call is at an executor that is silent amid one of another client, and is doubted."""
     waits = Waits(client, target)
     waits.end(2, 3, 4, 5, 6)
     client.silent.add("e1")
+    client.slates["e1"] = slate_of()
     waits.now = 1_000.0
     client.tell(Timer("tick"), waits.now)
-    assert len(unread(waits.look())) == 1
     return waits
 
 
@@ -512,106 +541,123 @@ def unread(effects: list[Any]) -> list[Unread]:
     return [e.message for e in effects if isinstance(e, Send) and isinstance(e.message, Unread)]
 
 
-def look_behind(waits: Waits, at: float = 0.0) -> list[Any]:
-    """The scheduler answers that the executor runs what others have called."""
-    assert waits.client.tell(Received("node", Behind("e1", at)), waits.now) == []
-    return waits.look()
-
-
 def test_a_call_behind_that_of_another_client_is_reclaimed_and_made_elsewhere(client: Client) -> None:
-    waits = lone(client)
-    effects = look_behind(waits)
+    now = lone(client).now
+    effects = client.tell(Timer(RELIEF_TIMER), now)
     assert Send("e1", Reclaim([Cancel("c1", 1, 0, 1)])) in effects
     assert places(effects) == []
-    (asked,) = unread(effects)
-    assert places(look_behind(waits, asked.at)) == ["e2"]
+    assert client.core.handle(Timer(RECLAIM_TIMER), now + RECLAIM_MS) == [
+        Send("node", Peek("e1", "c1", now + RECLAIM_MS, 1))
+    ]
+    word = Peeked("e1", "c1", now + RECLAIM_MS, *slate_of())
+    assert places(client.tell(Received("node", word), now + RECLAIM_MS)) == ["e2"]
 
 
-def test_not_on_a_word_from_before_it_was_reclaimed(client: Client) -> None:
-    """The executor may have begun it between the two."""
-    waits = lone(client)
-    assert places(look_behind(waits) + look_behind(waits) + waits.look() + waits.look()) == []
+@pytest.mark.parametrize(("at", "is_silent"), [(RECLAIM_MS - 1, True), (RECLAIM_MS, False)])
+def test_not_on_an_early_word_nor_if_it_has_read_since(client: Client, at: float, is_silent: bool) -> None:
+    """The executor may have begun the call after its slate was read."""
+    now = lone(client).now
+    client.tell(Timer(RELIEF_TIMER), now)
+    client.silent = {"e1"} if is_silent else set()
+    assert places(client.tell(Received("node", Peeked("e1", "c1", now + at, *slate_of())), 2 * now)) == []
 
 
-def test_a_word_that_is_not_repeated_holds_no_more(client: Client) -> None:
-    waits = lone(client)
-    look_behind(waits)
-    assert unread(waits.look()) == [Unread("e1", Load(0, "again", computing=True))]
+def test_one_stays_that_has_begun_since_the_first_word(client: Client) -> None:
+    now = lone(client).now
+    client.tell(Timer(RELIEF_TIMER), now)
+    client.slates["e1"] = slate_of(1)
+    assert places(client.tell(Timer(RECLAIM_TIMER), now + RECLAIM_MS)) == []
 
 
 def test_where_nobody_has_time_such_a_call_is_said_to_wait(client: Client) -> None:
     client.executors = ["e1"]
-    (told,) = unread(look_behind(lone(client)))
+    (told,) = unread(lone(client).look())
     assert told.load == Load(1, "", ["again"], 1, computing=True)
 
 
 @pytest.mark.parametrize(
-    ("target", "said"),
-    [("f", None), ("again", InRow("e1", 1, [1])), ("again", Running(1, 0, 0, "e1"))],
-    ids=["without retries", "in a row", "it has run, and its result is held up"],
+    ("target", "slate"),
+    [
+        pytest.param("f", slate_of(), id="without retries"),
+        pytest.param("again", slate_of(1), id="it runs"),
+        pytest.param("again", slate_of(ran=[1]), id="it has run, and its result is held up"),
+        pytest.param("again", (slate_of()[0], Begun([], 10.0, unsent=True)), id="so it may have, long ago"),
+        pytest.param("again", ((), Begun([], inf)), id="it may be about to begin"),
+        pytest.param("again", (None, None), id="the slate cannot be read"),
+    ],
 )
-def test_some_calls_stay_behind_that_of_another_client(client: Client, target: str, said: Any) -> None:
+def test_some_calls_stay_behind_that_of_another_client(client: Client, target: str, slate: Any) -> None:
     waits = lone(client, target)
-    if said is not None:
-        client.tell(Received("e1", said), waits.now)
-    for _ in range(3):
-        assert places(look_behind(waits, waits.now + RECLAIM_MS)) == []
+    client.slates["e1"] = slate
+    assert places(waits.look() + waits.look() + waits.look()) == []
 
 
-def with_references(client: Client) -> Waits:
-    """As `lone`, but there are three calls, which need not begin in their order."""
+def test_an_earlier_attempt_on_the_slate_keeps_no_call_there(client: Client) -> None:
+    waits = lone(client)
+    client.core.calls[1].attempt = 1
+    client.slates["e1"] = slate_of(ran=[1])
+    assert places(waits.look()) == ["e2"]
+
+
+def staying(client: Client, slate: Any, **fields: Any) -> list[int]:
+    """Which of three calls with these fields a silent executor still has long afterwards."""
     waits = Waits(client)
-    waits.end(2, 4, 6)
     for call in client.core.calls.values():
-        call.refs = ("k",)
+        for name, value in fields.items():
+            setattr(call, name, value)
     client.silent.add("e1")
-    waits.look()
-    assert len(unread(waits.look())) == 1
-    return waits
-
-
-def look_amid(waits: Waits, running: int, at: float = 0.0) -> float:
-    """The scheduler answers that the executor runs this call; returns the time of the next question."""
-    waits.client.tell(Received("node", Behind("e1", at, [running])), waits.now)
-    return max((asked.at for asked in unread(waits.look())), default=0.0)
+    client.slates["e1"] = slate
+    for _ in range(6):
+        waits.end(*waits.at("e2"))
+        waits.look()
+    return waits.at("e1")
 
 
 @pytest.mark.parametrize("running", [1, 3, 5])
-def test_calls_with_references_go_but_for_the_one_that_runs(client: Client, running: int) -> None:
-    waits, at = with_references(client), 0.0
-    for _ in range(6):
-        at = look_amid(waits, running, at)
-        waits.end(*waits.at("e2"))
-    assert list(client.core.calls) == waits.at("e1") == [running]
+def test_calls_go_but_for_the_one_that_runs_whatever_their_order(client: Client, running: int) -> None:
+    assert staying(client, slate_of(running), refs=("k",)) == [running]
 
 
-def test_one_stays_that_has_begun_since_the_first_word(client: Client) -> None:
-    waits = with_references(client)
-    at = look_amid(waits, 5)
-    client.tell(Received("node", Behind("e1", at, [1])), waits.now)
-    look_amid(waits, 5)  # a late one
-    assert 1 in waits.at("e1")
+def test_where_no_user_code_runs_the_first_stays(client: Client) -> None:
+    assert staying(client, ((), Begun([], inf))) == [1]
 
 
-def test_those_of_a_batching_function_stay(client: Client) -> None:
-    """Who woke had made its next batch before it read the `Reclaim`, and all of that ran twice."""
-    waits, at = with_references(client), 0.0
-    for call in client.core.calls.values():
-        assert call.held is not None
-        plan = replace(call.held.lease.plan, nodes=[DagNode("again", batching=True)])
-        call.held.lease = replace(call.held.lease, plan=plan)
-    for _ in range(6):
-        at = look_amid(waits, 1, at)
-    assert waits.at("e1") == [1, 3, 5]
+def test_and_each_that_keeps_no_order(client: Client) -> None:
+    assert staying(client, ((), Begun([], inf)), refs=("k",)) == [1, 3, 5]
 
 
-def test_those_stay_that_may_have_run_and_wait_for_the_store(client: Client) -> None:
-    waits, at = with_references(client), 0.0
-    for call in client.core.calls.values():
-        call.output_key, call.plain = "out", False
-    for _ in range(6):
-        at = look_amid(waits, 1, at)
-    assert waits.at("e1") == [1, 3, 5]
+@pytest.mark.parametrize(("span_ms", "left"), [(60_000.0, [1, 3]), (10.0, [1, 3, 5])])
+def test_those_stay_that_may_have_run_and_wait_for_the_store(
+    client: Client, span_ms: float, left: Any
+) -> None:
+    running, begun = slate_of(3, ran=[1])
+    assert staying(client, (running, replace(begun, span_ms=span_ms)), level="atomic") == left
+
+
+def test_a_call_that_is_told_of_at_once_goes_though_it_is_older_than_all_on_the_slate(client: Client) -> None:
+    running, begun = slate_of(1)
+    assert staying(client, (running, replace(begun, span_ms=10.0))) == [1]
+
+
+@pytest.mark.parametrize(("silent", "goes"), [("e1", True), ("e2", False)])
+def test_a_dag_on_several_executors_goes_if_it_begins_there(client: Client, silent: str, goes: bool) -> None:
+    client.executors = ["e1", "e2", "e3"]
+    assert client.call("two") == ["e1"]
+    client.tell(Received("e1", Moved(1, 0, 1, "e2", 1)))
+    client.silent.add(silent)
+    client.slates[silent] = slate_of()
+    client.tell(Timer("tick"), 1_000.0)
+    assert bool(places(client.look(1_200.0))) is goes
+
+
+def test_a_dag_does_not_go_while_a_step_would_come_back(client: Client) -> None:
+    """It waited as long, and could not be taken again. The scheduler is told, and places that function."""
+    client.placed["g"] = ["e1"]
+    assert client.call("two") == ["e1"]
+    client.silent.add("e1")
+    client.slates["e1"] = slate_of()
+    client.tell(Timer("tick"), 1_000.0)
+    assert [each.load.functions for each in unread(client.look(1_200.0))] == [["f", "g"]]
 
 
 @pytest.mark.parametrize(("runs", "made"), [(False, ["e1"]), (True, [])])
@@ -621,7 +667,8 @@ def test_a_dag_is_if_its_only_source_was_handed_over_and_has_not_begun(
     client.executors = ["e1", "e2", "e3"]
     assert client.call("again") + client.call("again") + client.call("two") == ["e1", "e2", "e3"]
     client.tell(Received("e3", Moved(3, 0, 0, "e2", 1, along=[1])))
-    client.tell(Received("e2", Moved(3, 0, 0, "e2", 1, runs, True, [1])))
+    client.tell(Received("e2", Moved(3, 0, 0, "e2", 1, True, [1])))
+    client.slates["e2"] = slate_of(2, ran=[3] * runs)
     client.silent.add("e2")
     client.tell(Received("e1", Result(1, 0, encode(1), [], None)))
     assert [peer for times in (1, 2, 3) for peer in places(client.look(times * LOOK_MS))] == made

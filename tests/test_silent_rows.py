@@ -8,7 +8,7 @@ from cloudburst_runtime.effects import Received
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.messages import Result, Revoke, Step
 from cloudburst_runtime.values import encode
-from tests.test_silence import PLANS, Client
+from tests.test_silence import PLANS, Client, slate_of
 from tests.test_together import Executor, sent
 
 SHORT_MS, SLOW_MS = 0.05, 5.0
@@ -19,7 +19,6 @@ class Scene:
 
     def __init__(self):
         self.client, self.executor = Client(), Executor(row_max=4)
-        self.heard = []
 
     def at(self, peer):
         return [number for number, call in self.client.core.calls.items() if call.needs(peer)]
@@ -31,7 +30,6 @@ class Scene:
     def hear(self, effects):
         for peer, message in sent(effects):
             if peer == "c1":
-                self.heard.append(message)
                 self.client.tell(Received("e1", message))
 
     def run(self, times):
@@ -46,6 +44,7 @@ class Scene:
     def staying(self, elsewhere_ms):
         """What ``e1`` still has long after it fell silent."""
         self.client.silent.add("e1")
+        self.client.slates["e1"] = slate_of(*self.executor.row())
         for look in range(1, 10):
             self.end_elsewhere(elsewhere_ms)
             self.client.look(look * relief.LOOK_MS)
@@ -86,11 +85,3 @@ def test_what_was_taken_back_of_a_row_goes(scene):
     next(iter(row))
     scene.hear(scene.executor.take(row.take_back()))
     assert scene.staying(SHORT_MS) == scene.executor.row() == [17]
-
-
-def test_late_word_of_an_earlier_row_changes_nothing(scene):
-    scene.call(20)
-    scene.run(9)
-    for message in reversed(scene.heard):
-        scene.client.tell(Received("e1", message))
-    assert scene.staying(SLOW_MS) == scene.executor.row() == [25, 27, 29, 31]

@@ -22,6 +22,7 @@ from cloudburst_runtime.sim.__main__ import main
 from cloudburst_runtime.sim.mutants import MUTANTS
 from cloudburst_runtime.sim.run import (
     ALONE,
+    ASSORTED,
     BACKLOGS,
     BLOCKS,
     FILLING,
@@ -72,19 +73,18 @@ SHOWN_BY = {
     "atomic-record-early": 31,
     "atomic-twice": 11,
     "block-late": 17,
-    "cache-overlooks-gap": 2,
+    "cache-overlooks-gap": 14,
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
-    "client-snatches": 8,
+    "client-snatches": 1,
     "executor-misfills": 1,
     "executor-obeys-first": 12,
-    "executor-withholds": 2,
-    "executor-yields": 184,
+    "executor-yields": 416,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,
     "snapshot-reverted": 20932,
-    "standstill-of-one": 16,
+    "standstill-of-one": 8,
     "store-acknowledges-alone": 2,
     "store-reads-behind": 34,
     "store-waits-for-nobody": 8,
@@ -121,6 +121,8 @@ LEVEL_REGRESSIONS = (
     (SILENT, 900142),  # a pinned input hid that a task's handover was lost, and its call never ended
     (RELIEF, 8),  # an executor that woke obeyed an old `Shed` before it read a `Reclaim`
     (RELIEF, 12),  # the same
+    (ASSORTED, 131),  # a step was handed to an executor that had left, as the one that woke had just read
+    (ASSORTED, 404),  # a pinned input that was sent again began what had been given back
     ("atomic/stores", 2067),  # after a put that changed nothing, its writer read what was before it
     ("atomic/stores", 1161),  # the checker took what a losing attempt had read back for published
     ("versions", 130031),  # a store that was removed while it was added counted as two less
@@ -389,6 +391,11 @@ def test_no_call_begins_twice_because_an_executor_reads_nothing_for_a_while():
 def test_nor_does_one_with_a_reference():
     for seed in range(SILENT_SEEDS):
         check(seed, REFERRING)
+
+
+def test_nor_a_step_of_a_dag_or_a_request_of_a_batch():
+    for seed in range(SILENT_SEEDS):
+        check(seed, ASSORTED)
 
 
 @pytest.mark.parametrize("level", sorted(CAUSAL))

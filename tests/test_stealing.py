@@ -192,11 +192,11 @@ def test_who_is_asked_says_once_that_it_is_free_when_it_is():
     assert not messages(bench.call(3) + end(bench, 1.0), Free)
 
 
-def test_a_thief_tells_the_client_what_it_has_and_which_of_it_runs():
+def test_a_thief_tells_the_client_what_it_has():
     bench, args = Bench(), Args(encode(((), {})))
     for number in (1, 2):
         effects = bench.tell("e2", Handover(Header("c1", number, 0, SINGLE, ["e2"]), 0, args, [], {}))
-        assert effects[0] == Send("c1", Moved(number, 0, 0, "e1", 1, runs=number == 1, arrived=True))
+        assert effects[0] == Send("c1", Moved(number, 0, 0, "e1", 1, arrived=True))
 
 
 def test_a_thief_is_not_free_while_it_fetches_what_its_task_refers_to():

@@ -38,7 +38,6 @@ from cloudburst_runtime.messages import (
     Failure,
     FunctionSpec,
     Header,
-    InRow,
     Lease,
     Pin,
     Placed,
@@ -82,7 +81,7 @@ def shapes(effects):
 
 
 def numbers(message):
-    if isinstance(message, Calls | Returns | InRow):
+    if isinstance(message, Calls | Returns):
         return message.numbers
     if isinstance(message, Results):
         return [result.number for result in message.results]
@@ -302,7 +301,6 @@ def test_calls_run_in_rows_once_several_short_runs_make_it_likely_that_the_next_
     executor = Executor()
     executor.calls(*range(1, 12))
     at_once = [shapes(executor.ran()) for _ in range(8)]
-    assert at_once[-1].pop() == ("c1", "InRow", [9, 10, 11])
     assert at_once == [[("c1", "Result", [number])] for number in range(1, 9)]
     assert executor.row() == [9, 10, 11]
     assert shapes(executor.ran()) == [("c1", "Returns", [9, 10, 11])]
@@ -357,7 +355,7 @@ def test_a_row_that_takes_long_ends_with_the_call_that_runs():
     assert executor.take(Timer(TIMER)) == [again, TakeBack()]
     executor.now += 2.0
     effects = executor.take(row.take_back())
-    assert shapes(effects) == [("c1", "InRow", [9, 10, 11]), ("c1", "Returns", [9, 10])]
+    assert shapes(effects) == [("c1", "Returns", [9, 10])]
     assert (executor.row(), executor.queue()[:2]) == ([11], [12, 13])
     assert executor.take(Timer(TIMER)) == []
     assert next(running, None) is None
@@ -389,7 +387,7 @@ def test_a_row_that_ends_while_it_is_taken_back_is_reported_once(executor):
     for task in row:
         row.done((task, executor.outcome()))
     effects = executor.take(row.take_back())
-    assert [type(effect) for effect in effects] == [Send, Send, SetTimer, Execute]
+    assert [type(effect) for effect in effects] == [Send, SetTimer, Execute]
     assert row.ran() is None
 
 
@@ -414,7 +412,8 @@ def test_one_of_a_row_that_is_cancelled_has_no_result_and_the_others_have():
     assert executor.tell(Cancel("c1", 20, 0)) == []
     [interrupt] = executor.tell(Cancel("c1", 10, 0))
     assert isinstance(interrupt, Interrupt)
-    assert shapes(executor.ran()) == [("c1", "Results", [9, 11, 12]), ("c1", "InRow", [13, 14, 15, 16])]
+    assert shapes(executor.ran()) == [("c1", "Results", [9, 11, 12])]
+    assert executor.row() == [13, 14, 15, 16]
     [interrupt] = executor.tell(Cancel("c1", 15, 0))
     row = Row(executor.core.running)
     next(iter(row))

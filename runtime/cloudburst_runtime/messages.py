@@ -1417,17 +1417,6 @@ class Returns(Wire, tag=95):
     intakes: list[Intake | None]
 
 
-class InRow(Wire, tag=170):
-    """Executor → client: the first attempts of these calls may all begin before any of them is told of.
-
-    It replaces what this executor has said with a lower ``serial``.
-    """
-
-    executor: PeerName
-    serial: int
-    numbers: list[int]
-
-
 class Cancel(Wire, tag=63):
     """Client → executors of a schedule: drop this attempt, interrupt it if it runs.
 
@@ -1457,8 +1446,7 @@ class Moved(Wire, tag=64):
     """Executor → client: a waiting task went to another executor, by its handover number ``hops``.
 
     Both executors say so: C code may take the interpreter from the first between its two messages. The second
-    says that the task has ``arrived``, and whether it ``runs`` at once; of a call's only task that had to
-    wait, it says so again when that begins. The nodes ``along`` went with it.
+    says that the task has ``arrived``. The nodes ``along`` went with it.
     """
 
     number: int
@@ -1466,7 +1454,6 @@ class Moved(Wire, tag=64):
     node: int
     executor: PeerName
     hops: int = 1
-    runs: bool = False
     arrived: bool = False
     along: list[int] = []
 
@@ -1800,23 +1787,44 @@ class Load(Wire, tag=83):
 class Unread(Wire, tag=90):
     """This executor reads nothing, and its client knows nobody else who has time for what waits there.
 
-    ``load`` is what it would say itself. ``at``: the client's time, if it wants that back with `Behind`.
+    ``load`` is what it would say itself.
     """
 
     executor: PeerName
     load: Load
-    at: float = 0.0
 
 
-class Behind(Wire, tag=175):
-    """Scheduler → client: after its `Unread` of that time, this executor was in user code.
+class Peek(Wire, tag=104):
+    """Client → node → supervisor: what does the slate of this executor say, which reads nothing?
 
-    ``running``: the numbers of this client's calls that it ran then; none, if it ran those of others.
+    ``at``: the client's time, which comes back. ``first``: the lowest number of its calls under way.
     """
 
     executor: PeerName
+    client: PeerName
     at: float
-    running: list[int] = []
+    first: int
+
+
+class Begun(Wire):
+    """Number and attempt of one client's calls of which an executor has begun something.
+
+    That is all of the last ``span_ms``. ``unsent``: the outcomes of still earlier ones may lie there.
+    """
+
+    attempts: list[tuple[int, int]]
+    span_ms: float
+    unsent: bool = False
+
+
+class Peeked(Wire, tag=105):
+    """The answer, by the same way back; ``running`` as of `Exited`. None: the slate cannot be read."""
+
+    executor: PeerName
+    client: PeerName
+    at: float
+    running: tuple[TaskId, ...] | None
+    begun: Begun | None
 
 
 class Idle(Wire, tag=84):
@@ -1940,24 +1948,6 @@ class Exited(Wire, tag=102):
     running: tuple[TaskId, ...] | None = None
 
 
-class Peek(Wire, tag=104):
-    """Node → supervisor: what does this executor run? The rest is of an `Unread`, and comes back."""
-
-    name: PeerName
-    client: PeerName
-    at: float
-
-
-class Peeked(Wire, tag=105):
-    """Supervisor → node: the answer; ``running`` as of `Exited`. ``unsent``: outcomes may still lie there."""
-
-    name: PeerName
-    client: PeerName
-    at: float
-    running: tuple[TaskId, ...] | None
-    unsent: bool = False
-
-
 class Stop(Wire, tag=103):
     """Node → supervisor: end everything."""
 
@@ -1984,7 +1974,6 @@ Message: TypeAlias = (
     | Shutdown
     | Unwanted
     | Unread
-    | Behind
     | Put
     | PutReply
     | Get
@@ -2031,7 +2020,6 @@ Message: TypeAlias = (
     | Cancel
     | Moved
     | Crowded
-    | InRow
     | Reclaim
     | Reclaimed
     | Probe

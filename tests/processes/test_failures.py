@@ -274,6 +274,26 @@ def test_a_call_does_not_wait_behind_such_code_of_another_client(alone, tmp_path
         assert (tmp_path / "runs").read_text() == "run "
 
 
+@pytest.mark.parametrize("kind", ["batch", "output key", "atomic", "steps"])
+def test_nor_does_one_that_keeps_no_order_or_is_not_over_when_it_has_run(alone, tmp_path, kind):
+    def note(places):
+        with open(tmp_path / "runs", "a") as runs:
+            runs.write("run ")
+        return places
+
+    with cb.up(executors=(1, 2)) as client:
+        call = cb.function(note, batching=kind == "batch")
+        if kind in ("steps", "output key"):
+            call = cb.dag("steps", call >> cb.function(lambda place: place, name="then"))
+        options = {"output key": {"output_key": "out"}, "atomic": {"consistency": "atomic"}}.get(kind, {})
+        with held_by_another(client, tmp_path):
+            assert cb.gather([call(n, **options) for n in range(3)], timeout=3 * LIMIT) == [0, 1, 2]
+            runs = (tmp_path / "runs").read_text()
+        assert cb.function(lambda: "next", name="afterwards")().get(LIMIT) == "next"
+    assert (tmp_path / "runs").read_text() == runs
+    assert runs == "run " * 3 or kind == "batch"
+
+
 def test_an_executor_ends_that_such_code_keeps_for_a_client_that_was_killed(alone, tmp_path):
     with cb.up(executors=(1, 1)) as client, held_by_another(client, tmp_path) as (other, pid):
         other.kill()

@@ -163,10 +163,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Grows from one call that is sent to the next, also if it is made again; 0: it has begun out of turn.
     came
         Grows from one task that was handed over to the next.
-    ahead
-        Of an only source that was handed over: the client's first call that was there, by number; 0: none.
-    runs
-        Whether the executor that it was handed over to has said that it has begun there.
+    sent_at
+        When the present attempt was sent; of a plain call of one node it may be an earlier time, at ``lww``.
     relays
         MULTIEXEC nodes of the present attempt, and the executors that their tasks have left, in this order:
         late inputs still go to the first, and are sent after the task.
@@ -215,8 +213,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     spared: int = 0
     turn: int = 0
     came: int = 0
-    ahead: int = 0
-    runs: bool = False
+    sent_at: Millis = 0.0
     relays: tuple[tuple[int, PeerName], ...] = ()
     arrived: list[list[Result]] | None = None
     numbers: Mapping[str, Numbers] = _NOTHING

@@ -67,7 +67,6 @@ from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
     Astray,
-    Behind,
     Crowded,
     DefineDag,
     DeleteDag,
@@ -75,10 +74,10 @@ from cloudburst_runtime.messages import (
     Failed,
     Failure,
     Gone,
-    InRow,
     Kept,
     Leg,
     Moved,
+    Peeked,
     Placed,
     Produced,
     Reclaimed,
@@ -153,7 +152,9 @@ class ClientCore:
         self.recovery = Recovery(
             name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
         )
-        self.relief = Relief(self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place)
+        self.relief = Relief(
+            name, self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place
+        )
         self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place_all, self._end)
         self.blocked = self._dependencies.blocked
         self.keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
@@ -165,9 +166,8 @@ class ClientCore:
             Result: self._on_result,
             Results: lambda message, now: self._on_results(message.results, now),
             Returns: self._on_returns,
-            InRow: self.relief.on_row,
             Reclaimed: self.relief.on_reclaimed,
-            Behind: self.relief.on_behind,
+            Peeked: self.relief.on_peeked,
             Placed: self._on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
@@ -175,7 +175,7 @@ class ClientCore:
             Crowded: self.leases.on_crowded,
             Gone: self.recovery.on_gone,
             Unknown: self.recovery.on_unknown,
-            Running: self._on_running,
+            Running: self.recovery.on_running,
             Kept: self.recovery.on_kept,
             AskCallsEnded: self.recovery.on_ask_ended,
             AskPlansDone: lambda message, now: self.leases.on_ask_done(message, self.calls.values()),
@@ -501,10 +501,6 @@ class ClientCore:
             effects += [ResolveAll(results[begin:last]), *self._on_result(results[last], now)]
             begin = last + 1
         return effects + self._place_all(unblocked, now) if unblocked else effects
-
-    def _on_running(self, message: Running, now: Millis) -> Effects:
-        self.relief.note_running(message)
-        return self.recovery.on_running(message, now)
 
     def _on_produced(self, message: Produced, now: Millis) -> Effects:
         """A task of a watched call is done; that is news even if the call is, too."""

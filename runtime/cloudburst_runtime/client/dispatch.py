@@ -144,7 +144,7 @@ class Dispatcher:
         sends = starts(call, header, held, self._riding_bytes_max)
         call.held = held
         call.header = header
-        call.turn = self._turn
+        call.turn, call.sent_at = self._turn, now
         call.probe_after = self._resend_ms
         call.probe_at = now + self._resend_ms
         for peer in schedule:
@@ -205,7 +205,7 @@ class Dispatcher:
             self._name, call.number, 0, plan, [peer], b"", last, floor, None, call.record
         )
         if call.session is not None or call.level != "lww":
-            header.floor = _floor_of(call, floor)
+            call.sent_at, header.floor = now, _floor_of(call, floor)
             header.session = _session_of(call, held, header.schedule, floor)
         if not call.common:
             header.one_chance = call.has_one_chance

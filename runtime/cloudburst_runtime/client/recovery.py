@@ -8,7 +8,7 @@ A message about an earlier attempt, or about a call that is not owned any more, 
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import islice, takewhile
+from itertools import takewhile
 from typing import Any
 
 from msgspec.structs import replace
@@ -54,9 +54,6 @@ TOLD_MAX = 1_000
 
 RESTARTS_MAX = 50
 """How often a call begins again because what it has read does not go together."""
-
-AHEAD_MAX = 1_000
-"""Among so many calls the first one of an executor is looked for."""
 
 SPARED_MAX = 50
 """So often a call that is probably not to blame is made again for nothing."""
@@ -112,10 +109,7 @@ def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
 
 
 def _may_be_short(call: OwnedCall) -> bool:
-    """Whether a call may run in a row, as far as it is known how long others of the function took.
-
-    The last `InRow` of a lost executor says too little: word of its death may have overtaken a later one.
-    """
+    """Whether a call may run in a row, as far as it is known how long others of the function took."""
     return call.held is None or not call.held.last or call.held.short > 0
 
 
@@ -161,8 +155,6 @@ class Recovery:
         self._resolve = resolve
         self._told: dict[PeerName, ExecutorLost] = {}
         self._moves = 0
-        self._firsts: dict[PeerName, int] = {}
-        """By executor, its first call when a task was last handed over to it: hundreds may be in a row."""
 
     # ------------------------------------------------------------ lost executors
 
@@ -194,7 +186,6 @@ class Recovery:
         name = word.name
         self._dispatcher.silence.forget(name)
         self._leases.lose_executor(name)
-        self._firsts.pop(name, None)
         effects: Effects = []
         for call in self._calls.values():
             if call.senders:
@@ -244,7 +235,7 @@ class Recovery:
         """Run the call as another attempt; ``begun``: as in `Dispatcher.give_up`."""
         effects = self._dispatcher.give_up(call, now, begun)
         call.attempt += 1
-        call.moved, call.relays, call.ahead, call.runs, call.legs = {}, (), 0, False, None
+        call.moved, call.relays, call.legs = {}, (), None
         call.senders = {}
         if call.plan is None:
             assert call.held is not None
@@ -290,7 +281,6 @@ class Recovery:
         if found is None:
             return self._unwanted(message)
         call, header = found
-        call.runs = call.runs or message.runs
         hops = call.moved.get(message.node, 0)
         nodes = dict.fromkeys([message.node, *(node for node in message.along if node not in call.moved)])
         if message.hops == hops + 1 and not message.arrived:
@@ -305,20 +295,7 @@ class Recovery:
         call.moved = {**call.moved, message.node: message.hops}
         self._moves = call.came = self._moves + 1
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
-        if call.held.topology.sources == (message.node,) and not call.pinned:  # else others may have begun
-            call.ahead = self._first_at(message.executor)
-            self._firsts[message.executor] = min(call.ahead or call.number, call.number)
         return [Dispatched(call.number, self._dispatcher.move(call, list(nodes), message.executor))]
-
-    def _first_at(self, executor: PeerName) -> int:
-        """The first call that an executor has; 0 if it has none, or that would take long to find out."""
-        if not self._dispatcher.load.get(executor):
-            return 0
-        known = self._calls.get(self._firsts.get(executor, 0))
-        if known is not None and known.needs(executor):
-            return known.number
-        first = islice(self._calls.values(), AHEAD_MAX)
-        return next((call.number for call in first if call.needs(executor)), 0)
 
     def on_gone(self, message: Gone, now: Millis) -> Effects:
         """A task has ended, and what it gave is lost; or it was sent to an executor that had left by then."""

@@ -8,23 +8,17 @@ a moment later is silent (`silence`). If nothing can go elsewhere, the scheduler
 there, as the executor itself would do: so nobody else's calls go there either, and if need be there is soon
 another executor.
 
-One that seems silent may wake this very moment, or be only busy. So its calls are *reclaimed* first. If it
-reads that, it says which of them it gives back. If that is still unread a while later, all that it had said
-before has come, and it will read before it begins anything: then they are taken.
-
-What has begun follows from the order of the calls, and from what the executor has said of its row. How long
-other calls took says nothing: each executor goes by its own runs, also those for other clients.
-
-By that order the first call has begun, and so may any that keeps no order, as one with references. But what
-keeps the interpreter is one of these at most, or another client's: the scheduler finds that out when it is
-told of the silence, and says so (`Behind`). Then the others are reclaimed, too. They may have begun since
-that word, so they are taken only on another, asked for when they could begin no more.
+Which calls it has begun, its slate says, which the supervisor reads (`Peek`). But one that seems silent may
+wake this very moment, or be only busy. So the others are *reclaimed* first. If it reads that, it says which
+of them it gives back. If that is still unread a while later, it will read before it begins anything: then
+the slate is read once more, and what is not on it is taken.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from math import inf
+from sys import maxsize
 from typing import Any
 
 from cloudburst_runtime.client.calls import LeaseKey, OwnedCall, plan_key
@@ -33,7 +27,7 @@ from cloudburst_runtime.client.leases import Leases
 from cloudburst_runtime.client.recovery import may_be_spared, may_have_begun
 from cloudburst_runtime.effects import Rouse, Send, SetTimer
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import Behind, Cancel, InRow, Load, Reclaim, Reclaimed, Running, Unread
+from cloudburst_runtime.messages import Cancel, Load, Peek, Peeked, Reclaim, Reclaimed, Unread
 
 Effects = list[Any]
 
@@ -54,8 +48,8 @@ class Relief:
 
     Parameters
     ----------
-    calls
-        The client's calls, by number.
+    name, calls
+        The client's name, and its calls by number.
     leases, dispatcher
         Where calls may run, and how much the executors have to do.
     begin_again, place
@@ -64,19 +58,16 @@ class Relief:
 
     def __init__(
         self,
+        name: PeerName,
         calls: dict[int, OwnedCall],
         leases: Leases,
         dispatcher: Dispatcher,
         begin_again: Callable[[OwnedCall, Millis, bool], Effects],
         place: Callable[[OwnedCall, Millis], Effects],
     ) -> None:
-        self._rows: dict[PeerName, InRow] = {}
+        self._name = name
         self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
         """By executor, number and attempt: from when on a call is taken without an answer."""
-        self._behind: dict[PeerName, Behind] = {}
-        """The latest word on what each runs; until it is asked again."""
-        self._began: dict[PeerName, tuple[int, int]] = {}
-        """By executor, number and attempt of the last call that it said it runs."""
         self._went: dict[PeerName, list[int]] = {}
         """By executor, the numbers of the first calls that were taken from it the last time."""
         self._calls = calls
@@ -89,28 +80,6 @@ class Relief:
     def arm(self, now: Millis) -> SetTimer:
         """Look in a moment; less often where there is much to look at."""
         return SetTimer(TIMER, now + LOOK_MS * (1 + len(self._calls) // MANY))
-
-    def on_row(self, message: InRow, now: Millis) -> Effects:
-        """Keep the latest word of each executor; when a new one speaks, forget those that are gone."""
-        known = self._rows.get(message.executor)
-        if known is None:
-            self._rows = {peer: row for peer, row in self._rows.items() if peer in self._load}
-        if known is None or known.serial < message.serial:
-            self._rows[message.executor] = message
-        return []
-
-    def note_running(self, message: Running) -> None:
-        """Such a call has begun, whatever runs later: the silence may hold up its result."""
-        if message.executor not in self._began:
-            self._began = {peer: last for peer, last in self._began.items() if peer in self._load}
-        if not message.waits:
-            self._began[message.executor] = (message.number, message.attempt)
-
-    def on_behind(self, message: Behind, now: Millis) -> Effects:
-        """It is for the next look: to act at once might be to ask again at once, and so on."""
-        if message.at >= self._behind.get(message.executor, message).at:
-            self._behind[message.executor] = message
-        return []
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
         """An executor has read a `Reclaim`: what it gives back, if anything, is made again."""
@@ -130,13 +99,13 @@ class Relief:
         return [*effects, self.arm(now)] if several or any(doubted.values()) else effects
 
     def relieve(self, now: Millis) -> Effects:
-        """Have calls of silent executors made elsewhere, if somebody has time."""
+        """Ask what silent executors have begun; all else follows on the answer."""
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         doubted = self._silence.doubted
         self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
-        self._behind = {peer: word for peer, word in self._behind.items() if peer in doubted}
         self._went = {peer: numbers for peer, numbers in self._went.items() if peer in doubted}
-        return [effect for peer in silent for effect in self._relieve(peer, now)]
+        first = min(self._calls, default=maxsize) if silent else 0
+        return [Send(NODE, Peek(peer, self._name, now, first)) for peer in silent]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
         """Those of some peers that have had a call for a while."""
@@ -148,26 +117,27 @@ class Relief:
             late += [peer for peer in schedule if behind.pop(peer, peer) is None]
         return late
 
-    def _relieve(self, peer: PeerName, now: Millis) -> Effects:
-        """Have a share of what waits there made elsewhere."""
+    def on_peeked(self, word: Peeked, now: Millis) -> Effects:
+        """Have a share of what waits at an executor made elsewhere, if that is still silent."""
+        peer = word.executor
+        if peer not in self._silence.silent():
+            return []
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
-        first = self._first_of(had, peer)
-        cleared = {call.number for call in had if call.number in first and self._is_cleared(call, peer)}
-        begun = (first.keys() - cleared) | self._row_at(peer).keys()
-        waiting = [call for call in had if call.number not in begun and may_be_spared(call)]
-        moving = [call for call in waiting if self._has_room(call)]
+        waiting = [call for call in _unbegun(had, word, now) if may_be_spared(call)]
+        keys = [_key(call) for call in waiting]
+        has_room = {key: self._has_room(key) for key in dict.fromkeys(keys)}
+        moving = [call for call, key in zip(waiting, keys, strict=True) if has_room[key]]
         if not moving:
-            unknown = dict.fromkeys(key for key in map(_key, waiting) if key not in self._leases.held)
-            return self._ask(unknown, now) if unknown else self._tell(peer, had, waiting, now)
+            unknown = [key for key in has_room if key not in self._leases.held]
+            if unknown:
+                return self._ask(unknown, now)
+            return [Send(NODE, Unread(peer, _load(had, waiting, word)))]
         moving, asked = self._share(moving, peer), self._reclaimed.get(peer, {})
-        due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= now]
-        found = self._behind[peer].at if cleared else 0.0
-        sure = [c for c in due if c.number not in cleared or asked[c.number, c.attempt] <= found]
-        if sure:
-            self._went[peer] = [call.number for call in sure[:MANY]]
-            return self._forestall(peer, sure[:MANY]) + self._make_again(sure, now)
-        new = [call for call in moving if (call.number, call.attempt) not in asked]
-        return self._reclaim(peer, new, now) + (self._tell(peer, had, waiting, now) if due else [])
+        due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= word.at]
+        if due:
+            self._went[peer] = [call.number for call in due[:MANY]]
+            return self._forestall(peer, due[:MANY]) + self._make_again(due, now)
+        return self._reclaim(peer, [call for call in moving if (call.number, call.attempt) not in asked], now)
 
     def _share(self, moving: list[OwnedCall], peer: PeerName) -> list[OwnedCall]:
         """Half, for they may take long, too; but all if the last ones have ended within the same silence."""
@@ -175,32 +145,6 @@ class Relief:
         if went and self._calls.keys().isdisjoint(went):
             return moving
         return moving[: (len(moving) + 1) // 2]
-
-    def _first_of(self, had: list[OwnedCall], peer: PeerName) -> dict[int, None]:
-        """Which of its calls an executor may have begun, going by their order."""
-        in_turn = [call for call in had if call.runs or not self._is_behind(call, peer)]
-        if any(call.runs and _is_one_run(call) for call in had):
-            in_turn = [call for call in in_turn if call.runs or not _is_one_run(call)]
-        return may_have_begun(in_turn, 1)
-
-    def _is_cleared(self, call: OwnedCall, peer: PeerName) -> bool:
-        """Whether a call does not run, as the scheduler says, and it would be known if it had.
-
-        Not one of a batch: who wakes has made the next one before it reads, and cannot take it apart.
-        """
-        if call.held is None or call.held.lease.plan.nodes[0].batching:
-            return False
-        began = call.runs or self._began.get(peer) == (call.number, call.attempt)
-        word = self._behind.get(peer)
-        return word is not None and call.number not in word.running and _is_one_run(call) and not began
-
-    def _tell(self, peer: PeerName, had: list[OwnedCall], waiting: list[OwnedCall], now: Millis) -> Effects:
-        """Tell the scheduler, which answers anew what the executor runs."""
-        word = self._behind.pop(peer, None)
-        if word is None:
-            return [Send(NODE, Unread(peer, _load(had, waiting)))]
-        running = [call for call in had if call.number in word.running]
-        return [Send(NODE, Unread(peer, _load(running, waiting), now))]
 
     def _reclaim(self, peer: PeerName, calls: list[OwnedCall], now: Millis) -> Effects:
         """In pieces: who wakes is to know of the next calls before it has read of all."""
@@ -224,20 +168,12 @@ class Relief:
             call.spared += 1
         return [effect for call in calls for effect in self._begin_again(call, now, False)]
 
-    def _row_at(self, peer: PeerName) -> dict[int, None]:
-        """The calls of an executor's row, by number: it may have run them and not told of that yet."""
-        calls = map(self._calls.get, self._rows[peer].numbers if peer in self._rows else [])
-        return {call.number: None for call in calls if call is not None and call.attempt == 0}
-
-    def _is_behind(self, call: OwnedCall, peer: PeerName) -> bool:
-        """Whether a task was handed over to an executor that has not come to an end since."""
-        ahead = self._calls.get(call.ahead)
-        return ahead is not None and ahead.needs(peer)
-
-    def _has_room(self, call: OwnedCall) -> bool:
-        """Whether an executor without work may run a call, as far as it is known who may."""
-        held = self._leases.held.get(_key(call))
-        return held is not None and any(not self._load.get(name) for name in held.executors)
+    def _has_room(self, key: LeaseKey) -> bool:
+        """Whether a lease is held that has an executor without work, and no step for silent ones alone."""
+        held, doubted = self._leases.held.get(key), self._silence.doubted
+        if held is None or all(map(self._load.get, held.executors)):
+            return False
+        return not any(all(map(doubted.get, names)) for names in held.lease.placement)
 
     def _ask(self, keys: Iterable[LeaseKey], now: Millis) -> Effects:
         """Find out who may run some calls, which stay where they are: it may be that all are silent."""
@@ -251,9 +187,37 @@ def _reclaim_of(calls: list[OwnedCall]) -> Reclaim:
     return Reclaim([Cancel(each.client, each.number, each.attempt, len(each.schedule)) for each in headers])
 
 
+def _unbegun(had: list[OwnedCall], word: Peeked, now: Millis) -> list[OwnedCall]:
+    """Those of an executor's calls of which nothing has begun, there or elsewhere.
+
+    Where no user code runs, it may have been stopped just after it has read, and begin the next at once.
+    """
+    if word.begun is None:
+        return []
+    attempts, since, unsent = set(word.begun.attempts), now - word.begun.span_ms, word.begun.unsent
+    in_turn = {} if word.running else may_have_begun(had, 1)
+    return [
+        call
+        for call in had
+        if (call.number, call.attempt) not in attempts
+        and call.number not in in_turn
+        and (call.sent_at >= since or (_is_one_run(call) and not unsent))
+        and _begins_at(call, word.executor)
+    ]
+
+
 def _is_one_run(call: OwnedCall) -> bool:
-    """Whether a call is told of as soon as it has run, and before anything else begins there."""
-    return call.plain and call.held is not None and call.held.simple
+    """Whether a call is told of as soon as it has run: then it has not, if that would be long ago."""
+    return call.held is not None and call.held.simple and not call.stores_first
+
+
+def _begins_at(call: OwnedCall, peer: PeerName) -> bool:
+    """Whether nothing of a call can run before something of it has at this executor."""
+    assert call.held is not None
+    assert call.header is not None
+    if call.pinned:
+        return not call.moved and set(call.header.schedule) == {peer}
+    return all(call.header.place(node) == peer for node in call.held.topology.sources)
 
 
 def _key(call: OwnedCall) -> LeaseKey:
@@ -262,10 +226,12 @@ def _key(call: OwnedCall) -> LeaseKey:
     return plan_key(call.plan or call.held.lease.plan)
 
 
-def _load(had: list[OwnedCall], waiting: list[OwnedCall]) -> Load:
+def _load(had: list[OwnedCall], waiting: list[OwnedCall], word: Peeked) -> Load:
     """What an executor that computes would say of itself."""
     names = dict.fromkeys(name for call in waiting for name in _functions(call))
-    runs = _functions(had[0])[0] if had else ""  # or what was cancelled, or is another client's
+    own = {task.number for task in word.running or () if task.client == word.client}
+    running = [call for call in had if call.number in own] if word.running else had
+    runs = _functions(running[0])[0] if running else ""  # or what was cancelled, or is another client's
     return Load(len(waiting), runs, list(names), len(waiting), computing=True)
 
 

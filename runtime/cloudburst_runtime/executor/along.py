@@ -91,4 +91,4 @@ def reports(header: Header, own: Moved) -> list[Moved]:
     if along.source == own.node:
         return [replace(own, along=along.nodes)]
     place = header.place(along.source)
-    return [Moved(own.number, own.attempt, along.source, place, along.hops, False, True, along.nodes), own]
+    return [Moved(own.number, own.attempt, along.source, place, along.hops, True, along.nodes), own]

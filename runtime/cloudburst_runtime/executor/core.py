@@ -352,15 +352,19 @@ class ExecutorCore:
         return self._on_shed(order, now) if isinstance(order, Shed) else self._on_steal(order, now)
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
-        places = list(takewhile(lambda place: place != self.name and self._can_reach(place), message.to))
+        places = list(takewhile(lambda place: place != self.name and self._may_take(place), message.to))
         runs = self.runner.give_away(len(places), message.but)
         return self._hand_over(runs, places) + self.load.note_shed(places, now)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:
-        if not self._can_reach(message.thief):
+        if not self._may_take(message.thief):
             return []
         tasks, told = self.stealing.on_steal(message, self.runner, now)
         return self._hand_over([[task] for task in tasks], [message.thief] * len(tasks)) + told
+
+    def _may_take(self, peer: PeerName) -> bool:
+        """An order may have lain unread while the executor that it names has left."""
+        return peer not in self.past.lost and self._can_reach(peer)
 
     def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Effects:
         """Each run goes to its place. Messages to one peer follow each other, and so leave in one piece."""

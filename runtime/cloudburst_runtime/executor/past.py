@@ -76,7 +76,9 @@ class Past:
         self.legs: BoundedDict[TaskId, Trail] = BoundedDict(entries_min)
         """What tasks have sent their clients of the steps up to them."""
         self.reclaimed: BoundedDict[Attempt, bool] = BoundedDict(RECLAIMED_MIN)
-        """These are not to be taken over. Their client may send them again, if it was not told."""
+        """These are not to begin here, whoever brings them: their client is told so."""
+        self.lost: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
+        """Executors that the scheduler has said are gone."""
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._ended: BoundedDict[PeerName, int] = BoundedDict(entries_min)
@@ -213,6 +215,7 @@ class Past:
     def lose_executor(self, name: PeerName) -> None:
         """Whether tasks that went there have run, nobody knows; it may have handed them on, and they may
         come back."""
+        self.lost[name] = True
         self.moved.update(
             {task_id: Away("", away.hops) for task_id, away in self.moved.items() if away.place == name}
         )

@@ -276,8 +276,6 @@ class Reception:
             answer = self._answer(task_id, message.header, 0, now)
             if answer is not None:
                 return answer
-            if task_id[:3] in self._past.reclaimed:
-                return [Send(task_id.client, Reclaimed(self._name, [Cancel(*task_id[:3])]))]
             task = self._new_task(task_id, message.header)
         elif task.started:
             return []
@@ -293,9 +291,7 @@ class Reception:
             self._go_on_from(task, message.header)
         self._load.helps()
         effects = self._waiting.advance(task, now)
-        if task.state == "running" and task.is_moved_call:  # the runner has said so
-            return effects
-        moved = Moved(*task_id[1:], self._name, task.hops, task.state == "running", arrived=True)
+        moved = Moved(*task_id[1:], self._name, task.hops, arrived=True)
         return [*(Send(task_id.client, each) for each in along.reports(task.header, moved)), *effects]
 
     def on_handovers(self, message: Handovers, now: Millis) -> Effects:
@@ -378,7 +374,7 @@ class Reception:
         return effects
 
     def _answer(self, task_id: TaskId, header: Header, asked: int, now: Millis) -> Effects | None:
-        """Say what became of a task that was here, once to each question; None if it is new.
+        """Say what became of a task that was here, once to each question; None if it is new and wanted.
 
         ``asked``: as in `Trigger`. Where nothing is kept of what the task gave, since that was large or long
         ago, those that it fed are asked: mostly it has arrived.
@@ -386,6 +382,8 @@ class Reception:
         past, question = self._past, asked or 1
         reply = past.reply(task_id, question)
         if reply is None and not (asked and past.may_be_done(task_id)):
+            if task_id[:3] in past.reclaimed:
+                return [Send(task_id.client, Reclaimed(self._name, [Cancel(*task_id[:3])]))]
             return None
         if reply is None or past.has_dropped(task_id):
             known = self._catalog.plan(header.plan)

@@ -7,8 +7,6 @@ To ask the core after each call what to run next costs more than a tiny call its
 each result. So calls of functions whose last several runs were all short are run as a *row*, in their order:
 as many as should take no longer than results may wait. For one that turns out to take long there is a timer,
 which the shell fires even while user code runs: then the row ends with that one, and the others wait again.
-Clients are told beforehand what is in a row, and that a call runs which was handed over: once C code
-keeps the interpreter, it is too late.
 """
 
 from __future__ import annotations
@@ -20,8 +18,7 @@ from operator import attrgetter
 from typing import Any
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor import along
+from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import function_names
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
@@ -31,7 +28,6 @@ from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import InRow, Moved
 
 Effects = list[Any]
 
@@ -95,7 +91,6 @@ class Runner:
         self.ran_count = 0
         self.pace = Pace()
         self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
-        self._rows_told = 0
         self._gathers = False
         self._is_mixed = False
         """Whether the latest row may have calls of several plans."""
@@ -154,7 +149,7 @@ class Runner:
             row = self._row(task)
             if len(row) > 1:
                 self.running = row
-                return [*self._tell_of_row({}), SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
+                return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
         batch = [task]
         if task.batching:
             batch += self._companions(task)
@@ -165,21 +160,12 @@ class Runner:
             if member.unused and member.is_race:
                 member.inputs = [member.unused.pop(0)]
         self.running = batch
-        effects = [*self._tell_of_moved(), Execute(batch)] if task.hops or task.batching else [Execute(batch)]
+        effects = [Execute(batch)]
         if not self.queue.count:
             return effects
         if task.is_sequel:
             effects.insert(0, news(task, self._name))
         return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
-
-    def _tell_of_moved(self) -> Effects:
-        """What was handed over passes others: its client cannot tell by their order that it runs."""
-        moved = [task for task in self.running if task.is_moved_call]
-        return [
-            Send(task.id.client, report)
-            for task in moved
-            for report in along.reports(task.header, Moved(*task.id[1:], self._name, task.hops, True, True))
-        ]
 
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""
@@ -204,13 +190,6 @@ class Runner:
         for task in row:
             task.state = "running"
         return row
-
-    def _tell_of_row(self, numbers: dict[PeerName, list[int]]) -> Effects:
-        """Tell clients which of their calls are in the row; those in ``numbers`` even if none is."""
-        for task in self.running:
-            numbers.setdefault(task.id.client, []).append(task.id.number)
-        self._rows_told += 1
-        return [Send(client, InRow(self._name, self._rows_told, own)) for client, own in numbers.items()]
 
     def _companions(self, first: Task) -> list[Task]:
         """Take the other waiting requests that make a batch with this one, up to its limit."""
@@ -269,7 +248,7 @@ class Runner:
         for task in wanted:
             task.state = "queued"
         self.queue.restore(wanted)
-        return self._waits(now) + self._tell_of_row({task.id.client: [] for task in wanted})
+        return self._waits(now)
 
     @property
     def moved_batch_max(self) -> int:

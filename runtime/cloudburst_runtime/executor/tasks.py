@@ -181,11 +181,6 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.node is not None and self.node.invalid is not None
 
     @property
-    def is_moved_call(self) -> bool:
-        """Whether it was handed over, and its call begins with it alone: its client is told when it does."""
-        return self.hops > 0 and self.known is not None and self.known.topology.sources == (self.id.node,)
-
-    @property
     def opens(self) -> bool:
         """Whether this one, which is ready, is a source that other steps follow."""
         return not (self.plain or self.triggers) and bool(self.targets)

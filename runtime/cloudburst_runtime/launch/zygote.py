@@ -256,9 +256,7 @@ class Supervisor:
         elif type(message) is Kill:
             self._end_executor(message.name, message.reason)
         elif type(message) is Peek:
-            name, running = message.name, self._running(message.name)
-            unsent = bool(running) and self.slates[name].had_unsent()
-            self.hub.send(NODE, Peeked(name, message.client, message.at, running, unsent))
+            self.hub.send(NODE, self._peek(message))
         elif type(message) is Exited:  # of a store on another host, by the gateway
             self.hub.send(NODE, message)
         elif type(message) is Stop:
@@ -361,11 +359,16 @@ class Supervisor:
                 slate = self.slates.pop(name, None)
                 if slate is not None and (words := slate.last_words()):
                     reason += f": {words}"
-                running = None if slate is None or is_own_failure(status) else slate.read()
+                running = None if slate is None or is_own_failure(status) else slate.running()
                 self.hub.send(NODE, Exited(name, reason, running))
 
     def _running(self, name: str) -> tuple[TaskId, ...] | None:
-        return self.slates[name].read() if name in self.slates else None
+        return self.slates[name].running() if name in self.slates else None
+
+    def _peek(self, message: Peek) -> Peeked:
+        name, client = message.executor, message.client
+        begun = self.slates[name].begun(client, message.first) if name in self.slates else None
+        return Peeked(name, client, message.at, self._running(name), begun)
 
     def _end_amid(self, message: Kill) -> None:
         """It is stopped first: else it might begin what somebody wants between the look and the kill."""

@@ -32,7 +32,6 @@ from cloudburst_runtime.errors import CloudburstError, NoResources
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
     Backlog,
-    Behind,
     DagSpec,
     DefineDag,
     DeleteDag,
@@ -49,6 +48,8 @@ from cloudburst_runtime.messages import (
     Inherited,
     Load,
     Message,
+    Peek,
+    Peeked,
     Place,
     PlansDone,
     Ran,
@@ -64,7 +65,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.bequest import TIMER as BEQUEST_TIMER
 from cloudburst_runtime.scheduler.bequest import Bequest
-from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Peek, Peeked, Spawn, Stop
+from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Spawn, Stop
 from cloudburst_runtime.scheduler.grants import TIMER as PLACES_TIMER
 from cloudburst_runtime.scheduler.grants import Grants
 from cloudburst_runtime.scheduler.leases import TIMER as REVOKE_TIMER
@@ -508,24 +509,19 @@ class SchedulerCore:
         if executor is None or executor.phase != READY:
             return []
         effects = self.pool.unheard(message.load, message.executor, now)
-        effects.append(Peek(message.executor, client, message.at))
         return effects + self._relieve(now) + self.grants.refresh(now)
 
-    def _peeked(self, event: Peeked, now: Millis) -> list[Effect]:
-        """A client leaves at a silent executor all that may be running there, unless it is told what is.
+    def _peek(self, client: PeerName, message: Peek, now: Millis) -> list[Effect]:
+        return [message]
 
-        It is not while results may lie there: it would take their calls for not begun.
-        And nobody says `Unwanted` for a client that is gone.
-        """
-        callers = {task.client for task in event.running or ()}
-        if not event.running or event.client in self._lost_clients:
+    def _peeked(self, event: Peeked, now: Millis) -> list[Effect]:
+        """Who has asked is told. And nobody says `Unwanted` for a client that is gone."""
+        if event.client in self._lost_clients:
             return []
-        own = [task.number for task in event.running if task.client == event.client]
-        effects: list[Effect] = (
-            [] if event.unsent else [Send(event.client, Behind(event.name, event.at, own))]
-        )
-        if all(self._lost_clients.get(caller, now) + ORPHANED_MS <= now for caller in callers):
-            effects.append(Kill(event.name, ORPHANED, event.running))
+        gone_since = [self._lost_clients.get(task.client, now) for task in event.running or ()]
+        effects: list[Effect] = [Send(event.client, event)]
+        if event.running and max(gone_since) + ORPHANED_MS <= now:
+            effects.append(Kill(event.executor, ORPHANED, event.running))
         return effects
 
     def _shutdown(self, client: PeerName, message: Shutdown, now: Millis) -> list[Effect]:
@@ -559,6 +555,7 @@ _FROM_CLIENTS: dict[type, Method] = {
     Status: SchedulerCore._status,
     Unwanted: SchedulerCore._unwanted,
     Unread: SchedulerCore._unread,
+    Peek: SchedulerCore._peek,
     Shutdown: SchedulerCore._shutdown,
 }
 _FROM_EXECUTORS: dict[type, Method] = {

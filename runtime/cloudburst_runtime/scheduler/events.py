@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import NamedTuple, TypeAlias
 
 from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, SetTimer, Timer, Unwritten
-from cloudburst_runtime.ids import Millis, PeerName, TaskId
+from cloudburst_runtime.ids import PeerName, TaskId
+from cloudburst_runtime.messages import Peek, Peeked
 
 
 class Exited(NamedTuple):
@@ -32,24 +33,6 @@ class Kill(NamedTuple):
     name: PeerName
     reason: str
     amid: tuple[TaskId, ...] = ()
-
-
-class Peek(NamedTuple):
-    """Find out what that executor runs, which ``client`` has found silent ``at`` a time of its own."""
-
-    name: PeerName
-    client: PeerName
-    at: Millis
-
-
-class Peeked(NamedTuple):
-    """What it runs, if that is known; and whether it may not have sent all that it has run before."""
-
-    name: PeerName
-    client: PeerName
-    at: Millis
-    running: tuple[TaskId, ...] | None
-    unsent: bool = False
 
 
 class Stop(NamedTuple):

@@ -175,7 +175,7 @@ class ExecutorProcess:
         self._reported_at = 0.0
         self._main = threading.get_ident()
         carry: dict[type, Callable[[Any], None]] = {
-            Execute: lambda effect: self.todo.append(effect.tasks),
+            Execute: self._execute,
             Reply: lambda effect: self._replies.__setitem__(effect.number, effect.result),
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
@@ -230,7 +230,7 @@ class ExecutorProcess:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
                     self._rest(now_ms())
             self._run_next(todo.popleft())
-            self._slate.wipe()
+            self._slate.unmark()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
             if loans:
@@ -238,11 +238,14 @@ class ExecutorProcess:
             if HOLDING.ended:
                 HOLDING.settle()
 
+    def _execute(self, effect: Execute) -> None:
+        tasks = effect.tasks
+        self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [tasks[0].id])
+        self.todo.append(tasks)
+
     def _run_next(self, tasks: list[Task]) -> None:
         task = tasks[0]
-        self._slate.write(
-            [each.id for each in tasks] if len(tasks) > 1 else [task.id], bool(self.hub.backlogs)
-        )
+        self._slate.mark(bool(self.hub.backlogs))
         if len(tasks) > 1 and not task.batching:
             self._run_row(tasks)
             return
@@ -324,7 +327,9 @@ class ExecutorProcess:
     def _take_back(self) -> None:
         if self.sandbox.in_user_code:
             self._sentry.begin()
-        self.loop.perform(self.core.handle(self._row.take_back(), now_ms()))
+        taken = self._row.take_back()
+        self._slate.strike(len(taken.left))
+        self.loop.perform(self.core.handle(taken, now_ms()))
 
     def _set_timer(self, effect: SetTimer) -> None:
         self.loop.set_timer(effect)

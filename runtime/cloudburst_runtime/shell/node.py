@@ -23,7 +23,7 @@ from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis
 from cloudburst_runtime.messages import Hello, Papers
 from cloudburst_runtime.node import NodeCore
-from cloudburst_runtime.scheduler.events import Exited, Kill, Peek, Peeked, Spawn, Stop
+from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
 from cloudburst_runtime.shell import arena_file, heap
 from cloudburst_runtime.shell.arena import Heir
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, wall_us
@@ -54,8 +54,7 @@ class _Supervised:
         if type(event) is Received and event.peer == SUPERVISOR:
             message = event.message
             if isinstance(message, messages.Peeked):
-                event = Peeked(message.name, message.client, message.at, message.running, message.unsent)
-                return self.core.handle(event, now)
+                return self.core.handle(message, now)
             assert isinstance(message, messages.Exited)
             return self.core.handle(Exited(message.name, message.reason, message.running), now)
         if type(event) is PeerLost:
@@ -139,7 +138,7 @@ def run_node(
         {
             Spawn: lambda effect: hub.send(SUPERVISOR, messages.Spawn(effect.name, list(effect.estates))),
             Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(*effect)),
-            Peek: lambda effect: hub.send(SUPERVISOR, messages.Peek(*effect)),
+            messages.Peek: lambda effect: hub.send(SUPERVISOR, effect),
             Stop: lambda effect: hub.send(SUPERVISOR, messages.Stop()),
             Withdraw: lambda effect: _take(loop, hub.withdraw(effect.peer), effect.event),
             TakeLeft: lambda effect: _take(loop, hub.take_all_left(), effect.event),

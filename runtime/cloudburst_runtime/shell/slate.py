@@ -1,95 +1,152 @@
-"""What an executor is running, written where the supervisor can read it when the executor cannot say.
+"""What an executor is running and has begun of late, which the supervisor reads when it cannot say.
 
-Law: a slate names tasks from before their user code begins until their outcomes are sent or wait for a
-socket, and else none, at whatever moment the process is killed.
+Law: tasks are on the slate from when they are chosen to run. They are marked as running from before their
+user code begins until their outcomes are sent or wait for a socket, and else none are, at whatever moment
+the process is killed.
 
-A message for each task that begins would cost a system call, and wake somebody.
+A message for each task that begins would cost a system call, and wake somebody. A run, be it a task, a row or
+a batch, is a line of JSON. The slate has two sides: when one is full, the other is written over.
 """
 
 from __future__ import annotations
 
 import mmap
+from math import inf
 
 import msgspec
 
-from cloudburst_runtime.ids import TaskId
+from cloudburst_runtime.ids import PeerName, TaskId
+from cloudburst_runtime.messages import Begun
+from cloudburst_runtime.shell.clock import now_ms
 
-BYTES = 1 << 16
-"""Enough for some thousand tasks; only pages that are written to take memory."""
+BYTES = 1 << 17
+"""Of one side: enough for some thousand tasks. Only pages that are written to take memory."""
 
-_HEAD_BYTES = 24
-"""A length, whether modules are in demand, and whether messages were unsent."""
-_WORDS = 1
-"""In the place of a length: there are no tasks, but last words."""
+# The words of the head.
+_RUNNING = 0
+"""Where the line of what runs begins; 0: nothing does."""
+_DEMAND = 1
+_UNSENT = 2
+"""How often it was turned over since a run began with nothing that waited for a socket."""
+_START, _END, _SINCE = 3, 4, 5
+"""Of the side that is written on: its lines, and since when that is, in whole milliseconds."""
+_OTHER = 3
+"""So far behind these stands the same of the other side."""
+_HEAD_BYTES = 8 * (_SINCE + _OTHER + 1)
 
-_pack = msgspec.msgpack.Encoder().encode
+_WORDS, _TOO_MANY = 1, 2
+"""In the place of a line: there are no tasks, but last words; or more than a side takes."""
+
+_pack = msgspec.json.Encoder().encode
+_runs = msgspec.json.Decoder(tuple[TaskId, ...])
+_SCRIBBLED = (msgspec.DecodeError, UnicodeError)
 
 
 class Slate:
-    """Memory that a process shares with those that it forks afterwards.
+    """Memory that a process shares with those that it forks afterwards; one of these writes.
 
     Examples
     --------
     >>> slate = Slate()
     >>> slate.write([TaskId("c1", 7, 0, 2)])
-    >>> slate.read()
+    >>> slate.mark()
+    >>> slate.running()
     (TaskId(client='c1', number=7, attempt=0, node=2),)
-    >>> slate.wipe()
-    >>> slate.read(), slate.had_unsent()
-    ((), False)
-    >>> slate.write([TaskId("c1", 8, 0, 0)], has_unsent=True)
-    >>> slate.had_unsent()
-    True
+    >>> slate.unmark()
+    >>> slate.write([TaskId("c1", 8, 1, 0), TaskId("c2", 3, 0, 0)])
+    >>> slate.running(), slate.begun("c1", 0)
+    ((), Begun(attempts=[(7, 0), (8, 1)], span_ms=inf, unsent=False))
     """
 
     def __init__(self) -> None:
-        self._memory = mmap.mmap(-1, BYTES)
-        self._head = memoryview(self._memory).cast("Q")
+        self._memory = mmap.mmap(-1, _HEAD_BYTES + 2 * BYTES)
+        self._head = memoryview(self._memory)[:_HEAD_BYTES].cast("Q")
+        self._head[_START] = self._head[_END] = self._line = self._end = _HEAD_BYTES
+        self._limit = _HEAD_BYTES + BYTES
 
-    def write(self, tasks: list[TaskId], has_unsent: bool = False) -> None:
-        """These begin. The slate is to be clean; if they are too many, it cannot be read."""
-        self._head[2] = has_unsent
-        data = _pack(tasks)
-        end = _HEAD_BYTES + len(data)
-        if end <= BYTES:
-            self._memory[_HEAD_BYTES:end] = data
-            self._head[0] = end
-        else:
-            self._head[0] = _HEAD_BYTES
+    def write(self, tasks: list[TaskId]) -> None:
+        """These are to run next."""
+        data = _pack(tasks) + b"\n"
+        start = self._end
+        end = start + len(data)
+        if end > self._limit:
+            start = self._turn_over()
+            end = start + len(data)
+            if end > self._limit:
+                self._line = _TOO_MANY
+                self._turn_over()  # now it says nothing of the time before
+                return
+        self._memory[start:end] = data
+        self._line = start
+        self._head[_END] = self._end = end
 
-    def wipe(self) -> None:
-        """They have ended."""
-        self._head[0] = 0
+    def _turn_over(self) -> int:
+        head = self._head
+        start = _HEAD_BYTES + (BYTES if head[_START] == _HEAD_BYTES else 0)
+        head[_UNSENT] += 1
+        for word, value in ((_START, start), (_END, start), (_SINCE, int(now_ms()) + 1)):
+            head[word + _OTHER], head[word] = head[word], value
+        self._end, self._limit = start, start + BYTES
+        return start
 
-    def had_unsent(self) -> bool:
-        """Whether sockets had not taken all when they began, such as the outcomes of earlier ones."""
-        return bool(self._head[2])
+    def mark(self, has_unsent: bool = False) -> None:
+        """What was written last begins; ``has_unsent``: sockets have yet to take something."""
+        if not has_unsent and self._line != _TOO_MANY:
+            self._head[_UNSENT] = 0
+        self._head[_RUNNING] = self._line
+
+    def unmark(self) -> None:
+        """It has ended."""
+        self._head[_RUNNING] = 0
+
+    def strike(self, count: int) -> None:
+        """So many at the end of what was written last will not begin after all."""
+        if count and self._line != _TOO_MANY:
+            line = slice(self._line, self._end - 1)
+            old = self._memory[line]
+            self._memory[line] = _pack(_runs.decode(old)[:-count]).ljust(len(old))
 
     def demand(self) -> None:
         """It has imported what further executors would import, too (`Config.preload_on_demand`)."""
-        self._head[1] = 1
+        self._head[_DEMAND] = 1
 
     def has_demanded(self) -> bool:
         """Whether it has said so."""
-        return bool(self._head[1])
+        return bool(self._head[_DEMAND])
 
     def give_up(self, why: str) -> None:
         """It is about to end, and will run nothing."""
         words = why.encode() + b"\0"
         self._memory[_HEAD_BYTES : _HEAD_BYTES + len(words)] = words
-        self._head[0] = _WORDS
+        self._head[_RUNNING] = _WORDS
 
     def last_words(self) -> str:
         """Why it has given up, if it has."""
-        if self._head[0] != _WORDS:
+        if self._head[_RUNNING] != _WORDS:
             return ""
-        return self._memory[_HEAD_BYTES:].partition(b"\0")[0].decode(errors="replace")
+        return self._up_to(b"\0", _HEAD_BYTES).decode(errors="replace")
 
-    def read(self) -> tuple[TaskId, ...] | None:
-        """What it names; None if that cannot be read."""
-        if not self._head[0]:
-            return ()
+    def running(self) -> tuple[TaskId, ...] | None:
+        """What is marked; None if that is too much, or what has crashed has scribbled on it."""
+        line = self._head[_RUNNING]
+        if not _HEAD_BYTES <= line < len(self._memory):
+            return None if line else ()
         try:
-            return msgspec.msgpack.decode(self._memory[_HEAD_BYTES : self._head[0]], type=tuple[TaskId, ...])
-        except (msgspec.DecodeError, UnicodeError):  # too many, or what crashed has scribbled on it
+            return _runs.decode(self._up_to(b"\n", line))
+        except _SCRIBBLED:
             return None
+
+    def _up_to(self, mark: bytes, start: int) -> bytes:
+        return self._memory[start : self._memory.find(mark, start)]
+
+    def begun(self, client: PeerName, first: int) -> Begun | None:
+        """What there is of a client's calls from that number on; None if it cannot be read."""
+        head = self._head.tolist()
+        lines = b"".join(self._memory[head[_START + side] : head[_END + side]] for side in (_OTHER, 0))
+        try:
+            tasks = [task for run in _runs.decode_lines(lines) for task in run if task.client == client]
+        except _SCRIBBLED:
+            return None
+        attempts = dict.fromkeys((task.number, task.attempt) for task in tasks if task.number >= first)
+        since = head[_SINCE + _OTHER]
+        return Begun(list(attempts), now_ms() - since if since else inf, head[_UNSENT] > 1)

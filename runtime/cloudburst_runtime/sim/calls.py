@@ -62,6 +62,11 @@ def drive_referring(world: World) -> list[str]:
     return [*_drive(world, sessions.fill_referring), *checkers.begun_once(world.begun)]
 
 
+def drive_assorted(world: World) -> list[str]:
+    """The same with DAGs, batches and output keys."""
+    return [*_drive(world, sessions.fill_assorted), *checkers.begun_once(world.begun)]
+
+
 def drive_backlogs(world: World) -> list[str]:
     """Run it with many calls of one DAG."""
     return _drive(world, sessions.fill_backlogs)

@@ -83,6 +83,8 @@ class Faults(NamedTuple):
     silent
         How likely user code that computes keeps the interpreter, so that its executor reads nothing, and for
         how many milliseconds at most.
+    slate_runs
+        How many runs an executor's slate takes.
     news_ms
         How long clients wait for the news of who reads, as on another host; 0: they see it themselves.
     outage
@@ -115,6 +117,7 @@ class Faults(NamedTuple):
     clock_steps: int = 3
     silent: tuple[float, Millis] = (0.0, 0.0)
     news_ms: Millis = 0.0
+    slate_runs: int = 50
     outage: tuple[Millis, Millis] = (0.0, 0.0)
     splits: tuple[Split, ...] = ()
     full: tuple[float, ...] = ()
@@ -238,7 +241,8 @@ def silencing(seed: int, faults: Faults) -> Faults:
     """The plan in which executors read nothing for a while."""
     random = Random(f"{seed}/silence")
     silent = (random.choice((0.02, 0.1)), random.choice((1_000.0, 5_000.0)))
-    return faults._replace(silent=silent, news_ms=random.choice((0.0, 20.0, 400.0)))
+    news_ms, slate_runs = random.choice((0.0, 20.0, 400.0)), random.choice((1, 50))
+    return faults._replace(silent=silent, news_ms=news_ms, slate_runs=slate_runs)
 
 
 def in_ambush(seed: int, faults: Faults) -> Faults:

@@ -6,6 +6,7 @@ into the cores' private parts, so a change there may have to be followed here.
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any
 
 import msgspec
@@ -31,13 +32,13 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
-    Behind,
+    Begun,
     Calls,
     CallsEnded,
     Due,
     Entry,
-    InRow,
     Moved,
+    Peeked,
     Reclaim,
     Result,
     Results,
@@ -380,22 +381,30 @@ class _Snatching(ClientCore):
         self.relief._reclaim = lambda peer, calls, now: self.relief._make_again(calls, now)  # type: ignore[method-assign]
 
 
-class _RowBlind(ClientCore):
+class _Misreading(ClientCore):
+    """Takes the word on a slate otherwise than it is."""
+
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self._handlers[InRow] = lambda message, now: []
+        self._handlers[Peeked] = lambda word, now: self.relief.on_peeked(self.misread(word, now), now)
+
+    def misread(self, word: Peeked, now: Millis) -> Peeked:
+        raise NotImplementedError
 
 
-class _SlateBlind(ClientCore):
-    def __init__(self, *args: Any) -> None:
-        super().__init__(*args)
-        self._handlers[Behind] = lambda message, now: self.relief.on_behind(replace(message, running=[]), now)
+class _SlateBlind(_Misreading):
+    def misread(self, word: Peeked, now: Millis) -> Peeked:
+        return replace(word, begun=Begun([], inf))
 
 
-class _RowBound(ClientCore):
-    def __init__(self, *args: Any) -> None:
-        super().__init__(*args)
-        self._handlers[InRow] = lambda message, now: self.relief.on_row(replace(message, serial=0), now)
+class _OnlyNow(_Misreading):
+    def misread(self, word: Peeked, now: Millis) -> Peeked:
+        return replace(word, begun=Begun([task[1:3] for task in word.running or ()], inf))
+
+
+class _AllOfIt(_Misreading):
+    def misread(self, word: Peeked, now: Millis) -> Peeked:
+        return replace(word, begun=word.begun and replace(word.begun, span_ms=inf))
 
 
 class _Disinheriting(ClientSession):
@@ -715,15 +724,13 @@ MUTANTS: dict[str, Mutant] = {
     "client-drops-calls": Mutant(
         "what is taken back from a silent executor is not made again", client=_Dropping, scenario="silent"
     ),
-    "client-ignores-rows": Mutant(
-        "what has run in a row is made elsewhere", client=_RowBlind, scenario="relief"
-    ),
+    "client-forgets-steps": Mutant("what has run is made again", client=_OnlyNow, scenario="relief/dags"),
     "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
     "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
     "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),
     "executor-withholds": Mutant("what is given back stays", executor=_Withholding, scenario="relief"),
-    "client-keeps-first-row": Mutant("word of later rows is ignored", client=_RowBound, scenario="relief"),
+    "client-trusts-slates": Mutant("they say all there was", client=_AllOfIt, scenario="relief/dags"),
     "past-not-passed-on": Mutant(
         "a call does not replace what its argument wrote", session=_Disinheriting, scenario="sk/chains"
     ),

@@ -6,9 +6,10 @@ Those that keep a store are in `serving`.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cloudburst_runtime.anna.interest import Interest
@@ -51,6 +52,7 @@ from cloudburst_runtime.executor.tasks import (
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.lattices.wrap import delta
 from cloudburst_runtime.messages import (
+    Begun,
     Failure,
     GetVersion,
     History,
@@ -321,6 +323,7 @@ class ExecutorProcess(Process):
         self.code: UserCode | None = None
         self._run: list[Task] = []
         """What the core said last to execute."""
+        self._slate: deque[tuple[Millis, list[TaskId]]] = deque(maxlen=world.faults.slate_runs)
         self._row = Row(())
         self._rest: Iterator[Task] = iter(())
         self._walk: Walk | None = None
@@ -331,7 +334,7 @@ class ExecutorProcess(Process):
         self.carry[Execute] = self._execute
         self.carry[Reply] = self._reply
         self.carry[Interrupt] = self._interrupt
-        self.carry[TakeBack] = lambda effect: self.take(self._row.take_back())
+        self.carry[TakeBack] = self._take_back
         self.carry[BeginMeasure] = lambda effect: None
         self.carry[Measure] = lambda effect: self.take(self._measured())
         self.carry[Tally] = lambda effect: self.take(Tallied(0.0))
@@ -350,6 +353,19 @@ class ExecutorProcess(Process):
         next_task = self.code.tasks[0] if self._walk is None else self._walk.whole
         return [self._run] if next_task is self._run[0] else []
 
+    def _take_back(self, effect: TakeBack) -> None:
+        taken = self._row.take_back()
+        for _ in taken.left:
+            self._slate[-1][1].pop()
+        self.take(taken)
+
+    def begun(self, client: PeerName, first: int) -> Begun:
+        """As the real slate says it."""
+        tasks = [task for _, run in self._slate for task in run if task.client == client]
+        attempts = [(task.number, task.attempt) for task in tasks if task.number >= first]
+        is_full = len(self._slate) == self._slate.maxlen
+        return Begun(attempts, self.world.now - self._slate[0][0] if is_full else inf)
+
     def _measured(self) -> Measured:
         """Often there is memory for few more. Without a queue nothing here depends on what is measured."""
         share = self.pace.random() if self.core.runner.queue else 0.0
@@ -366,6 +382,7 @@ class ExecutorProcess(Process):
 
     def _execute(self, effect: Execute) -> None:
         self._run = list(effect.tasks)
+        self._slate.append((self.world.now, [task.id for task in self._run]))
         if effect.tasks[0].batching:
             self._row = Row(())
             self._begin(effect.tasks)

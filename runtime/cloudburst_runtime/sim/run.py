@@ -99,6 +99,11 @@ RELIEF = "relief"
 REFERRING = "relief/refs"
 """The same with calls that have references."""
 
+ASSORTED = "relief/dags"
+"""The same with DAGs, batches and output keys."""
+
+BEGUN_ONCE = (RELIEF, REFERRING, ASSORTED)
+
 URGENT = "urgent"
 """The scenario of calls that go before others."""
 
@@ -126,6 +131,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
     REFERRING: calls.drive_referring,
+    ASSORTED: calls.drive_assorted,
     URGENT: calls.drive_urgent,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
@@ -186,11 +192,9 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.in_ambush(seed, plan)
     if scenario.endswith(ESTATES):
         plan = faults.dying(seed, plan)
-    if scenario.startswith(RELIEF):
+    if scenario in BEGUN_ONCE:
         plan = faults.plan(seed, "calm")
-    if scenario in (SILENT, RELIEF, REFERRING) or (
-        scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2
-    ):
+    if scenario in (SILENT, *BEGUN_ONCE) or (scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2):
         plan = faults.silencing(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
@@ -209,7 +213,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, WEBS, PARTS, SILENT, RELIEF, REFERRING, URGENT) or scenario.endswith(VOLLEYS):
+    if scenario in (MANY, WEBS, PARTS, SILENT, URGENT, *BEGUN_ONCE) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)

@@ -21,11 +21,11 @@ from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.effects import Persist, Received, TakeLeft, Withdraw
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
-from cloudburst_runtime.messages import Papers, Retire
+from cloudburst_runtime.messages import Papers, Peek, Peeked, Retire
 from cloudburst_runtime.node import NodeCore
-from cloudburst_runtime.scheduler.events import Kill, Peek, Peeked, Spawn, Stop
+from cloudburst_runtime.scheduler.events import Kill, Spawn, Stop
 from cloudburst_runtime.sim.disk import Disk, Scratch
-from cloudburst_runtime.sim.processes import Process
+from cloudburst_runtime.sim.processes import ExecutorProcess, Process
 from cloudburst_runtime.wire import pack as pack_message
 
 if TYPE_CHECKING:
@@ -127,7 +127,9 @@ class NodeProcess(ServingProcess):
         return None if process is None else tuple(task.id for task in process.core.running)
 
     def _peek(self, effect: Peek) -> None:
-        self.world.after(PEEK_MS, self.take, Peeked(*effect, self._slate(effect.name)))
+        name, process = effect.executor, self.world.processes.get(effect.executor)
+        begun = process.begun(effect.client, effect.first) if isinstance(process, ExecutorProcess) else None
+        self.world.after(PEEK_MS, self.take, Peeked(name, effect.client, effect.at, self._slate(name), begun))
 
     def _kill(self, effect: Kill) -> None:
         if not effect.amid or effect.amid == self._slate(effect.name):

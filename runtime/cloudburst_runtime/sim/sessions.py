@@ -85,6 +85,20 @@ def fill_referring(session: Session) -> None:
     session.to_do += [partial(session.put, key), session.wait, *[volley, session.wait] * (VOLLEYS // 2)]
 
 
+def fill_assorted(session: Session) -> None:
+    """The same of calls that need not end with their first run: DAGs, batches, some with an output key."""
+    random = session.random
+    session.urgent_share = random.choice((0.0, 0.3))
+
+    def some() -> None:
+        for _ in range(random.randint(4, 12)):
+            name = random.choice(("chain", "chain", "diamond", "plain", "batchy", "batchy"))
+            output = f"out/{session.unique()}" if random.random() < 0.2 else None
+            session.call(name, {None: [session.unique()]}, dag=name in DAGS, output_key=output)
+
+    session.to_do += [some, session.wait] * (VOLLEYS // 2)
+
+
 def fill_keyed(session: Session) -> None:
     """Give a session calls of short DAGs that have output keys, and references for their later steps."""
     _fill_around(session, [_keyed] * 3)
