@@ -401,9 +401,9 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     def add_done_callback(self, fn: Callable[[CloudburstFuture[T_co]], object]) -> None:
         """Call ``fn(future)`` when there is an outcome; at once if there is one.
 
-        It is called in a thread of the client, one callback after the other; what it prints is in the cell
-        that asked for it. What it raises is shown and otherwise ignored. `down` waits up to five seconds for
-        those that are due.
+        It is called in a thread of the client, one callback after the other: a slow one holds up later
+        callbacks, but no call. What it prints is in the cell that asked for it. What it raises is shown and
+        otherwise ignored. `down` waits up to five seconds for those that are due.
 
         Raises
         ------

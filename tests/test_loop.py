@@ -316,6 +316,34 @@ def test_who_leaves_after_a_look_in_passing_tells_an_event_loop_that_has_begun_t
     assert is_told()
 
 
+@pytest.mark.parametrize("has_threads", [True, False])
+def test_callbacks_are_called_in_their_order_with_or_without_a_thread_of_their_own(
+    loop: Loop, monkeypatch: pytest.MonkeyPatch, has_threads: bool
+) -> None:
+    def refuse(thread: threading.Thread) -> None:
+        raise RuntimeError("can't start new thread")
+
+    told: list[tuple[str, str]] = []
+
+    def act(effect: Act) -> None:
+        loop.afterwards.append(lambda: told.append((effect.name, threading.current_thread().name)))
+
+    before = set(threading.enumerate())
+    loop._carry[Act] = act
+    loop.start_background("background")
+    if not has_threads:
+        monkeypatch.setattr(threading.Thread, "start", refuse)
+    for name in "abc":
+        loop.post(Say([Act(name)]))
+    eventually(lambda: len(told) == 3, lambda: None)
+    loop.post(Say([Act("d")]))
+    loop.closed = True
+    loop.hub.wake()
+    loop._background.stop()
+    assert told == [(name, "cloudburst-callbacks" if has_threads else "background") for name in "abcd"]
+    assert set(threading.enumerate()) <= before
+
+
 def eventually(holds: Callable[[], bool], meanwhile: Callable[[], object]) -> None:
     """Do something again and again until a condition holds."""
     deadline = time.monotonic() + 60

@@ -265,6 +265,28 @@ def test_the_callbacks_of_calls_that_are_done_are_called_though_their_client_lea
     eventually(lambda: sorted(told) == [0, 1, 2, 3, 4])
 
 
+def test_calls_that_nobody_waits_for_go_on_while_a_callback_takes_long(tmp_path):
+    echo = cb.function(lambda x: x, name="passes")
+    touch = cb.function(lambda path: open(path, "w").close(), name="touch")
+    told, free = [], threading.Event()
+    first = echo(cb.ref("calls/slow"))
+    first.add_done_callback(lambda _: (told.append("begun"), free.wait(), told.append("ended")))
+    try:
+        cb.put("calls/slow", 1)
+        eventually(lambda: told)
+        second = touch(echo(str(tmp_path / "touched")))  # it is sent when the result of `echo` is read
+        eventually((tmp_path / "touched").exists)
+        second.get(LIMIT)
+        third = echo(cb.ref("calls/slower"))
+        third.add_done_callback(lambda _: told.append("next"))
+        cb.put("calls/slower", 1)
+        third.get(LIMIT)
+    finally:
+        free.set()
+    eventually(lambda: len(told) == 3)
+    assert told == ["begun", "ended", "next"]
+
+
 def test_a_callback_may_call_and_wait_itself():
     @cb.function
     def inc(x):

@@ -1,8 +1,11 @@
-"""The thread that reads while no other does, and that calls users' callbacks.
+"""The thread that reads while no other does, and the one that calls users' callbacks.
 
-Law: this file says when that thread is to read; how is the `loop`'s business. It steps in when the foreground
+Law: this file says when the first is to read; how is the `loop`'s business. It steps in when the foreground
 has been away for `AWAY_MS`, and sleeps for good while the foreground waits and nothing happens: an idle
 process has no wake-ups but its timers'. The foreground only counts its visits, which wakes nobody.
+
+A callback may take long, and calls that nobody waits for go on only while somebody reads. So with the first
+callback it starts the second thread; only where there can be no more threads it calls them itself.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ from __future__ import annotations
 import contextlib
 import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable
 
@@ -21,6 +25,9 @@ AWAY_MS = 25.0
 HURRIED_MS, HURRIED_TURNS = 2.0, 25
 """The same, for so many turns, when work is left that goes on only if somebody reads. To look so often at all
 times would slow a foreground down that makes call after call."""
+
+STOP_SECONDS_MAX = 5.0
+"""How long the callbacks that are due are waited for, at the end."""
 
 
 class Bell:
@@ -47,7 +54,7 @@ class Background:
     Parameters
     ----------
     callbacks
-        What it is to call, and to take out.
+        What is to be called, in this order, and taken out.
 
     Attributes
     ----------
@@ -59,19 +66,27 @@ class Background:
         Whether the thread sleeps until it is told that this is over.
     bell
         Wakes it.
+    callers_bell
+        Wakes who sees to the callbacks.
     """
 
     def __init__(self, callbacks: deque[Callable[[], None]]) -> None:
         self.visits = 0
         self.attended = self.dormant = False
-        self.bell = Bell()
+        self.bell = self.callers_bell = Bell()
         self._callbacks = callbacks
         self._eager = self._stopped = False
         self._hurried = 0
         self._thread: threading.Thread | None = None
+        self._caller: threading.Thread | None = None
+
+    @property
+    def has_callbacks(self) -> bool:
+        """Whether some are due that have no thread of their own."""
+        return self._caller is None and bool(self._callbacks)
 
     def start(self, name: str, read: Callable[[], None]) -> None:
-        """Start the thread; ``read`` returns when the foreground is back, or there are callbacks."""
+        """Start the thread; ``read`` returns when the foreground is back, or it `has_callbacks`."""
         self._thread = threads.needed(name, lambda: self._run(read))
 
     def nudge(self) -> None:
@@ -87,20 +102,38 @@ class Background:
             self.bell.ring()
 
     def stop(self) -> None:
-        """End the thread once it has called the callbacks that are due, and wait some seconds for that."""
+        """End the threads once the callbacks that are due were called, and wait some seconds for that."""
         self._stopped = True
+        deadline = time.monotonic() + STOP_SECONDS_MAX
         self.bell.ring()
-        if self._thread is not None and self._thread is not threading.current_thread():
-            self._thread.join(timeout=5)
+        self.callers_bell.ring()
+        _join(self._thread, deadline)
+        _join(self._caller, deadline)  # only now is it known whether there is one
 
     def _run(self, read: Callable[[], None]) -> None:
-        while not self._stopped or self._callbacks:
-            if self._callbacks:
-                _call(self._callbacks.popleft())
+        while not self._stopped or self.has_callbacks:
+            if self._callbacks and self._caller is not None:
+                self.callers_bell.ring()  # who has left them may have been interrupted before he rang
+            if self.has_callbacks:
+                self._start_caller()
             elif self.attended:
                 self._doze()
             elif self._is_away():
                 read()
+
+    def _start_caller(self) -> None:
+        try:
+            self._caller = threads.needed("cloudburst-callbacks", self._call_back)
+        except threads.NoThread:
+            _call(self._callbacks.popleft())
+
+    def _call_back(self) -> None:
+        self.callers_bell = Bell()  # who has rung the other one has left his callback before
+        while not self._stopped or self._callbacks:
+            if self._callbacks:
+                _call(self._callbacks.popleft())
+            else:
+                self.callers_bell.wait()
 
     def _turn_seconds(self) -> float:
         if not self._hurried:
@@ -113,7 +146,7 @@ class Background:
         visits = self.visits
         if not self.bell.wait(self._turn_seconds()) and self.attended and self.visits == visits:
             self.dormant = True
-            if self.attended and self.visits == visits and not self._callbacks:
+            if self.attended and self.visits == visits and not self.has_callbacks:
                 self.bell.wait()
             self.dormant = False
 
@@ -126,8 +159,13 @@ class Background:
         return away
 
 
+def _join(thread: threading.Thread | None, deadline: float) -> None:
+    if thread is not None and thread is not threading.current_thread():
+        thread.join(max(0.0, deadline - time.monotonic()))
+
+
 def _call(callback: Callable[[], None]) -> None:
     try:
         callback()
-    except BaseException:  # a warning may be an error; without this thread nobody would read
+    except BaseException:  # a warning may be an error; the next ones are due all the same
         sys.excepthook(*sys.exc_info())

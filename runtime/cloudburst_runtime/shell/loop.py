@@ -102,7 +102,7 @@ class Loop:
         self.on_away = on_away
         self.closed = False
         self.afterwards: deque[Callable[[], None]] = deque()
-        """Users' callbacks: appended to with the lock held, called by the background thread."""
+        """Users' callbacks: appended to with the lock held, called by a thread of `background`."""
         self._carry: dict[type, Callable[[Any], None]] = {SetTimer: self.set_timer, **carry}
         self._timers = Timers()
         self._role = threading.RLock()  # user code may come between taking it and the note of that, and wait
@@ -203,7 +203,7 @@ class Loop:
     def settle(self) -> None:
         """After a transition: have callbacks called, and an interrupt raised that came meanwhile."""
         if self.afterwards:
-            self._background.bell.ring()
+            self._background.callers_bell.ring()
         if self.interrupts is not None and self.interrupts.pending:
             self.interrupts.settle()
 
@@ -257,6 +257,7 @@ class Loop:
         with self.lock:
             if not self.closed:
                 self._fire_timers()
+        self.settle()
 
     def _fire_timers(self) -> None:
         now = now_ms()
@@ -314,7 +315,7 @@ class Loop:
             self.hub.break_off()
             raise
         if self.afterwards:
-            self._background.bell.ring()
+            self._background.callers_bell.ring()
 
     def _handle(self, ready: list[tuple[int, int]], now: float) -> None:
         """Read what is ready, and handle that and the timers that are due; the lock is held."""
@@ -552,7 +553,7 @@ class Loop:
 
     def _read_in_background(self) -> None:
         report_at = now_ms()
-        while not (self._waiters or self._unwanted or self.afterwards or self.closed):
+        while not (self._waiters or self._unwanted or self._background.has_callbacks or self.closed):
             if self.on_away is None:
                 self._step(None)
                 continue
