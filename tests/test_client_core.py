@@ -1069,6 +1069,15 @@ def test_it_costs_a_retry_if_a_part_of_the_call_may_have_run(bench):
     assert bench.core.calls[1].retried == 1
 
 
+def test_such_an_executor_is_connected_to_later_for_it_may_work_on_what_was_cancelled(bench):
+    bench.running(1, "two", places=("e1", "e2"), args={})
+    bench.take(CancelCall(1))
+    for _ in range(2):  # for as long as it fails
+        bench.take(Unreached("e2", "why", ("node", "e1")))
+        assert bench.take(Timer(WIDEN_TIMER)) == [Dispatched(0, ["e2"])]
+    assert bench.take(Timer(WIDEN_TIMER)) == []
+
+
 def test_calls_without_an_outcome_are_told_by_their_functions_and_dags_as_such(bench):
     assert bench.core.called() == set()
     bench.submit(1, "f")

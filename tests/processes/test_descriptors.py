@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import textwrap
+from pathlib import Path
 
 import pytest
 
@@ -199,3 +200,30 @@ def test_to_start_and_to_connect_say_what_to_do(free: int) -> None:
         cb.connect(address).shutdown()
         """
     ) == [ADVICE, "[]", ADVICE, "[]"]
+
+
+def test_a_step_is_cancelled_where_no_connection_could_be_made_to_say_so(tmp_path: Path) -> None:
+    """It has come there by way of the executor that there is a connection to."""
+    assert told(
+        f"""
+        hub = cb.up(executors=(2, 2), policy="round-robin")._shell.hub
+        until(lambda: len(cb.status().executors) == 2)
+        executors = cb.status().executors
+        def stay(_):
+            open(mark := f"{tmp_path}/{{os.getpid()}}", "w").close()
+            try:
+                time.sleep(600)
+            finally:
+                os.remove(mark)
+        first, last = cb.function(lambda: 0, name="first"), cb.function(lambda *_: 0, name="last")
+        both = cb.dag("both", first >> [cb.function(stay, name=name) for name in "ab"] >> last)
+        first().get()
+        [mark] = [f"{tmp_path}/{{each.pid}}" for each in executors if each.name not in hub.peers]
+        with only(0):
+            future = both()
+            print(until(lambda: os.path.exists(mark)))
+            future.cancel()  # unless it has failed for want of that connection
+            until(lambda: not hub._unreached)
+        print(until(lambda: not os.path.exists(mark)))
+        """
+    ) == ["True", "True"]

@@ -632,8 +632,7 @@ class ClientCore:
         if event.key == deadlines.TIMER:
             return self._on_deadline(now)
         if event.key == WIDEN_TIMER:
-            self.leases.widen()
-            return []
+            return self.recovery.on_widen_timer()
         if event.key.startswith(LOST_TIMER):
             return self.recovery.on_lost_timer(event.key, now)
         return self.requests.handle(event, now)

@@ -154,6 +154,7 @@ class Recovery:
         self._place = place
         self._resolve = resolve
         self._told: dict[PeerName, ExecutorLost] = {}
+        self._unreached: dict[PeerName, None] = {}
         self._moves = 0
 
     # ------------------------------------------------------------ lost executors
@@ -247,11 +248,19 @@ class Recovery:
     def on_unreached(self, event: Unreached, now: Millis) -> Effects:
         """The calls that need this executor go to those that there are connections to, or fail."""
         self._leases.narrow(event.connected)
+        self._unreached[event.peer] = None
         effects: Effects = [SetTimer(WIDEN_TIMER, now + NARROW_MS)]
         for call in [call for call in self._calls.values() if call.needs(event.peer)]:
             if call.number in self._calls:
                 effects += self._go_around(call, event, now)
         return effects
+
+    def on_widen_timer(self) -> Effects:
+        """Try those again. Others may have handed them a task whose `Cancel` was lost, and they can tell of
+        it (`_unwanted`), or learn of this client's end, only by a connection."""
+        self._leases.widen()
+        unreached, self._unreached = list(self._unreached), {}
+        return [Dispatched(0, unreached)] if unreached else []
 
     def _go_around(self, call: OwnedCall, event: Unreached, now: Millis) -> Effects:
         """It costs a retry if another executor had a part in the call, which may have run then."""
