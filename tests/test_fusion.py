@@ -586,7 +586,7 @@ def test_no_function_waits_for_a_key_that_a_later_one_refers_to(client: clients.
     settle(client)
     assert plans_called(submit_referring(client, 10, "k", "e", level="dsc")) == [5]
     _, call = clients.one(submit_referring(client, 11, "k", "e"), Call)
-    assert (call.header.plan, call.args.refs, call.args.inline[0].refs) == (-5, [], [Ref(0, "k")])
+    assert (call.header.plan, call.args.refs, call.args.inline[0].refs) == (-5, [], (Ref(0, "k"),))
 
 
 def test_nor_for_one_of_another_source(client: clients.Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -599,7 +599,7 @@ def test_nor_for_one_of_another_source(client: clients.Bench, monkeypatch: pytes
     assert plans_called(effects) == [-5]
     assert plans_called(submit_referring(client, 10, "k", "a", level="dsc")) == [5, 5]
     _, call = clients.one(submit_referring(client, 11, "k", "a"), Call)
-    assert (call.header.plan, call.args.refs, call.args.inline[0].refs) == (-5, [], [Ref(0, "k")])
+    assert (call.header.plan, call.args.refs, call.args.inline[0].refs) == (-5, [], (Ref(0, "k"),))
 
 
 def test_a_whole_dag_that_has_run_nothing_begins_again_in_parts(client: clients.Bench) -> None:

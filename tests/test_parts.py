@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import gc
 import pickle
+from functools import reduce
 
+import msgspec
 import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime import values
 from cloudburst_runtime.client.parts import Apart
+from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.messages import Inline
 from cloudburst_runtime.parted import Parts
 from cloudburst_runtime.shared import Installed, Shared, spans
 from cloudburst_runtime.streams import LONG_BYTES_MIN
@@ -93,6 +99,37 @@ def test_the_long_pickle_of_what_is_no_parts_is_not_copied_for_each_item():
     assert first.buffers[0] is second.buffers[0] is passed[0].buffers[0]
 
 
+def test_small_plain_items_are_not_looked_into_and_share_nothing(monkeypatch):
+    same, looked_into = {"a": [1.5, b"\x93__main__"]}, []
+    monkeypatch.setattr(values, "stands_out", lambda value, *_: looked_into.append(value))
+    items = decode(encode(Parts([same, same, (), range(3), [4]])))
+    assert (items, looked_into) == ([same, same, (), range(3), [4]], [range(3), [4]])
+    assert items[0] is not items[1]
+
+
+@pytest.mark.parametrize(
+    "other", [bytes(5_000), [1, bytes(70_000)], [*range(50_000)], [1, np.ones(600)]], ids=[*"abcd"]
+)
+def test_an_item_that_turns_out_long_or_no_plain_one_leaves_nothing_behind(other):
+    value = encode(Parts(["a", other, "b"]))
+    np.testing.assert_equal(decode(value), ["a", other, "b"])
+    assert len(value.data) < 1_000
+
+
+def test_code_of_an_item_runs_once_and_what_cannot_travel_is_named():
+    calls = []
+
+    class Counted:
+        def __reduce__(self):
+            calls.append(1)
+            return int, ()
+
+    assert decode(encode(Parts([1, [Counted()], [lambda: 2]])))[2][0]() == 2
+    assert calls == [1]
+    with pytest.raises(SerializationError, match="nested too deeply"):
+        encode(Parts([1, reduce(lambda inner, _: [inner], range(200_000), [])]))
+
+
 def test_a_mapping_is_refused():
     with pytest.raises(TypeError, match="give its values"):
         Parts({"a": 1})
@@ -132,3 +169,10 @@ def test_an_item_that_is_not_there_is_missed_where_it_is_decoded(value, key, kin
 def test_parts_inside_another_value_are_a_list():
     assert type(decode(encode({"a": Parts([1])}))["a"]) is list
     assert type(pickle.loads(pickle.dumps(Parts([1])))) is list
+
+
+def test_an_argument_that_is_a_part_has_no_list_of_its_own_for_the_garbage_collector():
+    made = Inline(0, encode(1))
+    arrived = msgspec.msgpack.decode(msgspec.msgpack.encode(made), type=Inline)
+    assert not gc.is_tracked(made.refs)
+    assert not gc.is_tracked(arrived.refs)

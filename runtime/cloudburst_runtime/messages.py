@@ -87,7 +87,7 @@ class Inline(Wire):
     value: Value
     sequel: bool = False
     node: int | None = None
-    refs: list[Ref] = []
+    refs: tuple[Ref, ...] = ()  # a list for each of very many would keep the garbage collector busy
 
 
 class Args(Wire):

@@ -9,6 +9,7 @@ was given, that takes *n* times as long as it must.
 
 from __future__ import annotations
 
+import contextlib
 import pickle
 import struct
 from collections.abc import Iterable, Mapping
@@ -16,6 +17,7 @@ from itertools import accumulate
 from typing import Any, TypeVar, final
 
 from . import arrays
+from .streams import File
 
 T = TypeVar("T")
 Index = int | str
@@ -57,6 +59,40 @@ class Parts(list[T]):
 
     def __reduce__(self) -> Any:
         return list, (), None, iter(self)
+
+
+class _PlainPickler(pickle.Pickler):
+    """Refuses all but numbers, texts, bytes and Python's own containers of these."""
+
+    def reducer_override(self, obj: Any) -> Any:
+        raise pickle.PicklingError
+
+
+def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
+    """Those of the first items, as far as they are shorter than that and name nothing.
+
+    Of such an item there is nothing to find out, which takes several times as long as to pickle it. No code
+    of the first other one runs, and little of it is looked at: a pickler writes after each 64 KB.
+
+    Examples
+    --------
+    >>> [*map(pickle.loads, plain_pickles([1, {"a": [2]}, range(3), 4], 100))]
+    [1, {'a': [2]}]
+    """
+    written: list[bytes] = []
+
+    def write(data: bytes) -> None:
+        if len(data) >= bytes_max:
+            raise pickle.PicklingError
+        written.append(data)
+
+    pickler, count = _PlainPickler(File(write), 5), 0
+    with contextlib.suppress(pickle.PicklingError, RecursionError):
+        for item in items:
+            pickler.dump(item)
+            pickler.clear_memo()
+            count += 1
+    return written[:count]
 
 
 def _begin(function: str) -> bytes:

@@ -63,7 +63,7 @@ def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int 
     return False
 
 
-class _File:
+class File:
     """What a pickler writes to."""
 
     __slots__ = ("write",)
@@ -84,7 +84,7 @@ def pieces(value: object, collect: Callable[[pickle.PickleBuffer], Any]) -> list
     [False, True, False]
     """
     written: list[Any] = []
-    tensors.pickler(_File(written.append), collect).dump(value)
+    tensors.pickler(File(written.append), collect).dump(value)
     found: list[Any] = []
     between: list[Any] = []
     for piece in written:

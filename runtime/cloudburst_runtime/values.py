@@ -181,11 +181,12 @@ def _whole(data: bytes, buffers: list[memoryview]) -> Value:
 
 def _in_parts(items: list[Any]) -> Value:
     """Each item by itself. What has a pickle of some length has it among the buffers, which may be shared."""
-    values = [
-        each if len(each.data) < OUT_OF_BAND_BYTES_MIN else in_buffers(each) for each in map(encode, items)
-    ]
+    plain = parted.plain_pickles(items, OUT_OF_BAND_BYTES_MIN)
+    others = map(encode, items[len(plain) :])
+    values = [each if len(each.data) < OUT_OF_BAND_BYTES_MIN else in_buffers(each) for each in others]
     buffers = [buffer for each in values for buffer in each.buffers]
-    data = parted.of_items([each.data for each in values], [len(each.buffers) for each in values])
+    counts = [0] * len(plain) + [len(each.buffers) for each in values]
+    data = parted.of_items(plain + [each.data for each in values], counts)
     return Value(data, buffers or NO_BUFFERS)
 
 

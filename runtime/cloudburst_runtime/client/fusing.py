@@ -139,7 +139,7 @@ def in_one(by_node: dict[int, Args], source: int | None = None) -> Args:
     for node, args in by_node.items():
         if node == source:
             whole.refs = args.refs
-        whole.inline.append(Inline(node, args.value, False, None, [] if node == source else args.refs))
+        whole.inline.append(Inline(node, args.value, False, None, () if node == source else (*args.refs,)))
         if args.inline:
             whole.inline.extend(Inline(each.slot, each.value, False, node) for each in args.inline)
     return whole

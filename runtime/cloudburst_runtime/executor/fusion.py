@@ -152,7 +152,7 @@ class Walk:
                 continue
             self.fixed[inline.slot] = inline.value
             if inline.refs:
-                self._holed(int(inline.slot)).refs, self._refers = inline.refs, True
+                self._holed(int(inline.slot)).refs, self._refers = [*inline.refs], True
         if task.args.refs:
             self._holed(self._fused.turns[0][0]).refs = task.args.refs
         self.numbers: dict[int, Numbers] = decode(task.args.value)
