@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 
 from cloudburst_runtime.effects import Timer
-from cloudburst_runtime.executor.load import HELD_UP_TIMER
+from cloudburst_runtime.executor.load import HELD_UP_TIMER, MANY
 from cloudburst_runtime.executor.tasks import Measured
 from cloudburst_runtime.messages import A_DAG, Load, Shed
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
+from cloudburst_runtime.scheduler.pool import HALF_MAX
 from tests.scheduling import World, fn, spawned
 from tests.test_executor_core import BATCH, Bench, one
 
@@ -105,3 +106,35 @@ def test_its_first_report_leaves_others_time_to_tell_whether_they_compute(
     assert one(bench.take(Measured(0.0, calling=calling, called=called)), Load)[1].worth == first
     bench.tell("node", Shed(["e2"]))
     assert one(bench.take(Measured(0.0, calling=calling, called=called)), Load)[1].worth == 9
+
+
+def first_share(report: Load, said: Load | None = None) -> int:
+    """How many a helper gets of what waits behind ``e1``, when it is new or has ``said`` that."""
+    world = world_with(Load(0, "work"))
+    world.say("e1", Load(1, "serve", ["other"], 1))
+    effects = world.say("e1", report) + world.hello("e3")
+    if said is not None:
+        world.wait(100)
+        effects = world.say("e1", report) + world.say("e3", said)
+    [shed] = [each.message for each in effects if isinstance(getattr(each, "message", None), Shed)]
+    return shed.to.count("e3")
+
+
+@pytest.mark.parametrize(("count", "share"), [(1, 1), (3, 1), (20, 10), (1_000, HALF_MAX)])
+def test_behind_one_that_computes_a_helper_gets_a_queue_to_be_measured_by(count: int, share: int) -> None:
+    report = Load(count, "work", ["other"], count, computing=True)
+    assert first_share(report) == first_share(report, Load(0)) == share < MANY
+
+
+@pytest.mark.parametrize(
+    ("report", "said"),
+    [
+        (Load(20, "work", ["other", "work"], 20, computing=True), None),
+        (Load(20, "work", ["other"], 20, computing=True), Load(0, computed="other")),
+        (Load(20, "work", ["other"], 20, computing=True, load_ms=500), None),
+        (Load(20, "serve", ["other"], 20), None),
+    ],
+    ids=["some of them compute", "it has computed one", "they are slow to load", "each gets an executor"],
+)
+def test_else_it_gets_one(report: Load, said: Load | None) -> None:
+    assert first_share(report, said) == 1

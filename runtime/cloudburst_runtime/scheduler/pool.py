@@ -23,6 +23,7 @@ while, also when they were taken from it and its call goes on, and the waiting t
 free, or else to new ones. How long they will take is not known, so each gets one at first; who is soon free
 again gets twice as many, and so on, and new executors are started only for what still waits at the next
 report: so hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes.
+Only behind another function that computes does a helper get half at once (`_half`).
 How many are started is for `growth`; the last ones are kept for calls that functions wait for (`reserve`).
 """
 
@@ -55,6 +56,8 @@ DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
 GONE_MAX = 1_000
+HALF_MAX = 32
+"""So many runs at most are given as half of a queue: many more would be taken for quick (`executor.load`)."""
 
 
 @dataclass(slots=True)
@@ -396,7 +399,7 @@ class Pool:
 
     def _give(self, loaded: Executor, free: Executor, but: list[str], now: Millis) -> int:
         """Note what goes from one to the other, and return how many runs that are."""
-        count = min(free.share, loaded.runs)
+        count = min(max(free.share, _half(loaded, free)), loaded.runs)
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = now
@@ -426,6 +429,18 @@ class Pool:
         own = [e for e in self.executors.values() if e.own and e.phase != DOUBTED]
         assert len(own) <= self.maximum, f"{len(own)} executors, {self.maximum} are allowed"
         assert len(self.gone) <= GONE_MAX
+
+
+def _half(loaded: Executor, free: Executor) -> int:
+    """How many runs a helper is given at once in order that they are measured; mostly none.
+
+    That a function computes says nothing of others behind it, and who gets one of these at a time has no
+    queue, so never says whether they sleep. He gets half, as a thief would, unless he has computed one.
+    """
+    if free.regular or free.doing or loaded.silent or loaded.load_ms or not loaded.computing:
+        return 0
+    are_known = not loaded.waiting.keys().isdisjoint((loaded.running, free.computed))
+    return 0 if are_known else min(loaded.runs // 2, HALF_MAX)
 
 
 def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
