@@ -316,6 +316,25 @@ def test_who_leaves_after_a_look_in_passing_tells_an_event_loop_that_has_begun_t
     assert is_told()
 
 
+def test_a_callback_is_called_that_is_left_while_the_loop_closes(loop: Loop) -> None:
+    """Their thread had found none and ended, while results were still being read."""
+    told: list[str] = []
+
+    def last_read() -> None:
+        assert background._caller is not None
+        background._caller.join(0.05)  # time to end, if it were to
+        loop.afterwards.append(lambda: told.append("late"))
+
+    background = loop._background
+    loop.afterwards.append(lambda: told.append("early"))
+    loop.start_background("background")
+    eventually(lambda: bool(told), lambda: None)
+    loop.closed = True
+    loop.hub.wake()
+    background.stop(last_read)
+    assert told == ["early", "late"]
+
+
 @pytest.mark.parametrize("has_threads", [True, False])
 def test_callbacks_are_called_in_their_order_with_or_without_a_thread_of_their_own(
     loop: Loop, monkeypatch: pytest.MonkeyPatch, has_threads: bool

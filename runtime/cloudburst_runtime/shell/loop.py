@@ -579,6 +579,8 @@ class Loop:
         self.hub.wake()
         for waiter in list(self._waiters):
             waiter.bell.ring()
-        self._background.stop()
+        self._background.stop(self._close_hub)
+
+    def _close_hub(self) -> None:
         with self._role, self.lock:
             self.hub.close()
