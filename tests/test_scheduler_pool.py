@@ -487,6 +487,15 @@ class TestLoad:
         world.wait(SILENT_MS)
         assert world.lease("c1", "g").placement == [["e1", "e2", "e3"]]
 
+    def test_another_one_stands_in_for_a_silent_one_that_makes_batches(self, world: World) -> None:
+        """The requests waited beside an executor that had nothing to do."""
+        world.register("c1", fn("all", batching=True))
+        assert world.lease("c1", "all").placement == [["e2"]]
+        world.say("c1", Unread("e2", Load(9, "all", ["all"], 9, computing=True)))
+        assert world.lease("c1", "all").placement == [["e1"]]
+        world.wait(SILENT_MS)
+        assert world.lease("c1", "all").placement == [["e2"]]
+
     def test_a_client_is_told_what_the_slate_of_a_silent_one_says(self, world: World) -> None:
         assert world.say("c1", Peek("e1", "c1", 7.0, 1)) == [Peek("e1", "c1", 7.0, 1)]
         for running in ((TaskId("c1", 1, 0, 0),), (), None):

@@ -32,6 +32,7 @@ class Seat(NamedTuple):
 
     ``regular``: it takes every function; else only the ``functions`` that were brought to it under load.
     ``avoided``: it reported that tasks wait, and gets no new ones while others can take them.
+    ``silent``: it reads nothing, and so hands nothing over either.
     """
 
     name: PeerName
@@ -40,6 +41,7 @@ class Seat(NamedTuple):
     regular: bool = True
     avoided: bool = False
     functions: Mapping[str, None] = {}
+    silent: bool = False
 
 
 # ---------------------------------------------------------------- one call
@@ -292,11 +294,13 @@ def place(
 
 
 def _own_seat(function: str, regular: list[Seat], batchers: Sequence[str]) -> list[Seat]:
-    """One executor, counted from the youngest: requests of one queue are what a batch is made of."""
-    if not regular:
-        return []
+    """One executor, counted from the youngest: requests of one queue are what a batch is made of.
+
+    While that one is silent, the next one stands in.
+    """
     rank = list(batchers).index(function) if function in batchers else 0
-    return [regular[-1 - rank % len(regular)]]
+    in_turn = [regular[-1 - (rank + step) % len(regular)] for step in range(len(regular))]
+    return [seat for seat in in_turn if not seat.silent][:1] or in_turn[:1]
 
 
 def _unreserved(regular: list[Seat], batchers: Sequence[str]) -> list[Seat]:

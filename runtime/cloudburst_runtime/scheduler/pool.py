@@ -163,7 +163,7 @@ class Pool:
     def seats(self) -> list[Seat]:
         """What placement sees."""
         return [
-            Seat(e.name, e.host, e.gpus, e.regular, e.avoided_until is not None, e.functions)
+            Seat(e.name, e.host, e.gpus, e.regular, e.avoided_until is not None, e.functions, e.silent)
             for e in self.ready()
         ]
 
