@@ -569,6 +569,14 @@ def test_one_stays_that_has_begun_since_the_first_word(client: Client) -> None:
     assert places(client.tell(Timer(RECLAIM_TIMER), now + RECLAIM_MS)) == []
 
 
+def test_nor_is_one_taken_from_an_executor_that_goes_on_though_it_has_not_read_all(client: Client) -> None:
+    now = lone(client).now
+    client.tell(Timer(RELIEF_TIMER), now)
+    client.slates["e1"] = ((TaskId("c2", 2, 0, 0),), Begun([], inf))
+    assert places(client.tell(Timer(RECLAIM_TIMER), now + RECLAIM_MS)) == []
+    assert places(client.tell(Timer(RECLAIM_TIMER), now + 2 * RECLAIM_MS)) == ["e2"]
+
+
 def test_where_nobody_has_time_such_a_call_is_said_to_wait(client: Client) -> None:
     client.executors = ["e1"]
     (told,) = unread(lone(client).look())
@@ -637,6 +645,16 @@ def test_those_stay_that_may_have_run_and_wait_for_the_store(
 def test_a_call_that_is_told_of_at_once_goes_though_it_is_older_than_all_on_the_slate(client: Client) -> None:
     running, begun = slate_of(1)
     assert staying(client, (running, replace(begun, span_ms=10.0))) == [1]
+
+
+@pytest.mark.parametrize(("refs", "goes"), [((), True), (("k",), False)])
+def test_so_does_a_dag_unless_it_may_wait_halfway(client: Client, refs: Any, goes: bool) -> None:
+    assert client.call("two") == ["e1"]
+    client.core.calls[1].refs = refs
+    client.silent.add("e1")
+    client.slates["e1"] = (slate_of()[0], Begun([], 10.0))
+    client.tell(Timer("tick"), 1_000.0)
+    assert bool(places(client.look(1_200.0))) is goes
 
 
 @pytest.mark.parametrize(("silent", "goes"), [("e1", True), ("e2", False)])

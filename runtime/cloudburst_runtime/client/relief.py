@@ -11,7 +11,7 @@ another executor.
 Which calls it has begun, its slate says, which the supervisor reads (`Peek`). But one that seems silent may
 wake this very moment, or be only busy. So the others are *reclaimed* first. If it reads that, it says which
 of them it gives back. If that is still unread a while later, it will read before it begins anything: then
-the slate is read once more, and what is not on it is taken.
+the slate is read once more, and if that is as it was, what is not on it is taken.
 """
 
 from __future__ import annotations
@@ -68,6 +68,8 @@ class Relief:
         self._name = name
         self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
         """By executor, number and attempt: from when on a call is taken without an answer."""
+        self._found: dict[PeerName, object] = {}
+        """By executor, how far it was when its slate was last read."""
         self._went: dict[PeerName, list[int]] = {}
         """By executor, the numbers of the first calls that were taken from it the last time."""
         self._calls = calls
@@ -79,7 +81,7 @@ class Relief:
 
     def arm(self, now: Millis) -> SetTimer:
         """Look in a moment; less often where there is much to look at."""
-        return SetTimer(TIMER, now + LOOK_MS * (1 + len(self._calls) // MANY))
+        return SetTimer(TIMER, now + LOOK_MS * (1 + len(self._calls) // (10 * MANY)))
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
         """An executor has read a `Reclaim`: what it gives back, if anything, is made again."""
@@ -103,6 +105,7 @@ class Relief:
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         doubted = self._silence.doubted
         self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
+        self._found = {peer: found for peer, found in self._found.items() if peer in doubted}
         self._went = {peer: numbers for peer, numbers in self._went.items() if peer in doubted}
         first = min(self._calls, default=maxsize) if silent else 0
         return [Send(NODE, Peek(peer, self._name, now, first)) for peer in silent]
@@ -122,6 +125,10 @@ class Relief:
         peer = word.executor
         if peer not in self._silence.silent():
             return []
+        found = (word.running, word.begun and word.begun.attempts[-1:])
+        if self._found.get(peer) != found:  # it goes on, with much to read: so it may while calls are taken
+            self._found[peer] = found
+            self._reclaimed.pop(peer, None)
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
         waiting = [call for call in _unbegun(had, word, now) if may_be_spared(call)]
         keys = [_key(call) for call in waiting]
@@ -201,14 +208,15 @@ def _unbegun(had: list[OwnedCall], word: Peeked, now: Millis) -> list[OwnedCall]
         for call in had
         if (call.number, call.attempt) not in attempts
         and call.number not in in_turn
-        and (call.sent_at >= since or (_is_one_run(call) and not unsent))
+        and (call.sent_at >= since or (_ends_at_once(call) and not unsent))
         and _begins_at(call, word.executor)
     ]
 
 
-def _is_one_run(call: OwnedCall) -> bool:
-    """Whether a call is told of as soon as it has run: then it has not, if that would be long ago."""
-    return call.held is not None and call.held.simple and not call.stores_first
+def _ends_at_once(call: OwnedCall) -> bool:
+    """Whether a call waits for nothing once it has begun: then it has not, if that would be long ago."""
+    assert call.held is not None
+    return not call.stores_first if call.held.simple else call.is_ready and not call.moved
 
 
 def _begins_at(call: OwnedCall, peer: PeerName) -> bool:

@@ -100,6 +100,9 @@ UNREPORTED_MS = 25.0
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
 
+REFILL_MS, READ_ON_MS_MAX = 50.0, 2_000.0
+"""How long it then waits for more from a peer whose socket was full, and how long it reads at most."""
+
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
 
@@ -352,10 +355,9 @@ class ExecutorProcess:
                     counter.note_failure(function.name)
         if counter.settle(now):
             self._tell_if_due(now)
-        if self.todo:
-            began = outcomes[0].started if outcomes else now
-            if now > self.loop.read_at + LOOK_MS or now > began + SILENT_MS:
-                self._look(now, began)
+        began = outcomes[0].started if outcomes else now
+        if now > began + SILENT_MS or (self.todo and now > self.loop.read_at + LOOK_MS):
+            self._look(now, began)
 
     def _look(self, now: Millis, began: Millis) -> None:
         """Read before the next task begins.
@@ -369,6 +371,14 @@ class ExecutorProcess:
         if now > min(read_at, began) + SILENT_MS:
             for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
                 self._read()
+            if self._slate.was_asked():
+                self._read_on(now - SILENT_MS)
+
+    def _read_on(self, since: Millis) -> None:
+        """A `Reclaim` may be behind more than a socket takes, which its client sends as there is room."""
+        until = now_ms() + READ_ON_MS_MAX
+        while self.hub.was_full(since) and (since := now_ms()) < until:
+            self.loop.wait(partial(self.hub.was_full, since), since + REFILL_MS)
 
     def _read(self) -> None:
         """Have what is there read by whoever reads."""

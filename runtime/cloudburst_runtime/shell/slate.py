@@ -25,10 +25,10 @@ BYTES = 1 << 17
 # The words of the head.
 _RUNNING = 0
 """Where the line of what runs begins; 0: nothing does."""
-_DEMAND = 1
-_UNSENT = 2
+_DEMAND, _ASKED = 1, 2
+_UNSENT = 3
 """How often it was turned over since a run began with nothing that waited for a socket."""
-_START, _END, _SINCE = 3, 4, 5
+_START, _END, _SINCE = 4, 5, 6
 """Of the side that is written on: its lines, and since when that is, in whole milliseconds."""
 _OTHER = 3
 """So far behind these stands the same of the other side."""
@@ -43,7 +43,7 @@ _SCRIBBLED = (msgspec.DecodeError, UnicodeError)
 
 
 class Slate:
-    """Memory that a process shares with those that it forks afterwards; one of these writes.
+    """Memory that a process shares with those that it forks afterwards; one of these writes lines.
 
     Examples
     --------
@@ -139,10 +139,20 @@ class Slate:
     def _up_to(self, mark: bytes, start: int) -> bytes:
         return self._memory[start : self._memory.find(mark, start)]
 
+    def was_asked(self) -> bool:
+        """Whether somebody has asked what has `begun`, and so may take calls, since this last said so."""
+        asked = bool(self._head[_ASKED])
+        if asked:
+            self._head[_ASKED] = 0
+        return asked
+
     def begun(self, client: PeerName, first: int) -> Begun | None:
         """What there is of a client's calls from that number on; None if it cannot be read."""
+        self._head[_ASKED] = 1
         head = self._head.tolist()
-        lines = b"".join(self._memory[head[_START + side] : head[_END + side]] for side in (_OTHER, 0))
+        both = b"".join(self._memory[head[_START + side] : head[_END + side]] for side in (_OTHER, 0))
+        name = _pack(client)
+        lines = b"\n".join([line for line in both.splitlines() if name in line])
         try:
             tasks = [task for run in _runs.decode_lines(lines) for task in run if task.client == client]
         except _SCRIBBLED:
