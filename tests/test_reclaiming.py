@@ -224,6 +224,15 @@ def test_who_is_sent_more_all_the_time_is_relieved_all_the_same():
         assert handed(effects) == [("e2", number)]
 
 
+def test_not_while_it_catches_up_with_a_client_that_may_have_taken_calls():
+    """The `Reclaim` was behind megabytes, and hundreds of calls that it handed over had run elsewhere."""
+    executor = Executor()
+    executor.calls(1, 2, 3)
+    for is_catching_up, gone in ((True, []), (False, [("e2", 2)])):
+        executor.core.orders.is_catching_up = lambda answer=is_catching_up: answer
+        assert handed(executor.tell(Shed(["e2"]), "node")) == gone
+
+
 def test_a_dag_is_given_back_only_if_no_step_has_begun():
     executor, attempt = Executor(), Cancel("c1", 1, 0, 4)
     executor.join(sink="e1")

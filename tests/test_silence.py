@@ -647,14 +647,19 @@ def test_a_call_that_is_told_of_at_once_goes_though_it_is_older_than_all_on_the_
     assert staying(client, (running, replace(begun, span_ms=10.0))) == [1]
 
 
-@pytest.mark.parametrize(("refs", "goes"), [((), True), (("k",), False)])
-def test_so_does_a_dag_unless_it_may_wait_halfway(client: Client, refs: Any, goes: bool) -> None:
-    assert client.call("two") == ["e1"]
-    client.core.calls[1].refs = refs
+@pytest.mark.parametrize(("refs", "left"), [((), [1]), (("k",), [1, 2])])
+def test_so_does_a_dag_that_is_behind_another_in_their_order(client: Client, refs: Any, left: Any) -> None:
+    client.executors = ["e1"]
+    assert client.call("two") + client.call("two") == ["e1", "e1"]
+    for call in client.core.calls.values():
+        call.refs = refs
+    client.executors, client.serial = ["e1", "e2"], 2
+    client.tell(Received("node", Revoke(1, [2], 1, [])))
     client.silent.add("e1")
     client.slates["e1"] = (slate_of()[0], Begun([], 10.0))
-    client.tell(Timer("tick"), 1_000.0)
-    assert bool(places(client.look(1_200.0))) is goes
+    for times in (1, 2, 3):
+        client.look(times * LOOK_MS)
+    assert [number for number, call in client.core.calls.items() if not call.attempt] == left
 
 
 @pytest.mark.parametrize(("silent", "goes"), [("e1", True), ("e2", False)])

@@ -202,21 +202,23 @@ def _unbegun(had: list[OwnedCall], word: Peeked, now: Millis) -> list[OwnedCall]
     if word.begun is None:
         return []
     attempts, since, unsent = set(word.begun.attempts), now - word.begun.span_ms, word.begun.unsent
-    in_turn = {} if word.running else may_have_begun(had, 1)
+    in_turn = may_have_begun(had, 1)
+
+    def would_show(call: OwnedCall) -> bool:
+        """Whether it would be on the slate, or have ended, if it had begun."""
+        if call.sent_at >= since:
+            return True
+        assert call.held is not None
+        return not (unsent or call.stores_first) and (call.held.simple or call.number not in in_turn)
+
     return [
         call
         for call in had
         if (call.number, call.attempt) not in attempts
-        and call.number not in in_turn
-        and (call.sent_at >= since or (_ends_at_once(call) and not unsent))
+        and (word.running or call.number not in in_turn)
+        and would_show(call)
         and _begins_at(call, word.executor)
     ]
-
-
-def _ends_at_once(call: OwnedCall) -> bool:
-    """Whether a call waits for nothing once it has begun: then it has not, if that would be long ago."""
-    assert call.held is not None
-    return not call.stores_first if call.held.simple else call.is_ready and not call.moved
 
 
 def _begins_at(call: OwnedCall, peer: PeerName) -> bool:

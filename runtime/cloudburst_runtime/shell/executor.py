@@ -193,6 +193,7 @@ class ExecutorProcess:
         self.loop = Loop(self.core, self.hub, carry, self._report, self.interrupts)
         self.interrupts.amid = self.loop.amid
         self.core.orders.has_unread = self.loop.has_unread
+        self.core.orders.is_catching_up = self._is_catching_up
         self._polling = Polling(self.loop, FRESH_MS)
         self._sentry = Sentry(self.loop)
         self._quick = self.core.runner.pace.quick
@@ -379,6 +380,10 @@ class ExecutorProcess:
         until = now_ms() + READ_ON_MS_MAX
         while self.hub.was_full(since) and (since := now_ms()) < until:
             self.loop.wait(partial(self.hub.was_full, since), since + REFILL_MS)
+        self._slate.caught_up()
+
+    def _is_catching_up(self) -> bool:
+        return self._slate.was_asked() and self.hub.was_full(now_ms() - SILENT_MS)
 
     def _read(self) -> None:
         """Have what is there read by whoever reads."""

@@ -140,11 +140,12 @@ class Slate:
         return self._memory[start : self._memory.find(mark, start)]
 
     def was_asked(self) -> bool:
-        """Whether somebody has asked what has `begun`, and so may take calls, since this last said so."""
-        asked = bool(self._head[_ASKED])
-        if asked:
-            self._head[_ASKED] = 0
-        return asked
+        """Whether somebody has asked what has `begun`, and so may take calls."""
+        return bool(self._head[_ASKED])
+
+    def caught_up(self) -> None:
+        """It has read all that those have sent."""
+        self._head[_ASKED] = 0
 
     def begun(self, client: PeerName, first: int) -> Begun | None:
         """What there is of a client's calls from that number on; None if it cannot be read."""
