@@ -116,6 +116,11 @@ def test_an_item_that_turns_out_long_or_no_plain_one_leaves_nothing_behind(other
     assert len(value.data) < 1_000
 
 
+def test_so_does_a_large_buffer():
+    first, buffer = decode(encode(Parts([1, pickle.PickleBuffer(b"x" * 100_000)])))
+    assert (first, bytes(buffer)) == (1, b"x" * 100_000)
+
+
 def test_code_of_an_item_runs_once_and_what_cannot_travel_is_named():
     calls = []
 

@@ -82,7 +82,7 @@ def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
     written: list[bytes] = []
 
     def write(data: bytes) -> None:
-        if len(data) >= bytes_max:
+        if type(data) is not bytes or len(data) >= bytes_max:  # a large buffer comes as it is
             raise pickle.PicklingError
         written.append(data)
 

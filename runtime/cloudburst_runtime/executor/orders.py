@@ -42,14 +42,10 @@ class Orders:
     ----------
     has_unread
         Set by the shell: whether something has come that the core has yet to hear of.
-    is_catching_up
-        Set by the shell: whether calls may have been taken, and word of that lies behind much else. Orders
-        are dropped so long; the scheduler gives new ones for what still waits.
     """
 
     def __init__(self, obey: Callable[[Shed | Steal, Millis], Effects]) -> None:
         self.has_unread: Callable[[], bool] = bool
-        self.is_catching_up: Callable[[], bool] = bool
         self._obey = obey
         self._waiting: list[Shed | Steal] = []
         self._reads = 0
@@ -69,6 +65,4 @@ class Orders:
             self._reads += 1
             return [SetTimer(TIMER, now + AFTER_READING_MS)]
         orders, self._waiting, self._reads = self._waiting, [], 0
-        if self.is_catching_up():
-            return []
         return [effect for order in orders for effect in self._obey(order, now)]

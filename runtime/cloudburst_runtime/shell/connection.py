@@ -17,14 +17,10 @@ from typing import Any, Protocol
 
 import msgspec
 
-from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import lines
-from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.wire import pack, unpack
-
-FULL_BYTES_MIN = 4_096
-"""A socket that is full has at least so much: the system counts about a kilobyte for each small message."""
 
 READ_BYTES = 65_536
 STRANGER_BYTES_MAX = 4096
@@ -83,7 +79,6 @@ class Connection:
 
     __slots__ = (
         "filled",
-        "full_at",
         "handed",
         "large",
         "line",
@@ -100,8 +95,6 @@ class Connection:
         self.rest = b""
         self.large: bytearray | mmap.mmap | None = None
         self.filled = 0
-        self.full_at: Millis = 0.0
-        """When the socket last may have been full, so that more waits at the other end."""
         self.out: deque[memoryview] = deque()
         self.line: lines.Line | None = None
         self.read = 0  # bytes out of the socket, but for rings
@@ -173,8 +166,6 @@ class Connection:
         return self._split(data, size)
 
     def _split(self, data: bytes, size: int) -> list[Any]:
-        if size >= FULL_BYTES_MIN:
-            self.full_at = now_ms()
         messages: list[Any] = []
         start = 0
         while size - start >= 4:
@@ -204,7 +195,7 @@ class Connection:
 
     def _receive_large(self) -> list[Any] | None:
         assert self.large is not None
-        view, self.full_at = memoryview(self.large), now_ms()
+        view = memoryview(self.large)
         while self.filled < len(self.large):
             try:
                 count = self.sock.recv_into(view[self.filled :])

@@ -484,10 +484,6 @@ class Hub:
         """Whether there is anything to read now, also of who is about to connect; False if nothing tells."""
         return self._poller.live and self._poller.has_news()
 
-    def was_full(self, since: float) -> bool:
-        """Whether the socket of a peer may have been full since then."""
-        return any(connection.full_at >= since for connection in list(self.peers.values()))
-
     def break_off(self) -> None:
         """A `wait` was interrupted: what it had found, the next one finds."""
         self._poller.break_off()
