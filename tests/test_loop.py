@@ -358,7 +358,7 @@ def test_callbacks_are_called_in_their_order_with_or_without_a_thread_of_their_o
     loop.post(Say([Act("d")]))
     loop.closed = True
     loop.hub.wake()
-    loop._background.stop()
+    loop._background.stop(lambda: None)
     assert told == [(name, "cloudburst-callbacks" if has_threads else "background") for name in "abcd"]
     assert set(threading.enumerate()) <= before
 

@@ -9,9 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from cloudburst_runtime.client.relief import RECLAIM_MS
+from cloudburst_runtime.executor.arrears import Arrears
 from cloudburst_runtime.executor.tasks import Outcome
+from cloudburst_runtime.launch.zygote import Supervisor
+from cloudburst_runtime.messages import Peek
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.executor import SILENT_MS, ExecutorProcess
+from cloudburst_runtime.shell.slate import Slate
 
 NOBODY_COUNTS = SimpleNamespace(settle=lambda now: None, due=None)
 
@@ -37,10 +41,40 @@ def test_calls_are_taken_only_from_an_executor_that_will_read_first() -> None:
 
 
 @pytest.mark.parametrize(("took_ms", "reads"), [(0.0, False), (2 * SILENT_MS, True)])
-def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(took_ms, reads):
+@pytest.mark.parametrize("todo", [[[]], []], ids=["one is chosen", "all are unread"])
+def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(took_ms, reads, todo):
     process = ExecutorProcess.__new__(ExecutorProcess)
-    process.todo, process.counter, process.loop = deque([[]]), NOBODY_COUNTS, Reads()
+    process.todo, process.counter, process.loop = deque(todo), NOBODY_COUNTS, Reads()
+    process.core = SimpleNamespace(arrears=Arrears(tuple))
     now = now_ms()
     task = SimpleNamespace(function=None, cancelled=False)
     process._count([task], [Outcome(None, None, now - took_ms, now)])
     assert (process.loop.looks > 1) == reads
+
+
+class Backlog(Reads):
+    """One that has to be waited for twenty times until a `Reclaim` is read."""
+
+    def __init__(self, arrears: Arrears) -> None:
+        super().__init__()
+        self.arrears, self.pieces = arrears, 20
+
+    def wait(self, done, deadline) -> bool:
+        while not done():
+            self.pieces -= 1
+            if not self.pieces:
+                self.arrears.note("c1", 7)
+        return True
+
+
+@pytest.mark.parametrize(("serial", "unread"), [(7, 0), (0, 20)])
+def test_it_reads_on_up_to_the_reclaim_that_a_client_has_told_the_supervisor_of(monkeypatch, serial, unread):
+    """That was behind a megabyte of calls, and the first of these began twice."""
+    monkeypatch.setattr("cloudburst_runtime.executor.arrears.PATIENCE_MS", 1e9)
+    supervisor, slate, arrears = Supervisor.__new__(Supervisor), Slate(), Arrears(lambda: ["c1"])
+    supervisor.slates, arrears.announced = {"e1": slate}, slate.announced
+    supervisor._peek(Peek("e1", "c1", 0.0, 1, serial))
+    process = ExecutorProcess.__new__(ExecutorProcess)
+    process.core, process.loop = SimpleNamespace(arrears=arrears), Backlog(arrears)
+    process._look(now_ms(), now_ms() - 2 * SILENT_MS)
+    assert process.loop.pieces == unread

@@ -7,7 +7,7 @@ import pytest
 from cloudburst_runtime.client.calls import SendNow, SubmitAll
 from cloudburst_runtime.client.relief import RECLAIM_TIMER
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
-from cloudburst_runtime.executor import orders, stealing
+from cloudburst_runtime.executor import arrears, orders, stealing
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     Backlog,
@@ -224,13 +224,22 @@ def test_who_is_sent_more_all_the_time_is_relieved_all_the_same():
         assert handed(effects) == [("e2", number)]
 
 
-def test_not_while_it_catches_up_with_a_client_that_may_have_taken_calls():
-    """The `Reclaim` was behind megabytes, and hundreds of calls that it handed over had run elsewhere."""
-    executor = Executor()
+@pytest.mark.parametrize("end", ["it comes", "its client is gone", "it is late"])
+def test_not_while_a_reclaim_is_on_its_way(end):
+    """It was behind megabytes, and hundreds of calls that were handed over had run elsewhere."""
+    executor, peers = Executor(), ["c1"]
     executor.calls(1, 2, 3)
-    for is_catching_up, gone in ((True, []), (False, [("e2", 2)])):
-        executor.core.orders.is_catching_up = lambda answer=is_catching_up: answer
-        assert handed(executor.tell(Shed(["e2"]), "node")) == gone
+    executor.core.arrears.announced, executor.core.arrears._peers = lambda: {"c1": 2}, lambda: peers
+    executor.tell(Reclaim([Cancel("c1", 9, 0, 1)], 1))
+    assert handed(executor.tell(Shed(["e2"]), "node") + executor.take(Timer(orders.TIMER))) == []
+    if end == "it comes":
+        executor.tell(Reclaim([Cancel("c1", 2, 0, 1)], 2))
+    elif end == "it is late":
+        executor.now += arrears.PATIENCE_MS
+    else:
+        peers.clear()
+    assert handed(executor.take(Timer(orders.TIMER))) == [("e2", 3 if end == "it comes" else 2)]
+    assert not executor.core.arrears.are_left(executor.now)
 
 
 def test_a_dag_is_given_back_only_if_no_step_has_begun():

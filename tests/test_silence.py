@@ -544,10 +544,10 @@ def unread(effects: list[Any]) -> list[Unread]:
 def test_a_call_behind_that_of_another_client_is_reclaimed_and_made_elsewhere(client: Client) -> None:
     now = lone(client).now
     effects = client.tell(Timer(RELIEF_TIMER), now)
-    assert Send("e1", Reclaim([Cancel("c1", 1, 0, 1)])) in effects
+    assert Send("e1", Reclaim([Cancel("c1", 1, 0, 1)], serial=1)) in effects
     assert places(effects) == []
     assert client.core.handle(Timer(RECLAIM_TIMER), now + RECLAIM_MS) == [
-        Send("node", Peek("e1", "c1", now + RECLAIM_MS, 1))
+        Send("node", Peek("e1", "c1", now + RECLAIM_MS, first=1, serial=1))
     ]
     word = Peeked("e1", "c1", now + RECLAIM_MS, *slate_of())
     assert places(client.tell(Received("node", word), now + RECLAIM_MS)) == ["e2"]

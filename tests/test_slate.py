@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.executor.arrears import CLIENTS_MAX
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import Begun
 from cloudburst_runtime.shell import slate as slates
@@ -79,3 +80,12 @@ def test_what_has_gone_from_it_is_older_than_it_says_and_was_sent_unless_it_says
             assert all(began[number] < 10.0 * now - word.span_ms for number in gone)
             assert word.unsent or gone.isdisjoint(unsent)
             assert slate.running() in (tuple(tasks(*numbers)), None)
+
+
+def test_it_has_the_last_reclaim_of_the_clients_that_have_asked_last():
+    slate = Slate()
+    assert slate.announced() == {}
+    for serial, number in enumerate([0, *range(CLIENTS_MAX), 0, 99], 1):
+        slate.announce(f"c{number}", serial)
+    announced = slate.announced()
+    assert (len(announced), announced["c0"], "c1" in announced) == (CLIENTS_MAX, CLIENTS_MAX + 2, False)

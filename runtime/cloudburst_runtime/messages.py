@@ -1430,13 +1430,17 @@ class Cancel(Wire, tag=63):
 
 
 class Reclaim(Wire, tag=173):
-    """Client → executor: drop those of these attempts that have not begun, and do not take them over."""
+    """Client → executor: drop those of these attempts that have not begun, and begin them no more.
+
+    ``serial``: grows from one to the next on which the client may take calls; of others it is 0.
+    """
 
     attempts: list[Cancel]
+    serial: int = 0
 
 
 class Reclaimed(Wire, tag=174):
-    """Executor → client: these of them were here, or have just been handed over, and will not begin."""
+    """Executor → client: these of them were here, or have just been brought, and will not begin."""
 
     executor: PeerName
     attempts: list[Cancel]
@@ -1798,12 +1802,14 @@ class Peek(Wire, tag=104):
     """Client → node → supervisor: what does the slate of this executor say, which reads nothing?
 
     ``at``: the client's time, which comes back. ``first``: the lowest number of its calls under way.
+    ``serial``: of the last `Reclaim` that it has sent there, which is noted on the slate.
     """
 
     executor: PeerName
     client: PeerName
     at: float
     first: int
+    serial: int = 0
 
 
 class Begun(Wire):

@@ -428,7 +428,10 @@ class Stuck(Record, frozen=True):
 
 
 class Dispatched(Record, frozen=True):
-    """The call (0: perhaps some) is with these executors, and any may answer: be connected to them."""
+    """The call is with these executors, and any of them may answer: be connected to them.
+
+    ``number`` is 0 where that is of no call in particular.
+    """
 
     number: int
     schedule: list[PeerName]

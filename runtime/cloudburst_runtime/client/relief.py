@@ -35,6 +35,9 @@ TIMER = "relief"
 LOOK_MS = 200.0
 """How long an executor may take to read, and its client's first call there to be done, before others help."""
 
+CALLS_PER_LOOK = 10_000
+"""For each so many calls looks are that much further apart: each goes through all of them."""
+
 RECLAIM_TIMER = "reclaim"
 RECLAIM_MS = 100.0
 """An executor that has read nothing for so long reads before it begins another task (`shell.executor`)."""
@@ -68,7 +71,10 @@ class Relief:
         self._name = name
         self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
         """By executor, number and attempt: from when on a call is taken without an answer."""
-        self._found: dict[PeerName, object] = {}
+        self._serials: dict[PeerName, int] = {}
+        """By executor, that of the last `Reclaim`."""
+        self._serial = 0
+        self._found: dict[PeerName, tuple[object, ...]] = {}
         """By executor, how far it was when its slate was last read."""
         self._went: dict[PeerName, list[int]] = {}
         """By executor, the numbers of the first calls that were taken from it the last time."""
@@ -81,7 +87,7 @@ class Relief:
 
     def arm(self, now: Millis) -> SetTimer:
         """Look in a moment; less often where there is much to look at."""
-        return SetTimer(TIMER, now + LOOK_MS * (1 + len(self._calls) // (10 * MANY)))
+        return SetTimer(TIMER, now + LOOK_MS * (1 + len(self._calls) // CALLS_PER_LOOK))
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
         """An executor has read a `Reclaim`: what it gives back, if anything, is made again."""
@@ -105,10 +111,11 @@ class Relief:
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         doubted = self._silence.doubted
         self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
+        self._serials = {peer: serial for peer, serial in self._serials.items() if peer in doubted}
         self._found = {peer: found for peer, found in self._found.items() if peer in doubted}
         self._went = {peer: numbers for peer, numbers in self._went.items() if peer in doubted}
         first = min(self._calls, default=maxsize) if silent else 0
-        return [Send(NODE, Peek(peer, self._name, now, first)) for peer in silent]
+        return [Send(NODE, Peek(peer, self._name, now, first, self._serials.get(peer, 0))) for peer in silent]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
         """Those of some peers that have had a call for a while."""
@@ -155,12 +162,17 @@ class Relief:
 
     def _reclaim(self, peer: PeerName, calls: list[OwnedCall], now: Millis) -> Effects:
         """In pieces: who wakes is to know of the next calls before it has read of all."""
+        if not calls:
+            return []
         due = now + RECLAIM_MS
         self._reclaimed.setdefault(peer, {}).update({(call.number, call.attempt): due for call in calls})
-        sends = [Send(peer, _reclaim_of(calls[start : start + MANY])) for start in range(0, len(calls), MANY)]
+        pieces = [_reclaim_of(calls[start : start + MANY]) for start in range(0, len(calls), MANY)]
+        self._serial += 1
+        self._serials[peer] = pieces[-1].serial = self._serial
+        sends = [Send(peer, piece) for piece in pieces]
         # Who is handed one step of several cannot tell whether others have run.
         whole = [call for call in calls[:MANY] if call.header and len(call.header.schedule) == 1]
-        return [*sends, *self._forestall(peer, whole), SetTimer(RECLAIM_TIMER, due)] if sends else []
+        return [*sends, *self._forestall(peer, whole), SetTimer(RECLAIM_TIMER, due)]
 
     def _forestall(self, peer: PeerName, calls: list[OwnedCall]) -> Effects:
         """An executor that wakes may hand tasks over before it reads its client: nobody is to take those."""

@@ -91,4 +91,5 @@ def reports(header: Header, own: Moved) -> list[Moved]:
     if along.source == own.node:
         return [replace(own, along=along.nodes)]
     place = header.place(along.source)
-    return [Moved(own.number, own.attempt, along.source, place, along.hops, True, along.nodes), own]
+    source = Moved(own.number, own.attempt, along.source, place, along.hops, arrived=True, along=along.nodes)
+    return [source, own]

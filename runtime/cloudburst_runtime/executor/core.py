@@ -44,6 +44,7 @@ from cloudburst_runtime.executor import (
     stealing,
     waiting,
 )
+from cloudburst_runtime.executor.arrears import Arrears
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.crowding import HOLDS_UP_MS, Crowding
 from cloudburst_runtime.executor.departures import Departures, after_row
@@ -166,7 +167,8 @@ class ExecutorCore:
         self.load = LoadWatch(config, self.tasks, self._is_light)
         self.stealing = Stealing(config, self.tasks, self.load, peers)
         self.runner = Runner(name, config, self.load, self.stealing)
-        self.orders = Orders(self._obey)
+        self.arrears = Arrears(peers)
+        self.orders = Orders(self._obey, self.arrears.are_left)
         self.crowding = Crowding(name)
         self.departures = Departures()
         self.operations = Operations(config, name, clock, self.runner, is_amid)
@@ -411,7 +413,9 @@ class ExecutorCore:
                 effects += self._drop(tasks, now)
                 self.past.reclaimed[each.client, each.number, each.attempt] = True
                 given += [each] if tasks else []
-        return [*effects, Send(message.attempts[0].client, Reclaimed(self.name, given))]
+        client = message.attempts[0].client
+        self.arrears.note(client, message.serial)
+        return [*effects, Send(client, Reclaimed(self.name, given))]
 
     def _on_under_way(self, message: UnderWay, now: Millis) -> Effects:
         keeping = self.operations.snapshots.keeping

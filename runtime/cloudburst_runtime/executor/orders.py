@@ -1,6 +1,7 @@
 """When the scheduler is obeyed that says to hand tasks over (`Shed`, `Steal`): once all else is read.
 
-Law: an order is put off for some reads at most, and none is dropped. What it does is not known here.
+Law: an order is put off for some reads, or while there are `arrears`, and none is dropped. What it does is
+not known here.
 
 While C code keeps the interpreter, clients make calls elsewhere that wait here (`client.relief`). What they
 say of that lies unread beside the scheduler's orders, and which is read first is chance: a task that was
@@ -24,6 +25,9 @@ TIMER = "orders"
 AFTER_READING_MS = 0.001
 """A timer that is set for so soon fires when what is at hand has been read."""
 
+ARREARS_MS = 10.0
+"""How often it is looked whether a `Reclaim` has come that is on its way."""
+
 READS_MAX = 16
 """Who is sent more all the time obeys after so many reads: of a megabyte from each peer, together."""
 PUT_OFF_MS_MAX = 100.0
@@ -37,6 +41,8 @@ class Orders:
     ----------
     obey
         Carries one out.
+    is_in_arrears
+        Whether a `Reclaim` is known to be on its way (`arrears`).
 
     Attributes
     ----------
@@ -44,9 +50,12 @@ class Orders:
         Set by the shell: whether something has come that the core has yet to hear of.
     """
 
-    def __init__(self, obey: Callable[[Shed | Steal, Millis], Effects]) -> None:
+    def __init__(
+        self, obey: Callable[[Shed | Steal, Millis], Effects], is_in_arrears: Callable[[Millis], bool]
+    ) -> None:
         self.has_unread: Callable[[], bool] = bool
         self._obey = obey
+        self._is_in_arrears = is_in_arrears
         self._waiting: list[Shed | Steal] = []
         self._reads = 0
         self._since: Millis = 0.0
@@ -64,5 +73,7 @@ class Orders:
         if self._reads < READS_MAX and now - self._since < PUT_OFF_MS_MAX and self.has_unread():
             self._reads += 1
             return [SetTimer(TIMER, now + AFTER_READING_MS)]
+        if self._is_in_arrears(now):
+            return [SetTimer(TIMER, now + ARREARS_MS)]
         orders, self._waiting, self._reads = self._waiting, [], 0
         return [effect for order in orders for effect in self._obey(order, now)]

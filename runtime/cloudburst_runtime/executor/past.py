@@ -78,7 +78,7 @@ class Past:
         self.reclaimed: BoundedDict[Attempt, bool] = BoundedDict(RECLAIMED_MIN)
         """These are not to begin here, whoever brings them: their client is told so."""
         self.lost: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
-        """Executors that the scheduler has said are gone."""
+        """Executors of which the scheduler has said `ExecutorLost`."""
         self._evicted: BoundedDict[PeerName, int] = BoundedDict(entries_min)
         self._gone: BoundedDict[PeerName, bool] = BoundedDict(entries_min)
         self._ended: BoundedDict[PeerName, int] = BoundedDict(entries_min)

@@ -404,5 +404,6 @@ LEFT_OUT = Failure("CallCancelled", "the call was cancelled")
 
 
 def wanted_of(batch: list[Task]) -> list[Task]:
-    """The requests that a batching function is called with; if nobody wants any, it is not called."""
+    """The requests that a batching function is called with; all if none is wanted, for then it is
+    interrupted before it begins, as a single task is."""
     return [task for task in batch if not task.cancelled] or batch

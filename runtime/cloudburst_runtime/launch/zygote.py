@@ -367,8 +367,12 @@ class Supervisor:
 
     def _peek(self, message: Peek) -> Peeked:
         name, client = message.executor, message.client
-        begun = self.slates[name].begun(client, message.first) if name in self.slates else None
-        return Peeked(name, client, message.at, self._running(name), begun)
+        slate = self.slates.get(name)
+        if slate is None:
+            return Peeked(name, client, message.at, None, None)
+        if message.serial:  # first: what the executor begins after the reading, it begins knowing of this
+            slate.announce(client, message.serial)
+        return Peeked(name, client, message.at, slate.running(), slate.begun(client, message.first))
 
     def _end_amid(self, message: Kill) -> None:
         """It is stopped first: else it might begin what somebody wants between the look and the kill."""

@@ -75,7 +75,7 @@ class Background:
         self.attended = self.dormant = False
         self.bell = self.callers_bell = Bell()
         self._callbacks = callbacks
-        self._eager = self._stopped = self._none_come = False
+        self._eager = self._stopped = self._reading_ended = False
         self._hurried = 0
         self._thread: threading.Thread | None = None
         self._caller: threading.Thread | None = None
@@ -101,7 +101,7 @@ class Background:
             self.visits += 1  # the foreground is here just now
             self.bell.ring()
 
-    def stop(self, end_reading: Callable[[], None] = lambda: None) -> None:
+    def stop(self, end_reading: Callable[[], None]) -> None:
         """End the threads once the callbacks that are due were called, and wait some seconds for that.
 
         ``end_reading``: returns when no other thread can leave a callback any more.
@@ -111,7 +111,7 @@ class Background:
         self.bell.ring()
         _join(self._thread, deadline)
         end_reading()
-        self._none_come = True
+        self._reading_ended = True
         self.callers_bell.ring()
         _join(self._caller, deadline)
 
@@ -134,7 +134,7 @@ class Background:
 
     def _call_back(self) -> None:
         self.callers_bell = Bell()  # who has rung the other one has left his callback before
-        while not self._none_come or self._callbacks:
+        while not self._reading_ended or self._callbacks:
             if self._callbacks:
                 _call(self._callbacks.popleft())
             else:

@@ -24,6 +24,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Send, SetTimer, Told
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.executor import fusion, runner, stealing
+from cloudburst_runtime.executor.arrears import PATIENCE_MS as ARREARS_MS_MAX
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
@@ -99,9 +100,6 @@ UNREPORTED_MS = 25.0
 
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
-
-REFILL_MS, READ_ON_MS_MAX = 50.0, 2_000.0
-"""How long it then waits for more from a peer whose socket was full, and how long it reads at most."""
 
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
@@ -193,7 +191,7 @@ class ExecutorProcess:
         self.loop = Loop(self.core, self.hub, carry, self._report, self.interrupts)
         self.interrupts.amid = self.loop.amid
         self.core.orders.has_unread = self.loop.has_unread
-        self.core.orders.is_catching_up = self._is_catching_up
+        self.core.arrears.announced = slate.announced
         self._polling = Polling(self.loop, FRESH_MS)
         self._sentry = Sentry(self.loop)
         self._quick = self.core.runner.pace.quick
@@ -361,7 +359,7 @@ class ExecutorProcess:
             self._look(now, began)
 
     def _look(self, now: Millis, began: Millis) -> None:
-        """Read before the next task begins.
+        """Read before another task begins.
 
         If C code has kept the interpreter for long, that task may have been made elsewhere (`client.relief`).
         So then it waits for the background thread, should that be about to read. What that has read just now
@@ -372,18 +370,10 @@ class ExecutorProcess:
         if now > min(read_at, began) + SILENT_MS:
             for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
                 self._read()
-            if self._slate.was_asked():
-                self._read_on(now - SILENT_MS)
-
-    def _read_on(self, since: Millis) -> None:
-        """A `Reclaim` may be behind more than a socket takes, which its client sends as there is room."""
-        until = now_ms() + READ_ON_MS_MAX
-        while self.hub.was_full(since) and (since := now_ms()) < until:
-            self.loop.wait(partial(self.hub.was_full, since), since + REFILL_MS)
-        self._slate.caught_up()
-
-    def _is_catching_up(self) -> bool:
-        return self._slate.was_asked() and self.hub.was_full(now_ms() - SILENT_MS)
+            arrears, until = self.core.arrears, now_ms() + ARREARS_MS_MAX
+            if arrears.are_left(now_ms()):
+                self.loop.wait(lambda: not arrears.are_left(now_ms()), until)
+                self._read()
 
     def _read(self) -> None:
         """Have what is there read by whoever reads."""

@@ -15,6 +15,7 @@ from math import inf
 
 import msgspec
 
+from cloudburst_runtime.executor.arrears import CLIENTS_MAX
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.messages import Begun
 from cloudburst_runtime.shell.clock import now_ms
@@ -25,20 +26,24 @@ BYTES = 1 << 17
 # The words of the head.
 _RUNNING = 0
 """Where the line of what runs begins; 0: nothing does."""
-_DEMAND, _ASKED = 1, 2
-_UNSENT = 3
+_DEMAND = 1
+_UNSENT = 2
 """How often it was turned over since a run began with nothing that waited for a socket."""
-_START, _END, _SINCE = 4, 5, 6
+_START, _END, _SINCE = 3, 4, 5
 """Of the side that is written on: its lines, and since when that is, in whole milliseconds."""
 _OTHER = 3
 """So far behind these stands the same of the other side."""
 _HEAD_BYTES = 8 * (_SINCE + _OTHER + 1)
+
+_ANNOUNCED_BYTES = 4_096
+"""At the end; only the supervisor writes there."""
 
 _WORDS, _TOO_MANY = 1, 2
 """In the place of a line: there are no tasks, but last words; or more than a side takes."""
 
 _pack = msgspec.json.Encoder().encode
 _runs = msgspec.json.Decoder(tuple[TaskId, ...])
+_serials = msgspec.json.Decoder(dict[PeerName, int])
 _SCRIBBLED = (msgspec.DecodeError, UnicodeError)
 
 
@@ -59,7 +64,7 @@ class Slate:
     """
 
     def __init__(self) -> None:
-        self._memory = mmap.mmap(-1, _HEAD_BYTES + 2 * BYTES)
+        self._memory = mmap.mmap(-1, _HEAD_BYTES + 2 * BYTES + _ANNOUNCED_BYTES)
         self._head = memoryview(self._memory)[:_HEAD_BYTES].cast("Q")
         self._head[_START] = self._head[_END] = self._line = self._end = _HEAD_BYTES
         self._limit = _HEAD_BYTES + BYTES
@@ -139,17 +144,21 @@ class Slate:
     def _up_to(self, mark: bytes, start: int) -> bytes:
         return self._memory[start : self._memory.find(mark, start)]
 
-    def was_asked(self) -> bool:
-        """Whether somebody has asked what has `begun`, and so may take calls."""
-        return bool(self._head[_ASKED])
+    def announce(self, client: PeerName, serial: int) -> None:
+        """For the supervisor: a client has sent this `Reclaim`, and may take calls."""
+        others = [each for each in self.announced().items() if each[0] != client]
+        data = _pack(dict([*others, (client, serial)][-CLIENTS_MAX:]))
+        self._memory[-_ANNOUNCED_BYTES:] = data.ljust(_ANNOUNCED_BYTES, b"\0")
 
-    def caught_up(self) -> None:
-        """It has read all that those have sent."""
-        self._head[_ASKED] = 0
+    def announced(self) -> dict[PeerName, int]:
+        """By client, the last of these; none while that is being written."""
+        try:
+            return _serials.decode(self._up_to(b"\0", len(self._memory) - _ANNOUNCED_BYTES))
+        except _SCRIBBLED:
+            return {}
 
     def begun(self, client: PeerName, first: int) -> Begun | None:
         """What there is of a client's calls from that number on; None if it cannot be read."""
-        self._head[_ASKED] = 1
         head = self._head.tolist()
         both = b"".join(self._memory[head[_START + side] : head[_END + side]] for side in (_OTHER, 0))
         name = _pack(client)
