@@ -53,6 +53,18 @@ def test_what_is_taken_back_of_a_row_has_not_begun(count):
     assert slate.begun("c1", 0).attempts == [(number, 0) for number in (*left, 4)]
 
 
+@given(
+    st.lists(st.lists(st.sampled_from([0xC1, 0xC1C0, 0xC1C0C0C0, 0xC0C0C0C1, 10]), min_size=3, max_size=3))
+)
+def test_no_numbers_look_like_the_end_of_a_line(rows):
+    slate = Slate()
+    for row in rows:
+        slate.write([TaskId("c1", *row)])
+        slate.mark()
+        assert slate.running() == (TaskId("c1", *row),)
+    assert set(slate.begun("c1", 0).attempts) == {(number, attempt) for number, attempt, _ in rows}
+
+
 def test_one_that_was_scribbled_on_says_nothing():
     slate = Slate()
     slate.write(tasks(1))

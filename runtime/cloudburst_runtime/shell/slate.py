@@ -5,7 +5,7 @@ user code begins until their outcomes are sent or wait for a socket, and else no
 the process is killed.
 
 A message for each task that begins would cost a system call, and wake somebody. A run, be it a task, a row or
-a batch, is a line of JSON. The slate has two sides: when one is full, the other is written over.
+a batch, is a line of MessagePack. The slate has two sides: when one is full, the other is written over.
 """
 
 from __future__ import annotations
@@ -41,9 +41,12 @@ _ANNOUNCED_BYTES = 4_096
 _WORDS, _TOO_MANY = 1, 2
 """In the place of a line: there are no tasks, but last words; or more than a side takes."""
 
-_pack = msgspec.json.Encoder().encode
-_runs = msgspec.json.Decoder(tuple[TaskId, ...])
-_serials = msgspec.json.Decoder(dict[PeerName, int])
+_STOP = b"\xc1\xc0\xc0\xc0\xc0"
+"""Ends a line. These bytes stand only in numbers there, and none has five."""
+
+_pack = msgspec.msgpack.Encoder().encode  # as messages are: JSON's encoder, being cold, adds 2 % to a call
+_runs = msgspec.msgpack.Decoder(tuple[TaskId, ...])
+_serials = msgspec.msgpack.Decoder(dict[PeerName, int])
 _SCRIBBLED = (msgspec.DecodeError, UnicodeError)
 
 
@@ -71,7 +74,7 @@ class Slate:
 
     def write(self, tasks: list[TaskId]) -> None:
         """These are to run next."""
-        data = _pack(tasks) + b"\n"
+        data = _pack(tasks) + _STOP
         start = self._end
         end = start + len(data)
         if end > self._limit:
@@ -107,9 +110,8 @@ class Slate:
     def strike(self, count: int) -> None:
         """So many at the end of what was written last will not begin after all."""
         if count and self._line != _TOO_MANY:
-            line = slice(self._line, self._end - 1)
-            old = self._memory[line]
-            self._memory[line] = _pack(_runs.decode(old)[:-count]).ljust(len(old))
+            self._end = self._line
+            self.write([*_runs.decode(self._up_to(_STOP, self._line))[:-count]])
 
     def demand(self) -> None:
         """It has imported what further executors would import, too (`Config.preload_on_demand`)."""
@@ -137,7 +139,7 @@ class Slate:
         if not _HEAD_BYTES <= line < len(self._memory):
             return None if line else ()
         try:
-            return _runs.decode(self._up_to(b"\n", line))
+            return _runs.decode(self._up_to(_STOP, line))
         except _SCRIBBLED:
             return None
 
@@ -148,12 +150,12 @@ class Slate:
         """For the supervisor: a client has sent this `Reclaim`, and may take calls."""
         others = [each for each in self.announced().items() if each[0] != client]
         data = _pack(dict([*others, (client, serial)][-CLIENTS_MAX:]))
-        self._memory[-_ANNOUNCED_BYTES:] = data.ljust(_ANNOUNCED_BYTES, b"\0")
+        self._memory[-_ANNOUNCED_BYTES:] = (data + _STOP).ljust(_ANNOUNCED_BYTES)
 
     def announced(self) -> dict[PeerName, int]:
         """By client, the last of these; none while that is being written."""
         try:
-            return _serials.decode(self._up_to(b"\0", len(self._memory) - _ANNOUNCED_BYTES))
+            return _serials.decode(self._up_to(_STOP, len(self._memory) - _ANNOUNCED_BYTES))
         except _SCRIBBLED:
             return {}
 
@@ -162,9 +164,9 @@ class Slate:
         head = self._head.tolist()
         both = b"".join(self._memory[head[_START + side] : head[_END + side]] for side in (_OTHER, 0))
         name = _pack(client)
-        lines = b"\n".join([line for line in both.splitlines() if name in line])
+        lines = [line for line in both.split(_STOP) if name in line]
         try:
-            tasks = [task for run in _runs.decode_lines(lines) for task in run if task.client == client]
+            tasks = [task for run in map(_runs.decode, lines) for task in run if task.client == client]
         except _SCRIBBLED:
             return None
         attempts = dict.fromkeys((task.number, task.attempt) for task in tasks if task.number >= first)
