@@ -59,12 +59,11 @@ class Apart:
 
     def item(self, index: Index, passed_on: Callable[[Value], Value] = as_it_is) -> Value:
         """That of ``value[index]``; ``passed_on``: the whole as many calls are to get it."""
-        count = self._count
-        if isinstance(index, str) or not -count <= index < count:
+        if isinstance(index, str) or not self.has(index):
             whole = passed_on(self._whole)
             buffers = len(whole.buffers if whole.shared is None else whole.shared.lengths)
             return Value(parted.picked(whole.data, buffers, index), whole.buffers, whole.shared)
-        data, first, last = parted.item_in(self._value.data, index % count)
+        data, first, last = parted.item_in(self._value.data, index % self._count)
         if first == last:
             return Value(data, NO_BUFFERS)
         if (shared := self._value.shared) is None:

@@ -58,9 +58,7 @@ class Arguments:
                         found = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
                         _fill(args, kwargs, ref.slot, found)
             for inline in fixed.inline:
-                value = inline.value
-                found = decode_own(value if value.shared is None else self._lent(value, task))
-                _fill(args, kwargs, inline.slot, found)
+                _fill(args, kwargs, inline.slot, decode_own(self._lent(inline.value, task)))
         if task.inputs:
             args = followed_by(args, map(self._lent, map(_value, task.inputs), repeat(task)))
         return args, kwargs
