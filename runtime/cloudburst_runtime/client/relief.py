@@ -17,6 +17,7 @@ the slate is read once more, and if that is as it was, what is not on it is take
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
 from math import inf
 from sys import maxsize
 from typing import Any
@@ -46,6 +47,20 @@ MANY = 1_000
 """So many calls are looked at in a millisecond or so; a `Reclaim` names no more."""
 
 
+@dataclass(slots=True)
+class _Spell:
+    """What is known of an executor for as long as it is doubted."""
+
+    found: tuple[object, ...] = ()
+    """How far it was when its slate was last read."""
+    reclaimed: dict[tuple[int, int], Millis] = field(default_factory=dict)
+    """By number and attempt: from when on a call is taken without an answer."""
+    serial: int = 0
+    """Of the last `Reclaim`."""
+    went: list[int] = field(default_factory=list)
+    """The numbers of the first calls that were taken from it the last time."""
+
+
 class Relief:
     """Relieves silent executors of one client's calls.
 
@@ -69,15 +84,8 @@ class Relief:
         place: Callable[[OwnedCall, Millis], Effects],
     ) -> None:
         self._name = name
-        self._reclaimed: dict[PeerName, dict[tuple[int, int], Millis]] = {}
-        """By executor, number and attempt: from when on a call is taken without an answer."""
-        self._serials: dict[PeerName, int] = {}
-        """By executor, that of the last `Reclaim`."""
+        self._spells: dict[PeerName, _Spell] = {}
         self._serial = 0
-        self._found: dict[PeerName, tuple[object, ...]] = {}
-        """By executor, how far it was when its slate was last read."""
-        self._went: dict[PeerName, list[int]] = {}
-        """By executor, the numbers of the first calls that were taken from it the last time."""
         self._calls = calls
         self._leases = leases
         self._load = dispatcher.load
@@ -91,7 +99,8 @@ class Relief:
 
     def on_reclaimed(self, message: Reclaimed, now: Millis) -> Effects:
         """An executor has read a `Reclaim`: what it gives back, if anything, is made again."""
-        self._reclaimed.pop(message.executor, None)
+        if message.executor in self._spells:
+            self._spells[message.executor].reclaimed.clear()
         calls = [(self._calls.get(each.number), each.attempt) for each in message.attempts]
         return self._make_again([call for call, attempt in calls if call and call.attempt == attempt], now)
 
@@ -109,13 +118,9 @@ class Relief:
     def relieve(self, now: Millis) -> Effects:
         """Ask what silent executors have begun; all else follows on the answer."""
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
-        doubted = self._silence.doubted
-        self._reclaimed = {peer: asked for peer, asked in self._reclaimed.items() if peer in doubted}
-        self._serials = {peer: serial for peer, serial in self._serials.items() if peer in doubted}
-        self._found = {peer: found for peer, found in self._found.items() if peer in doubted}
-        self._went = {peer: numbers for peer, numbers in self._went.items() if peer in doubted}
+        self._spells = {peer: self._spells.get(peer) or _Spell() for peer in self._silence.doubted}
         first = min(self._calls, default=maxsize) if silent else 0
-        return [Send(NODE, Peek(peer, self._name, now, first, self._serials.get(peer, 0))) for peer in silent]
+        return [Send(NODE, Peek(peer, self._name, now, first, self._spells[peer].serial)) for peer in silent]
 
     def _late(self, peers: list[PeerName], now: Millis) -> list[PeerName]:
         """Those of some peers that have had a call for a while."""
@@ -132,10 +137,10 @@ class Relief:
         peer = word.executor
         if peer not in self._silence.silent():
             return []
+        spell = self._spells.setdefault(peer, _Spell())
         found = (word.running, word.begun and word.begun.attempts[-1:])
-        if self._found.get(peer) != found:  # it goes on, with much to read: so it may while calls are taken
-            self._found[peer] = found
-            self._reclaimed.pop(peer, None)
+        if spell.found != found:  # it goes on, with much to read: so it may while calls are taken
+            spell.found, spell.reclaimed = found, {}
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
         waiting = [call for call in _unbegun(had, word, now) if may_be_spared(call)]
         keys = [_key(call) for call in waiting]
@@ -146,16 +151,15 @@ class Relief:
             if unknown:
                 return self._ask(unknown, now)
             return [Send(NODE, Unread(peer, _load(had, waiting, word)))]
-        moving, asked = self._share(moving, peer), self._reclaimed.get(peer, {})
+        moving, asked = self._share(moving, spell.went), spell.reclaimed
         due = [call for call in moving if asked.get((call.number, call.attempt), inf) <= word.at]
         if due:
-            self._went[peer] = [call.number for call in due[:MANY]]
+            spell.went = [call.number for call in due[:MANY]]
             return self._forestall(peer, due[:MANY]) + self._make_again(due, now)
         return self._reclaim(peer, [call for call in moving if (call.number, call.attempt) not in asked], now)
 
-    def _share(self, moving: list[OwnedCall], peer: PeerName) -> list[OwnedCall]:
+    def _share(self, moving: list[OwnedCall], went: list[int]) -> list[OwnedCall]:
         """Half, for they may take long, too; but all if the last ones have ended within the same silence."""
-        went = self._went.get(peer)
         if went and self._calls.keys().isdisjoint(went):
             return moving
         return moving[: (len(moving) + 1) // 2]
@@ -164,11 +168,11 @@ class Relief:
         """In pieces: who wakes is to know of the next calls before it has read of all."""
         if not calls:
             return []
-        due = now + RECLAIM_MS
-        self._reclaimed.setdefault(peer, {}).update({(call.number, call.attempt): due for call in calls})
+        spell, due = self._spells[peer], now + RECLAIM_MS
+        spell.reclaimed.update({(call.number, call.attempt): due for call in calls})
         pieces = [_reclaim_of(calls[start : start + MANY]) for start in range(0, len(calls), MANY)]
         self._serial += 1
-        self._serials[peer] = pieces[-1].serial = self._serial
+        spell.serial = pieces[-1].serial = self._serial
         sends = [Send(peer, piece) for piece in pieces]
         # Who is handed one step of several cannot tell whether others have run.
         whole = [call for call in calls[:MANY] if call.header and len(call.header.schedule) == 1]
