@@ -10,10 +10,12 @@ from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     A_DAG,
+    Backlog,
     Begun,
     Doing,
     ExecutorLost,
     Failed,
+    Free,
     Hello,
     Idle,
     Inherit,
@@ -29,6 +31,7 @@ from cloudburst_runtime.messages import (
     Revoked,
     Shed,
     Standstill,
+    Steal,
     Unread,
     Unwanted,
 )
@@ -657,8 +660,29 @@ class TestRetirement:
     def grown(self, world: World) -> World:
         world.say("e1", Load(2, "f", ["f"], 2))
         world.hello("e3")
+        world.say("e1", Load(0))
         world.wait(10_000)
         return world
+
+    @pytest.mark.parametrize("word", [Load(0), Load(0, "f"), Backlog(0, [], []), Free(["c1"]), Idle()])
+    def test_one_stays_while_an_order_to_hand_it_tasks_may_lie_unread(
+        self, grown: World, word: object
+    ) -> None:
+        """C code keeps the giver from reading for any time, and no client knows that it needs the taker."""
+        assert sent(grown.say("e1", Load(2, "f", ["f"], 2)), Shed) == [Shed(["e3", "e2"])]
+        grown.say("c1", Unread("e1", Load(0, "f")))
+        grown.wait(60_000)
+        assert not sent(grown.say("e3", Idle()), Revoke)
+        grown.say("e1", word)
+        assert sent(grown.say("e3", Idle()), Revoke)
+
+    def test_a_thief_stays_until_its_victim_has_nothing_left(self, grown: World) -> None:
+        grown.lease("c1", "f")
+        grown.say("e1", Backlog(2, ["f"], ["c1"]))
+        assert sent(grown.say("e3", Free(["c1"])), Steal, to="e1")
+        assert not sent(grown.say("e3", Idle()), Revoke)
+        grown.say("e1", Free(["c1"]))
+        assert sent(grown.say("e3", Idle()), Revoke)
 
     def test_an_idle_executor_above_the_minimum_leaves_when_nobody_needs_it(self, grown: World) -> None:
         lease = grown.lease("c1", "f")
@@ -693,6 +717,7 @@ class TestRetirement:
         world.register("c1", fn("f"))
         world.say("e2", Load(0, "f"))
         world.hello(*spawned(world.say("e1", Load(1, "f", ["f"], 1))))
+        world.say("e1", Load(0, "f"))
         world.wait(10_000)
         (leaving,) = sent(world.say("e3", Idle()), Revoke)
         if told:

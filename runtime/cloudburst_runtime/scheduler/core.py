@@ -371,16 +371,22 @@ class SchedulerCore:
 
     def _load(self, peer: PeerName, message: Load, now: Millis) -> list[Effect]:
         was_calm = self.pool.is_calm()
+        self.pool.note_queue(peer, message.queued)
         effects = self.pool.loaded(message, peer, now)
         if not (was_calm and self.pool.is_calm()):  # else a thief is done: no reason to go through all leases
             effects += self._relieve(now) + self.grants.refresh(now)
         return effects + self.standstill.look(self.clients, now)
 
     def _backlog(self, peer: PeerName, message: Backlog, now: Millis) -> list[Effect]:
+        self.pool.note_queue(peer, message.queued)
         return self.broker.on_backlog(peer, message, now)
 
     def _free(self, peer: PeerName, message: Free, now: Millis) -> list[Effect]:
-        return self.broker.on_free(peer, message)
+        self.pool.note_queue(peer, 0)
+        steals = self.broker.on_free(peer, message)
+        for steal in steals:
+            self.pool.note_takers(steal.peer, [peer])
+        return [*steals]
 
     def _doing(self, peer: PeerName, message: Doing, now: Millis) -> list[Effect]:
         self.pool.executors[peer].doing = message.running
@@ -403,6 +409,7 @@ class SchedulerCore:
         for effect in effects:
             if isinstance(effect, Send) and isinstance(effect.message, Shed):
                 loaded = self.pool.executors[effect.peer]
+                self.pool.note_takers(effect.peer, effect.message.to)
                 for name in dict.fromkeys(effect.message.to):
                     pins += self.placing.welcome(self.pool.executors[name], [*loaded.waiting, *loaded.along])
         return pins + effects

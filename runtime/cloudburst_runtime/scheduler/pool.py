@@ -13,7 +13,8 @@ Law: this file decides about processes, not about calls; it does not know client
                                  Exited, or no word of it for a moment
 
 ``executors_min`` of them are *regular*: they take every function. Those above come under load for the
-functions that wait, and leave when they are idle; until one is told to, it may be taken back. Names are
+functions that wait, and leave when they are idle; until one is told to, it may be taken back. One stays while
+an order to hand it tasks may lie unread (`Executor.takers`): no client knows that it is needed. Names are
 numbered and never used again. An executor whose connection broke is *doubted* for a moment, because the
 supervisor's `Exited` knows the better reason. Starts that fail are repeated five times in ten seconds, then
 no more until somebody asks.
@@ -113,6 +114,8 @@ class Executor:
     """When it was last given waiting tasks: it is not taken for free soon after, unless it says so."""
     share: int = 1
     """How many it is given at a time."""
+    takers: set[PeerName] = field(default_factory=set)
+    """Those that it was told to hand tasks to, since it last said itself that none wait in it."""
     doubt: str = ""
     seen: bool = False
     """It was ready once."""
@@ -236,6 +239,8 @@ class Pool:
         if amid_call and executor.began in self._restarts:
             self._restarts.remove(executor.began)  # its successor counts in its place
         self.gone[name] = None
+        for other in self.executors.values():
+            other.takers.discard(name)
         while len(self.gone) > GONE_MAX:
             self.gone.popitem(last=False)
         if not executor.seen:
@@ -255,12 +260,22 @@ class Pool:
         """It says that it has long had nothing to do; return whether it is now leaving."""
         executor = self.executors[name]
         self._relax(executor)
-        if executor.phase != READY or executor.regular:
+        self.note_queue(name, 0)
+        if executor.phase != READY or executor.regular or any(name in e.takers for e in self.ready()):
             return False
         if not executors_spare([name], len(self.ready()), self.minimum):
             return False
         executor.phase, executor.retiring = LEAVING, True
         return True
+
+    def note_takers(self, giver: PeerName, takers: Iterable[PeerName]) -> None:
+        """It is told to hand tasks to these."""
+        self.executors[giver].takers.update(takers)
+
+    def note_queue(self, name: PeerName, queued: int) -> None:
+        """It says itself how many tasks wait in it."""
+        if not queued:
+            self.executors[name].takers.clear()
 
     def take_back(self, executor: Executor) -> None:
         """One that was leaving stays."""

@@ -47,7 +47,7 @@ class Broker:
         self._asked_until.update(dict.fromkeys(unasked, now + self._resend_ms))
         return [Send(executor, WhenFree()) for executor in unasked]
 
-    def on_free(self, thief: PeerName, message: Free) -> list[Effect]:
+    def on_free(self, thief: PeerName, message: Free) -> list[Send]:
         """An executor has nothing to do."""
         self.forget(thief)
         for victim, backlog in sorted(self._backlogs.items(), key=lambda item: -item[1].queued):
