@@ -235,11 +235,48 @@ def test_not_while_a_reclaim_is_on_its_way(end):
     if end == "it comes":
         executor.tell(Reclaim([Cancel("c1", 2, 0, 1)], 2))
     elif end == "it is late":
-        executor.now += arrears.PATIENCE_MS
+        for _ in range(1, int(arrears.PATIENCE_MS / arrears.LOOK_MS)):
+            executor.now += arrears.LOOK_MS
+            assert handed(executor.take(Timer(orders.TIMER))) == []
+        executor.now += arrears.LOOK_MS
     else:
         peers.clear()
     assert handed(executor.take(Timer(orders.TIMER))) == [("e2", 3 if end == "it comes" else 2)]
     assert not executor.core.arrears.are_left(executor.now)
+
+
+def test_time_in_which_nothing_could_be_read_is_not_time_that_was_waited():
+    """C code came again while an order was put off, and on waking the `Reclaim` was given up at once."""
+    executor = Executor()
+    executor.calls(1, 2, 3)
+    executor.core.arrears.announced, executor.core.arrears._peers = lambda: {"c1": 1}, lambda: ["c1"]
+    assert handed(executor.tell(Shed(["e2"]), "node")) == []
+    executor.now += 2 * arrears.PATIENCE_MS
+    assert handed(executor.take(Timer(orders.TIMER))) == []
+    executor.tell(Reclaim([Cancel("c1", 2, 0, 1)], 1))
+    assert handed(executor.take(Timer(orders.TIMER))) == [("e2", 3)]
+
+
+def waited_until(owed, meanwhile):
+    """When there are no arrears any more, if that is asked as often as `orders` does."""
+    now = 0.0
+    while owed.are_left(now) and now < 10 * arrears.PATIENCE_MS:
+        now += arrears.LOOK_MS
+        meanwhile(now)
+    return now
+
+
+def test_a_client_is_not_given_up_with_another_that_was_waited_for_before():
+    owed, slate, later = arrears.Arrears(lambda: ["c1", "c2"]), {"c1": 1}, arrears.PATIENCE_MS - 100.0
+    owed.announced = lambda: slate
+    until = waited_until(owed, lambda now: slate.update({"c2": 1} if now == later else {}))
+    assert until == later + arrears.PATIENCE_MS
+
+
+def test_nor_waited_for_longer_because_the_reclaims_of_another_come():
+    owed = arrears.Arrears(lambda: ["c1", "c2"])
+    owed.announced = lambda: {"c1": 1}
+    assert waited_until(owed, lambda now: owed.note("c2", int(now))) == arrears.PATIENCE_MS
 
 
 def test_a_dag_is_given_back_only_if_no_step_has_begun():

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.executor import arrears
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.messages import Shed, Steal
 
@@ -24,9 +25,6 @@ TIMER = "orders"
 
 AFTER_READING_MS = 0.001
 """A timer that is set for so soon fires when what is at hand has been read."""
-
-ARREARS_MS = 10.0
-"""How often it is looked whether a `Reclaim` has come that is on its way."""
 
 READS_MAX = 16
 """Who is sent more all the time obeys after so many reads: of a megabyte from each peer, together."""
@@ -74,6 +72,6 @@ class Orders:
             self._reads += 1
             return [SetTimer(TIMER, now + AFTER_READING_MS)]
         if self._is_in_arrears(now):
-            return [SetTimer(TIMER, now + ARREARS_MS)]
+            return [SetTimer(TIMER, now + arrears.LOOK_MS)]
         orders, self._waiting, self._reads = self._waiting, [], 0
         return [effect for order in orders for effect in self._obey(order, now)]

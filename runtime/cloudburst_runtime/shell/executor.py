@@ -23,8 +23,7 @@ from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Send, SetTimer, Told
 from cloudburst_runtime.errors import RuntimeUnavailable
-from cloudburst_runtime.executor import fusion, runner, stealing
-from cloudburst_runtime.executor.arrears import PATIENCE_MS as ARREARS_MS_MAX
+from cloudburst_runtime.executor import arrears, fusion, runner, stealing
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
@@ -370,10 +369,12 @@ class ExecutorProcess:
         if now > min(read_at, began) + SILENT_MS:
             for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
                 self._read()
-            arrears, until = self.core.arrears, now_ms() + ARREARS_MS_MAX
-            if arrears.are_left(now_ms()):
-                self.loop.wait(lambda: not arrears.are_left(now_ms()), until)
-                self._read()
+            while not self.loop.wait(self._has_caught_up, now_ms() + arrears.LOOK_MS):
+                pass
+
+    def _has_caught_up(self) -> bool:
+        with self.loop.lock:  # another thread may be amid a `Reclaim`, or ask the same for an order
+            return not self.core.arrears.are_left(now_ms())
 
     def _read(self) -> None:
         """Have what is there read by whoever reads."""
