@@ -45,7 +45,7 @@ def test_calls_are_taken_only_from_an_executor_that_will_read_first() -> None:
 def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(took_ms, reads, todo):
     process = ExecutorProcess.__new__(ExecutorProcess)
     process.todo, process.counter, process.loop = deque(todo), NOBODY_COUNTS, Reads()
-    process.core = SimpleNamespace(arrears=Arrears(tuple))
+    process.core, process._slate = SimpleNamespace(arrears=Arrears(tuple)), Slate()
     now = now_ms()
     task = SimpleNamespace(function=None, cancelled=False)
     process._count([task], [Outcome(None, None, now - took_ms, now)])
@@ -76,5 +76,34 @@ def test_it_reads_on_up_to_the_reclaim_that_a_client_has_told_the_supervisor_of(
     supervisor._peek(Peek("e1", "c1", 0.0, 1, serial))
     process = ExecutorProcess.__new__(ExecutorProcess)
     process.core, process.loop = SimpleNamespace(arrears=arrears), Backlog(arrears)
+    process._slate = slate
     process._look(now_ms(), now_ms() - 2 * SILENT_MS)
     assert process.loop.pieces == unread
+
+
+def told_of_a_reclaim(monkeypatch) -> ExecutorProcess:
+    """One that does not know that it was silent: it was stopped, or C code ran while a function loaded."""
+    monkeypatch.setattr("cloudburst_runtime.executor.arrears.PATIENCE_MS", 1e9)
+    process, arrears = ExecutorProcess.__new__(ExecutorProcess), Arrears(lambda: ["c1"])
+    process.core, process.loop = SimpleNamespace(arrears=arrears), Backlog(arrears)
+    process.todo, process.counter, process._slate = deque(), NOBODY_COUNTS, Slate()
+    process.hub, arrears.announced = SimpleNamespace(backlogs=()), process._slate.announced
+    process._slate.announce("c1", 7)
+    return process
+
+
+def test_it_does_so_after_a_short_run_too_and_once(monkeypatch):
+    """Dozens of calls began twice."""
+    process, task = told_of_a_reclaim(monkeypatch), SimpleNamespace(function=None, cancelled=False)
+    process.todo.append([task])
+    process._count([task], [Outcome(None, None, now_ms(), now_ms())])
+    assert process.loop.pieces == 0
+    assert not process._slate.has_news()
+
+
+def test_and_before_a_row_which_may_be_given_back_meanwhile(monkeypatch):
+    process, row, seen = told_of_a_reclaim(monkeypatch), [SimpleNamespace(batching=False)] * 2, []
+    process.core.arrears.announced = lambda: seen.append(list(process.todo)) or {"c1": 7}
+    process._run_row = lambda tasks: seen.append((process.loop.pieces, list(process.todo)))
+    process._run_next(row)
+    assert (seen[0], seen[-1]) == ([row], (0, []))

@@ -247,9 +247,14 @@ class ExecutorProcess:
     def _run_next(self, tasks: list[Task]) -> None:
         task = tasks[0]
         self._slate.mark(bool(self.hub.backlogs))
-        if len(tasks) > 1 and not task.batching:
-            self._run_row(tasks)
-            return
+        if len(tasks) > 1:
+            if self._slate.has_news():
+                self.todo.appendleft(tasks)  # only there may they be given back
+                self._catch_up()
+                self.todo.popleft()
+            if not task.batching:
+                self._run_row(tasks)
+                return
         if task.function is not None and task.function.name in self._quick:
             outcomes = self.sandbox.run(tasks)
         else:
@@ -354,7 +359,9 @@ class ExecutorProcess:
         if counter.settle(now):
             self._tell_if_due(now)
         began = outcomes[0].started if outcomes else now
-        if now > began + SILENT_MS or (self.todo and now > self.loop.read_at + LOOK_MS):
+        if now > began + SILENT_MS or (
+            self.todo and (now > self.loop.read_at + LOOK_MS or self._slate.has_news())
+        ):
             self._look(now, began)
 
     def _look(self, now: Millis, began: Millis) -> None:
@@ -366,11 +373,16 @@ class ExecutorProcess:
         """
         read_at = self.loop.read_at
         self.loop.glance()
-        if now > min(read_at, began) + SILENT_MS:
-            for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
-                self._read()
-            while not self.loop.wait(self._has_caught_up, now_ms() + arrears.LOOK_MS):
-                pass
+        if now > min(read_at, began) + SILENT_MS or self._slate.has_news():
+            self._catch_up()
+
+    def _catch_up(self) -> None:
+        """Read up to each `Reclaim` that the slate names. Who was stopped learns only there that it was."""
+        self._slate.clear_news()
+        for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
+            self._read()
+        while not self.loop.wait(self._has_caught_up, now_ms() + arrears.LOOK_MS):
+            pass
 
     def _has_caught_up(self) -> bool:
         with self.loop.lock:  # another thread may be amid a `Reclaim`, or ask the same for an order

@@ -33,7 +33,9 @@ _START, _END, _SINCE = 3, 4, 5
 """Of the side that is written on: its lines, and since when that is, in whole milliseconds."""
 _OTHER = 3
 """So far behind these stands the same of the other side."""
-_HEAD_BYTES = 8 * (_SINCE + _OTHER + 1)
+_NEWS = _SINCE + _OTHER + 1
+"""Whether a `Reclaim` was announced since the executor last caught up."""
+_HEAD_BYTES = 8 * (_NEWS + 1)
 
 _ANNOUNCED_BYTES = 4_096
 """At the end; only the supervisor writes there."""
@@ -151,6 +153,15 @@ class Slate:
         others = [each for each in self.announced().items() if each[0] != client]
         data = _pack(dict([*others, (client, serial)][-CLIENTS_MAX:]))
         self._memory[-_ANNOUNCED_BYTES:] = (data + _STOP).ljust(_ANNOUNCED_BYTES)
+        self._head[_NEWS] = 1
+
+    def has_news(self) -> bool:
+        """Whether it has done so since `clear_news`; this takes far less than `announced`."""
+        return self._head[_NEWS] != 0
+
+    def clear_news(self) -> None:
+        """The executor is about to see to all that was announced."""
+        self._head[_NEWS] = 0
 
     def announced(self) -> dict[PeerName, int]:
         """By client, the last of these; none while that is being written."""
