@@ -24,6 +24,7 @@ from cloudburst_runtime.sim.run import (
     ALONE,
     ASSORTED,
     BACKLOGS,
+    BEHIND,
     BLOCKS,
     FILLING,
     KEYED,
@@ -54,6 +55,7 @@ MANY_SEEDS = 32
 WEBS_SEEDS = 8
 KEYED_SEEDS = 6
 SILENT_SEEDS = 16
+BEHIND_SEEDS = 8
 SWAPS_SEEDS = 16
 URGENT_SEEDS = 12
 ALONE_SEEDS = 32
@@ -77,8 +79,10 @@ SHOWN_BY = {
     "client-overlooks-along": 96,
     "client-reads-the-old": 7,
     "client-snatches": 1,
+    "executor-begins-behind": 1,
     "executor-misfills": 1,
-    "executor-obeys-first": 12,
+    "executor-obeys-behind": 3,
+    "executor-obeys-first": 23,
     "executor-yields": 416,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,
@@ -386,6 +390,12 @@ def test_calls_end_though_executors_read_nothing_for_a_while(first):
 def test_no_call_begins_twice_because_an_executor_reads_nothing_for_a_while():
     for seed in range(SILENT_SEEDS):
         check(seed, RELIEF)
+
+
+def test_nor_because_a_reclaim_is_still_on_its_way_when_it_wakes():
+    for seed in range(BEHIND_SEEDS):
+        check(seed, BEHIND)
+    assert sum(ran(seed, BEHIND).met["in arrears"] for seed in range(BEHIND_SEEDS)) > 20
 
 
 def test_nor_does_one_with_a_reference():

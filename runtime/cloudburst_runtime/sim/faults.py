@@ -83,6 +83,8 @@ class Faults(NamedTuple):
     silent
         How likely user code that computes keeps the interpreter, so that its executor reads nothing, and for
         how many milliseconds at most.
+    behind_ms
+        How much longer it takes until it gets to what clients have sent, as behind megabytes.
     slate_runs
         How many runs an executor's slate takes.
     news_ms
@@ -116,6 +118,7 @@ class Faults(NamedTuple):
     drift: float = 0.002
     clock_steps: int = 3
     silent: tuple[float, Millis] = (0.0, 0.0)
+    behind_ms: Millis = 0.0
     news_ms: Millis = 0.0
     slate_runs: int = 50
     outage: tuple[Millis, Millis] = (0.0, 0.0)
@@ -243,6 +246,11 @@ def silencing(seed: int, faults: Faults) -> Faults:
     silent = (random.choice((0.02, 0.1)), random.choice((1_000.0, 5_000.0)))
     news_ms, slate_runs = random.choice((0.0, 20.0, 400.0)), random.choice((1, 50))
     return faults._replace(silent=silent, news_ms=news_ms, slate_runs=slate_runs)
+
+
+def falling_behind(seed: int, faults: Faults) -> Faults:
+    """The plan in which an executor that wakes finds nothing of its clients for a while."""
+    return faults._replace(behind_ms=Random(f"{seed}/behind").choice((5.0, 50.0, 500.0)))
 
 
 def in_ambush(seed: int, faults: Faults) -> Faults:

@@ -99,6 +99,18 @@ class _Obedient(ExecutorCore):
         return super().start(now)
 
 
+class _Headlong(ExecutorCore):
+    def start(self, now: Millis) -> Any:
+        self.arrears.are_left = lambda now: False  # type: ignore[method-assign]  # `orders` keeps the right one
+        return super().start(now)
+
+
+class _Openhanded(ExecutorCore):
+    def start(self, now: Millis) -> Any:
+        self.orders._is_in_arrears = lambda now: False
+        return super().start(now)
+
+
 class _Withholding(ExecutorCore):
     def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
         self._drop = lambda tasks, now: []  # type: ignore[method-assign]
@@ -728,7 +740,9 @@ MUTANTS: dict[str, Mutant] = {
     "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
     "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
-    "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),
+    "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief/dags"),
+    "executor-begins-behind": Mutant("tasks begin in arrears", executor=_Headlong, scenario="relief/behind"),
+    "executor-obeys-behind": Mutant("tasks go in arrears", executor=_Openhanded, scenario="relief/behind"),
     "executor-withholds": Mutant("what is given back stays", executor=_Withholding, scenario="relief"),
     "client-trusts-slates": Mutant("they say all there was", client=_AllOfIt, scenario="relief/dags"),
     "past-not-passed-on": Mutant(

@@ -31,6 +31,7 @@ from cloudburst_runtime.client.calls import (
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.silence import READ_AT_ONCE
 from cloudburst_runtime.effects import Rouse, Send, SetTimer, Timer
+from cloudburst_runtime.executor import arrears
 from cloudburst_runtime.executor.fusion import Fused, Turn, Walk
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
@@ -49,7 +50,7 @@ from cloudburst_runtime.executor.tasks import (
     TakeBack,
     Task,
 )
-from cloudburst_runtime.ids import Millis, PeerName, TaskId
+from cloudburst_runtime.ids import Millis, PeerName, TaskId, is_client
 from cloudburst_runtime.lattices.wrap import delta
 from cloudburst_runtime.messages import (
     Begun,
@@ -89,8 +90,10 @@ class Process:
     ----------
     silent_until
         Until then user code keeps the interpreter: nothing is read, and no timer fires.
+    behind_until
+        Until then it does not get to what clients have sent, for which there was no room meanwhile.
     unread
-        How many messages wait for that, by sender.
+        How many messages wait for either, by sender.
     """
 
     core: Any
@@ -101,6 +104,8 @@ class Process:
         self.alive = True
         self.timers: dict[str, Millis] = {}
         self.silent_until: Millis = 0.0
+        self.behind_until: Millis = 0.0
+        self._reads_at: dict[PeerName, Millis] = {}
         self.unread: Counter[PeerName] = Counter()
         self.clock = SkewedClock(world.faults, world.random(f"clock/{name}"), world.met)
         self.carry: dict[type, Callable[[Any], None]] = {Send: self._send, SetTimer: self._set_timer}
@@ -116,6 +121,12 @@ class Process:
         effects = self.core.handle(event, self.world.now)
         self.core.validate()
         self.perform(effects)
+
+    def reads_at(self, sender: PeerName) -> Millis:
+        """Until when what comes from a peer has to wait; not put off before then, so that order is kept."""
+        if self._reads_at.get(sender, 0.0) <= self.world.now:
+            self._reads_at[sender] = self.behind_until if is_client(sender) else self.silent_until
+        return self._reads_at[sender]
 
     def end(self) -> None:
         """It was killed."""
@@ -319,7 +330,10 @@ class ExecutorProcess(Process):
             world.config, name, self.clock, at_rest, lambda: world.peers_of(name)
         )
         self.core.upcoming = self._upcoming
-        self.core.orders.has_unread = lambda: any(self.unread.values())
+        self.core.orders.has_unread = self._has_unread
+        self.announced: dict[PeerName, int] = {}
+        """By client, the `Reclaim` that the supervisor has noted on the slate."""
+        self.core.arrears.announced = self.announced.copy
         self.code: UserCode | None = None
         self._run: list[Task] = []
         """What the core said last to execute."""
@@ -345,6 +359,10 @@ class ExecutorProcess(Process):
         super().take(event)
         if self.code is not None:
             self.code.look()
+
+    def _has_unread(self) -> bool:
+        """Of what is still with its sender nothing shows."""
+        return any(count and self.reads_at(peer) <= self.world.now for peer, count in self.unread.items())
 
     def _upcoming(self) -> list[list[Task]]:
         """A row is so as a whole, and only until its first task begins."""
@@ -377,6 +395,7 @@ class ExecutorProcess(Process):
         if self.world.now < self.world.faults.heal_at and self._luck.random() < likely:
             span = self._luck.uniform(span, most)
             self.silent_until = self.world.now + span
+            self.behind_until = self.silent_until + self.world.faults.behind_ms
             self.world.met["silent"] += 1
         return span
 
@@ -404,7 +423,15 @@ class ExecutorProcess(Process):
             self.world.executions.append(Execution(self.name, task.id, source))
             self.world.record(self.name, f"runs {task.id}")
         self.code = self.code_type(self, tasks, tasks[0] if self._walk is None else self._walk.whole)
-        self.world.after(self.pace.uniform(0.01, 0.3), self.code.begin)
+        self.world.after(self.pace.uniform(0.01, 0.3), self._catch_up, self.code)
+
+    def _catch_up(self, code: UserCode) -> None:
+        """No run begins while there are arrears."""
+        if self.alive and self._upcoming() and self.core.arrears.are_left(self.world.now):
+            self.world.met["in arrears"] += 1
+            self.world.after(arrears.LOOK_MS, self._catch_up, code)
+        else:
+            code.begin()
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
         """User code has ended: the next call of the row begins, or the core is told."""

@@ -102,7 +102,10 @@ REFERRING = "relief/refs"
 ASSORTED = "relief/dags"
 """The same with DAGs, batches and output keys."""
 
-BEGUN_ONCE = (RELIEF, REFERRING, ASSORTED)
+BEHIND = "relief/behind"
+"""As `RELIEF`, but a `Reclaim` is still on its way when its executor wakes."""
+
+BEGUN_ONCE = (RELIEF, REFERRING, ASSORTED, BEHIND)
 
 URGENT = "urgent"
 """The scenario of calls that go before others."""
@@ -132,6 +135,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     RELIEF: calls.drive_relief,
     REFERRING: calls.drive_referring,
     ASSORTED: calls.drive_assorted,
+    BEHIND: calls.drive_relief,
     URGENT: calls.drive_urgent,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
@@ -196,6 +200,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.plan(seed, "calm")
     if scenario in (SILENT, *BEGUN_ONCE) or (scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2):
         plan = faults.silencing(seed, plan)
+    if scenario == BEHIND:
+        plan = faults.falling_behind(seed, plan)
     if scenario.startswith(VERSIONS):
         plan = faults.moving(seed, plan)
     if scenario.startswith(FILLING) or scenario.endswith(FULL):

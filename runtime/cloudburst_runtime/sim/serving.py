@@ -128,7 +128,11 @@ class NodeProcess(ServingProcess):
 
     def _peek(self, effect: Peek) -> None:
         name, process = effect.executor, self.world.processes.get(effect.executor)
-        begun = process.begun(effect.client, effect.first) if isinstance(process, ExecutorProcess) else None
+        begun = None
+        if isinstance(process, ExecutorProcess):
+            if effect.serial:
+                process.announced[effect.client] = effect.serial
+            begun = process.begun(effect.client, effect.first)
         self.world.after(PEEK_MS, self.take, Peeked(name, effect.client, effect.at, self._slate(name), begun))
 
     def _kill(self, effect: Kill) -> None:

@@ -298,21 +298,21 @@ class World:
     def leave_unread(self, sender: PeerName, receiver: PeerName) -> None:
         """Send nothing, which is to be read."""
         process = self.processes.get(receiver)
-        if process is not None and process.silent_until > self.now:
+        if process is not None and process.reads_at(sender) > self.now:
             self._deliver(sender, process, b"")
 
     def _deliver(self, sender: PeerName, receiver: Process, data: bytes, waited: bool = False) -> None:
         receiver.unread[sender] -= waited
-        if receiver.silent_until > self.now:
+        if (due := receiver.reads_at(sender)) > self.now:
             receiver.unread[sender] += 1
-            self.at(receiver.silent_until, self._deliver, sender, receiver, data, True)
+            self.at(due, self._deliver, sender, receiver, data, True)
         elif receiver.alive and data:
             self.record(receiver.name, f"← {sender}", data)
             receiver.take(Received(sender, unpack(data)))
 
     def _lost(self, process: Process, peer: PeerName) -> None:
-        if process.silent_until > self.now:
-            self.at(process.silent_until, self._lost, process, peer)
+        if (due := process.reads_at(peer)) > self.now:
+            self.at(due, self._lost, process, peer)
         elif process.alive and peer not in self.processes:
             self.record(process.name, f"lost {peer}")
             process.take(PeerLost(peer, "the process ended"))
