@@ -547,22 +547,36 @@ def test_what_has_changed_little_by_little_is_compared_once_a_second() -> None:
     assert all(later - earlier >= 1000 for earlier, later in pairwise(turns))
 
 
-@given(steps=st.lists(st.tuples(st.sampled_from(["put", "delete", "digest", "apart"]), st.integers(0, 3))))
+STEPS = st.sampled_from(["put", "delete", "digest", "apart", "undo"])
+
+
+@given(steps=st.lists(st.tuples(STEPS, st.integers(0, 3))))
 def test_a_digest_that_was_kept_up_is_the_one_that_would_be_made_anew(steps: list[tuple[str, int]]) -> None:
     keys = list(islice((key for n in count() if partition_of(key := f"k{n}") == 7), 4))
-    records, apart = Records(Config(tombstones_max=1)), {}
+    records, apart, changes = Records(Config(tombstones_max=1)), {}, []
     arcs = Arcs(records)
+    records.deletions.on_forget = arcs.drop
     for stamp, (what, index) in enumerate([*steps, ("digest", 0)], 1):
         key = keys[index]
         if what == "digest":
             anew = Arcs(records)
             anew.part(apart)
-            assert (arcs.digest(7), arcs.count(7)) == (anew.digest(7), len(records.live))
+            assert (arcs.count(7), arcs.digest(7)) == (len(records.live), anew.digest(7))
+            assert (arcs.digest(7, True), sorted(arcs.have(7))) == (
+                anew.digest(7, True),
+                sorted(anew.have(7)),
+            )
+            assert (arcs.digest(7, True) != arcs.digest(7)) == bool(records.deleted.keys() - apart)
             assert bool(arcs.digest(7)) == bool(records.live.keys() - apart)
         elif what == "apart":
             arcs.part(apart := {key: None})
+        elif what == "undo":
+            if changes:
+                records.undo(changes.pop())
+                changes.clear()
+            arcs.forget_digests()
         else:
-            records.keep(key, stamp, Max(stamp) if what == "put" else None)
+            changes.append(records.keep(key, stamp, Max(stamp) if what == "put" else None))
             arcs.add(key)
 
 
@@ -578,6 +592,35 @@ def test_of_an_arc_only_the_keys_that_have_changed_are_hashed_again() -> None:
     arcs.add(keys[3])
     assert arcs.effort(7) == 1
     assert arcs.digest(7) != before
+
+
+def test_deleted_keys_are_looked_at_once_however_often_their_arc_or_the_ring_changes() -> None:
+    records = Records(Config())
+    stays, *deleted = islice((key for n in count() if partition_of(key := f"k{n}") == 7), 10)
+    for key in deleted:
+        records.keep(key, 1, None)
+    arcs = Arcs(records)
+    before = arcs.digest(7, deleted=True)
+    records.keep(stays, 0, Max(1))
+    arcs.add(stays)
+    assert arcs.effort(7) == 1
+    live = arcs.digest(7)
+    arcs.part({"elsewhere": None})
+    assert arcs.effort(7) == 0
+    records.deleted.clear()  # who looked at them again would notice
+    assert arcs.digest(7, deleted=True) == live + before
+
+
+def test_a_deletion_that_is_forgotten_is_compared_no_more() -> None:
+    replica = ReplicaCore(Config(tombstones_max=1))
+    reconciler = StoreCore(CONFIG, replica).reconciler
+    reconciler.index()
+    arcs, records = reconciler._arcs, replica.records
+    records.keep("k", 1, None)
+    arcs.add("k")
+    assert arcs.digest(partition_of("k"), deleted=True)
+    records.keep("other", 2, None)
+    assert not arcs.digest(partition_of("k"), deleted=True)
 
 
 # ---------------------------------------------------------------- two types under one new key

@@ -4,12 +4,14 @@ Law: an index of names; entries are read from the records when they are asked fo
 
 The digest of an arc is the sum of a hash of each of its keys, so that only those are hashed again which have
 changed (Bellare and Micciancio, "A New Paradigm for Collision-free Hashing", Eurocrypt 1997: AdHash).
+Deleted keys may be far more than all others. Once hashed they lie aside, where only a handover looks.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from hashlib import blake2b
+from itertools import chain
 from operator import countOf
 from typing import NamedTuple
 
@@ -67,26 +69,33 @@ class Arcs:
         self._digests: dict[Part, bytes] = {}
         self._records = records
         self._keys: dict[int, dict[str, int | None]] = {}
+        self._gone: dict[int, dict[str, int]] = {}  # the deleted ones that are hashed, and not in `_keys`
         self._hashed: dict[int, None] = {}  # the arcs whose keys' hashes hold, as far as there are any
         for key in (*records.live, *records.deleted):
             self.add(key)
 
     def part(self, apart: Mapping[str, None]) -> None:
         """These keys are not compared with the arc that they lie in, but by themselves."""
-        self._apart = apart
-        self.forget_digests()
+        moved, self._apart = self._apart.keys() ^ apart.keys(), apart
+        for key in sorted(moved):
+            if self._records.find(key) is not None:
+                self.add(key)
 
     def add(self, key: str) -> None:
         """There is a record of the key, another than before."""
         arc = partition_of(key)
         self._keys.setdefault(arc, {})[key] = None
-        self._digests.pop(arc, None)
-        self._digests.pop(key, None)
+        self._outdate(arc, key)
 
     def drop(self, key: str) -> None:
         """There is none any more."""
         arc = partition_of(key)
         self._keys.get(arc, {}).pop(key, None)
+        self._outdate(arc, key)
+
+    def _outdate(self, arc: int, key: str) -> None:
+        if arc in self._gone:
+            self._gone[arc].pop(key, None)
         self._digests.pop(arc, None)
         self._digests.pop(key, None)
 
@@ -95,18 +104,21 @@ class Arcs:
         self._digests.clear()
         self._hashed.clear()
 
-    def all(self) -> Iterable[tuple[int, list[str]]]:
-        """All arcs, with their keys."""
-        return [(arc, list(keys)) for arc, keys in self._keys.items()]
+    def all(self) -> Iterable[tuple[int, Iterable[str]]]:
+        """All arcs, with their keys, of which none may come or go meanwhile."""
+        return [(arc, self._in(arc)) for arc in self._keys]
+
+    def _in(self, arc: int) -> Iterable[str]:
+        return chain(self._keys.get(arc, ()), self._gone.get(arc, ()))
 
     def _find(self, part: Part) -> dict[str, Stored]:
-        keys: Iterable[str] = [part] if isinstance(part, str) else self._keys.get(part, ())
+        keys = [part] if isinstance(part, str) else list(self._in(part))
         if not keys:
             return {}  # as in most arcs, where there are few keys
         if self._apart and not isinstance(part, str):
             keys = [key for key in keys if key not in self._apart]
         found: dict[str, Stored] = {}
-        for key in list(keys):
+        for key in keys:
             record = self._records.find(key)
             if record is None:
                 self.drop(key)  # a deletion that is remembered no more
@@ -119,7 +131,7 @@ class Arcs:
 
         Deleted keys count only if they are asked for: each store forgets those of results.
         """
-        if not isinstance(part, str) and not self._keys.get(part):
+        if not isinstance(part, str) and part not in self._keys:
             return b""
         digest = self._digests.get(part)
         if digest is None:
@@ -127,37 +139,39 @@ class Arcs:
         return digest + self._deletions(part) if deleted else digest
 
     def _deletions(self, part: Part) -> bytes:
-        gone = sorted(
-            (key, record.generation) for key, record in self._find(part).items() if record.lattice is None
-        )
-        return blake2b(f"{gone}".encode(), digest_size=DIGEST_BYTES).digest() if gone else b""
+        """After `_digest`, which lays them aside."""
+        if isinstance(part, str):
+            return _sum([self._hash(part)] if part in self._records.deleted else [])
+        return _sum(self._gone[part].values()) if part in self._gone else b""
 
     def _digest(self, part: Part) -> bytes:
         if isinstance(part, str):
-            total = self._hash(part)
-        else:
-            hashes = self._hashes(part)
-            for key in [key for key, known in hashes.items() if known is None]:
-                if self._records.find(key) is None:
-                    del hashes[key]  # a deletion that is remembered no more
-                else:
-                    hashes[key] = 0 if key in self._apart else self._hash(key)
-            total = sum(filter(None, hashes.values()))
-        return total.to_bytes(DIGEST_BYTES, "little") if total else b""
+            return _sum([self._hash(part)] if part in self._records.live else [])
+        hashes = self._hashes(part)
+        for key in [key for key, known in hashes.items() if known is None]:
+            if key in self._records.live:
+                hashes[key] = 0 if key in self._apart else self._hash(key)
+                continue
+            del hashes[key]
+            if key in self._records.deleted:
+                self._gone.setdefault(part, {})[key] = 0 if key in self._apart else self._hash(key)
+        return _sum(hashes.values())
 
     def _hashes(self, arc: int) -> dict[str, int | None]:
-        """The keys of an arc, with the hashes that still hold."""
+        """The keys of an arc but for those that lie aside, with the hashes that still hold."""
         if arc not in self._hashed:
-            self._keys[arc], self._hashed[arc] = dict.fromkeys(self._keys.get(arc, ())), None
+            self._keys[arc], self._hashed[arc] = dict.fromkeys(self._in(arc)), None
+            self._gone.pop(arc, None)
         return self._keys[arc]
 
-    def _hash(self, key: str) -> int | None:
-        """Of the versions of a key; None if it does not exist."""
+    def _hash(self, key: str) -> int:
+        """Of the versions of a key, or of its deletion."""
         records = self._records
         record = records.live.get(key)
         if record is None:
-            return None
-        said = f"{key}\0{record.generation}\0{sorted(records.version(record).items())}"
+            said = f"{key}\0{records.deleted[key].generation}"
+        else:
+            said = f"{key}\0{record.generation}\0{sorted(records.version(record).items())}"
         if key in records.past:
             said += f"\0{[*map(origin, records.past[key])]}"
         return int.from_bytes(blake2b(said.encode(), digest_size=8).digest()) >> 64 - HASH_BITS
@@ -170,7 +184,7 @@ class Arcs:
 
     def count(self, arc: int) -> int:
         """How many keys exist in an arc."""
-        return sum(map(self._records.live.__contains__, self._keys.get(arc, ())))
+        return sum(map(self._records.live.__contains__, self._hashes(arc))) if arc in self._keys else 0
 
     def have(self, part: Part) -> Have:
         """What there is in a part, without values."""
@@ -226,3 +240,8 @@ class Arcs:
             versions.append(record)
         floor, has = known or (NEVER, [])
         return past.lacking(versions, has, floor) if versions else []
+
+
+def _sum(hashes: Iterable[int | None]) -> bytes:
+    total = sum(filter(None, hashes))
+    return total.to_bytes(DIGEST_BYTES, "little") if total else b""

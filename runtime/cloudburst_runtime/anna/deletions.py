@@ -11,6 +11,7 @@ since.
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Callable
 from itertools import islice
 
 from cloudburst_runtime.anna.results import is_users
@@ -29,6 +30,8 @@ class Deletions:
         The newest generation among the deleted keys that are remembered no more.
     alone
         Whether no other store has these keys: until `join`.
+    on_forget
+        Is told each key whose deletion is remembered no more.
 
     Examples
     --------
@@ -44,6 +47,7 @@ class Deletions:
         self.of: OrderedDict[str, Stored] = OrderedDict()  # of a dict the oldest is long to find
         self.forgotten: Micros = 0
         self.alone = True
+        self.on_forget: Callable[[str], None] = lambda key: None
         self._first_generation: Micros = 0
         self._tombstones_max = tombstones_max
         self._name = name
@@ -86,4 +90,5 @@ class Deletions:
                 self.of.move_to_end(key)
                 continue
             gone.append((key, self.of.pop(key)))
+            self.on_forget(key)
         return gone

@@ -70,7 +70,7 @@ class Reconciler:
         self._absorb = absorb
         self._after_ms = config.anti_entropy_ms
         self._repair = Repair(config.resend_ms, is_amid)
-        self._arcs = Arcs(replica.records)
+        self._arcs: Arcs  # from `index` on: a store that stays alone has no use for it
         self._owners: Owners | None = None
         self._touched: dict[Part, Millis] = {}
         self._pauses_until: Millis = 0.0
@@ -81,6 +81,7 @@ class Reconciler:
     def index(self) -> None:
         """Look through all keys that are here."""
         self._arcs = Arcs(self._replica.records)
+        self._replica.records.deletions.on_forget = self._arcs.drop
 
     def begin(self, owners: Owners) -> None:
         """There is a ring: compare the parts of ours that are disputed."""
