@@ -219,3 +219,18 @@ def test_a_context_that_was_stored_with_each_number_by_itself_is_read():
     assert [stored.has("a", number) for number in range(1, 7)] == [True, False, True, True, True, False]
     assert stored.plus("a", 6) == Context({"a": 1}, {"a": [(3, 6)]})
     assert stored.plus("a", 2) == Context({"a": 5})
+
+
+def test_a_write_beside_others_does_not_look_at_all_who_ever_wrote():
+    looks = []
+
+    class Name(str):
+        def __hash__(self):
+            looks.append(self)
+            return super().__hash__()
+
+    aged = Context({Name(f"c{number:04}"): 1 for number in range(1000)})
+    looks.clear()
+    merged = aged.joined(Context(beyond={"c0007": [2], "e1": [5]}))
+    assert len(looks) < 10
+    assert merged == Context({**aged.upto, "c0007": 2}, {"e1": [5]})

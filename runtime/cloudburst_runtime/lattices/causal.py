@@ -92,17 +92,18 @@ class Context(msgspec.Struct, array_like=True, frozen=True):
             return self
         if self <= other:
             return other
-        upto: dict[PeerName, int] = {}
+        few, many = sorted((self.upto, other.upto), key=len)  # all who ever wrote the key: only copied
+        upto = many | {writer: top for writer, top in few.items() if top > many.get(writer, 0)}
         beyond: dict[PeerName, list[Run]] = {}
-        parts = (self.upto, other.upto, self.beyond, other.beyond)
-        for writer in sorted({writer: None for part in parts for writer in part}):
-            top = max(self.upto.get(writer, 0), other.upto.get(writer, 0))
-            if writer in self.beyond or writer in other.beyond:
-                top, runs = _gathered(top, [*self.beyond.get(writer, ()), *other.beyond.get(writer, ())])
-                if runs:
-                    beyond[writer] = runs
+        for writer in sorted(self.beyond | other.beyond):
+            more = [*self.beyond.get(writer, ()), *other.beyond.get(writer, ())]
+            top, runs = _gathered(upto.get(writer, 0), more)
+            if runs:
+                beyond[writer] = runs
             if top:
                 upto[writer] = top
+        if len(upto) > len(many):
+            upto = {writer: upto[writer] for writer in sorted(upto)}
         return Context(upto, beyond, max(self.plain, other.plain))
 
     def __le__(self, other: Context) -> bool:
