@@ -188,3 +188,14 @@ def test_without_room_on_the_disk_all_stays_where_it_is(tmp_path: Path) -> None:
     with no_room_for_bytes(), pytest.raises(StorageFull, match="what the store s2 has left cannot be taken"):
         begin(config)
     assert len(begin(config).records.live) == 30
+
+
+def test_of_too_many_deletions_the_oldest_are_forgotten_whichever_store_had_them(tmp_path: Path) -> None:
+    config = Config(state_dir=str(tmp_path), tombstones_max=3)
+    leave(config, NODE, {"old": Stored(None, 5, 1), "just now": Stored(None, 90, 2)})
+    leave(config, "s2", {f"k{n}": Stored(None, 20 - n, n) for n in range(1, 9)})
+    leave(config, "s3", {"just now": Stored(Max(1), 0, 1)})  # it had yet to hear of the deletion
+    for _ in range(2):
+        records = begin(config).records
+        assert (sorted(records.deleted), records.live) == (["just now", "k1", "k2"], {})
+        assert records.deletions.forgotten == 17  # a later one would keep commits from being published

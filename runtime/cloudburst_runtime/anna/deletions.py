@@ -11,7 +11,7 @@ since.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from itertools import islice
 
 from cloudburst_runtime.anna.results import is_users
@@ -32,6 +32,8 @@ class Deletions:
         Whether no other store has these keys: until `join`.
     on_forget
         Is told each key whose deletion is remembered no more.
+    gathers
+        Whether deletions come in any order now; then none is forgotten, until `catch_up`.
 
     Examples
     --------
@@ -47,6 +49,7 @@ class Deletions:
         self.of: OrderedDict[str, Stored] = OrderedDict()  # of a dict the oldest is long to find
         self.forgotten: Micros = 0
         self.alone = True
+        self.gathers = False
         self.on_forget: Callable[[str], None] = lambda key: None
         self._first_generation: Micros = 0
         self._tombstones_max = tombstones_max
@@ -74,13 +77,20 @@ class Deletions:
         for key in sorted(self.of, key=lambda key: self.of[key].seq):
             self.of.move_to_end(key)
 
+    def catch_up(self) -> Iterator[list[tuple[str, Stored]]]:
+        """All are gathered: forget the oldest, as `trim` does, until there are not too many."""
+        for key in sorted(self.of, key=lambda key: self.of[key].generation):
+            self.of.move_to_end(key)
+        while gone := self.trim():
+            yield gone
+
     def trim(self) -> list[tuple[str, Stored]]:
         """Forget the oldest if there are too many, and return them; those that must stay go to the back.
 
         Two are looked at for each new one, so that the others hardly outnumber either the bound or these.
         """
         excess = len(self.of) - self._tombstones_max
-        if excess <= 0:
+        if excess <= 0 or self.gathers:
             return []
         gone = []
         for key in list(islice(self.of, min(2, excess))):

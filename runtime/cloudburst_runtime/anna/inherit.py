@@ -6,7 +6,8 @@ had counted mean nothing any more. When a store dies and the runtime goes on, th
 place takes over.
 
 A key comes with its history. If whoever takes over had something of it, what is current of both is merged,
-and so are the versions before.
+and so are the versions before. Deletions come in the order of their keys, so none is forgotten until all
+are there: else the latest might go, and with it all that was committed before it and is not published yet.
 """
 
 from __future__ import annotations
@@ -60,6 +61,17 @@ def inherit(records: Records, read: Read, left: Recovered, read_left: Read) -> I
     left, read_left
         What was found of the other one, and its disk.
     """
+    records.deletions.gathers = True
+    try:
+        yield from _inherited(records, read, left, read_left)
+    finally:
+        records.deletions.gathers = False
+    for gone in records.deletions.catch_up():
+        _, last = gone[-1]
+        yield Change("", last, last, gone)  # of no key: it only drops
+
+
+def _inherited(records: Records, read: Read, left: Recovered, read_left: Read) -> Iterator[Change]:
     for key, versions in left.versions.items():
         *earlier, latest = in_order(versions)
         theirs = whole(key, latest, read_left)
