@@ -92,18 +92,11 @@ def told_of_a_reclaim(monkeypatch) -> ExecutorProcess:
     return process
 
 
-def test_it_does_so_after_a_short_run_too_and_once(monkeypatch):
-    """Dozens of calls began twice."""
-    process, task = told_of_a_reclaim(monkeypatch), SimpleNamespace(function=None, cancelled=False)
-    process.todo.append([task])
-    process._count([task], [Outcome(None, None, now_ms(), now_ms())])
-    assert process.loop.pieces == 0
-    assert not process._slate.has_news()
-
-
-def test_and_before_a_row_which_may_be_given_back_meanwhile(monkeypatch):
-    process, row, seen = told_of_a_reclaim(monkeypatch), [SimpleNamespace(batching=False)] * 2, []
+@pytest.mark.parametrize("count", [1, 2], ids=["a task", "a row"])
+def test_it_does_so_before_any_run_and_once(monkeypatch, count):
+    """Dozens of calls began twice. Meanwhile the run stays where it may be given back."""
+    process, tasks, seen = told_of_a_reclaim(monkeypatch), [SimpleNamespace()] * count, []
+    process.todo.append(tasks)
     process.core.arrears.announced = lambda: seen.append(list(process.todo)) or {"c1": 7}
-    process._run_row = lambda tasks: seen.append((process.loop.pieces, list(process.todo)))
-    process._run_next(row)
-    assert (seen[0], seen[-1]) == ([row], (0, []))
+    assert process._take_next() is tasks
+    assert (process.loop.pieces, seen[-1], process._slate.news[0]) == (0, [tasks], 0)

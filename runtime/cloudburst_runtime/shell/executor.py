@@ -224,13 +224,13 @@ class ExecutorProcess:
         gc.collect()
         gc.freeze()
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
-        loans = self._lending.loans
+        loans, news = self._lending.loans, self._slate.news
         heap.keep()
         while True:
             while not todo:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
                     self._rest(now_ms())
-            self._run_next(todo.popleft())
+            self._run_next(self._take_next() if news[0] else todo.popleft())
             self._slate.unmark()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
@@ -244,17 +244,17 @@ class ExecutorProcess:
         self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [tasks[0].id])
         self.todo.append(tasks)
 
+    def _take_next(self) -> list[Task]:
+        """The next run after a `Reclaim` was announced: only in `todo` may it be given back."""
+        self._catch_up()
+        return self.todo.popleft()
+
     def _run_next(self, tasks: list[Task]) -> None:
         task = tasks[0]
         self._slate.mark(bool(self.hub.backlogs))
-        if len(tasks) > 1:
-            if self._slate.has_news():
-                self.todo.appendleft(tasks)  # only there may they be given back
-                self._catch_up()
-                self.todo.popleft()
-            if not task.batching:
-                self._run_row(tasks)
-                return
+        if len(tasks) > 1 and not task.batching:
+            self._run_row(tasks)
+            return
         if task.function is not None and task.function.name in self._quick:
             outcomes = self.sandbox.run(tasks)
         else:
@@ -359,9 +359,7 @@ class ExecutorProcess:
         if counter.settle(now):
             self._tell_if_due(now)
         began = outcomes[0].started if outcomes else now
-        if now > began + SILENT_MS or (
-            self.todo and (now > self.loop.read_at + LOOK_MS or self._slate.has_news())
-        ):
+        if now > began + SILENT_MS or (self.todo and now > self.loop.read_at + LOOK_MS):
             self._look(now, began)
 
     def _look(self, now: Millis, began: Millis) -> None:
@@ -373,12 +371,12 @@ class ExecutorProcess:
         """
         read_at = self.loop.read_at
         self.loop.glance()
-        if now > min(read_at, began) + SILENT_MS or self._slate.has_news():
+        if now > min(read_at, began) + SILENT_MS:
             self._catch_up()
 
     def _catch_up(self) -> None:
         """Read up to each `Reclaim` that the slate names. Who was stopped learns only there that it was."""
-        self._slate.clear_news()
+        self._slate.news[0] = 0
         for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
             self._read()
         while not self.loop.wait(self._has_caught_up, now_ms() + arrears.LOOK_MS):

@@ -73,6 +73,8 @@ class Slate:
         self._head = memoryview(self._memory)[:_HEAD_BYTES].cast("Q")
         self._head[_START] = self._head[_END] = self._line = self._end = _HEAD_BYTES
         self._limit = _HEAD_BYTES + BYTES
+        self.news = self._head[_NEWS:]
+        """That word, which the executor reads before each run, and clears."""
 
     def write(self, tasks: list[TaskId]) -> None:
         """These are to run next."""
@@ -154,14 +156,6 @@ class Slate:
         data = _pack(dict([*others, (client, serial)][-CLIENTS_MAX:]))
         self._memory[-_ANNOUNCED_BYTES:] = (data + _STOP).ljust(_ANNOUNCED_BYTES)
         self._head[_NEWS] = 1
-
-    def has_news(self) -> bool:
-        """Whether it has done so since `clear_news`; this takes far less than `announced`."""
-        return self._head[_NEWS] != 0
-
-    def clear_news(self) -> None:
-        """The executor is about to see to all that was announced."""
-        self._head[_NEWS] = 0
 
     def announced(self) -> dict[PeerName, int]:
         """By client, the last of these; none while that is being written."""
