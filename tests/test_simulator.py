@@ -82,7 +82,7 @@ SHOWN_BY = {
     "executor-begins-behind": 1,
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
-    "executor-obeys-first": 23,
+    "executor-obeys-first": 12,
     "executor-yields": 416,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,

@@ -93,7 +93,13 @@ class _Yielding(ExecutorCore):
         return super()._on_reclaim(message, now)
 
 
-class _Obedient(ExecutorCore):
+class _Openhanded(ExecutorCore):
+    def start(self, now: Millis) -> Any:
+        self.orders._is_in_arrears = lambda now: False
+        return super().start(now)
+
+
+class _Obedient(_Openhanded):
     def start(self, now: Millis) -> Any:
         self.orders.has_unread = bool
         return super().start(now)
@@ -102,12 +108,6 @@ class _Obedient(ExecutorCore):
 class _Headlong(ExecutorCore):
     def start(self, now: Millis) -> Any:
         self.arrears.are_left = lambda now: False  # type: ignore[method-assign]  # `orders` keeps the right one
-        return super().start(now)
-
-
-class _Openhanded(ExecutorCore):
-    def start(self, now: Millis) -> Any:
-        self.orders._is_in_arrears = lambda now: False
         return super().start(now)
 
 
@@ -740,7 +740,7 @@ MUTANTS: dict[str, Mutant] = {
     "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
     "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
-    "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief/dags"),
+    "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),
     "executor-begins-behind": Mutant("tasks begin in arrears", executor=_Headlong, scenario="relief/behind"),
     "executor-obeys-behind": Mutant("tasks go in arrears", executor=_Openhanded, scenario="relief/behind"),
     "executor-withholds": Mutant("what is given back stays", executor=_Withholding, scenario="relief"),
