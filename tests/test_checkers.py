@@ -5,7 +5,7 @@ import pytest
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import Arrival, Intake, Result, Step
 from cloudburst_runtime.sim import checkers, filling
-from cloudburst_runtime.sim.history import Access, Act, History, term
+from cloudburst_runtime.sim.history import Access, Act, History, moved, term
 from cloudburst_runtime.sim.processes import Execution
 from cloudburst_runtime.sim.workload import Given
 
@@ -118,6 +118,16 @@ def test_a_refused_write_is_not_shown_unless_it_may_have_been_sent_twice(story, 
     story.did("c1", Act("grow", "set", "a"), ["StorageFull", ""], "fail")
     story.did("c2", Act("grown", "set"), ["a"])
     assert len(filling.refused(story.history, resend_ms)) == found
+
+
+@pytest.mark.parametrize(("who", "key", "found"), [("c1", "set", 0), ("c2", "set", 1), ("c1", "other", 1)])
+def test_a_refused_write_may_be_shown_if_it_went_to_a_second_store(story, who, key, found):
+    story.history.note(0.0, "c1", moved("set"))  # of an earlier write
+    story.history.invoke(0.0, "c1", 99, Act("grow", "set", "a"))
+    story.history.note(0.0, who, moved(key))
+    story.history.end(0.0, "c1", 99, "fail", ["StorageFull", ""])
+    story.did("c2", Act("grown", "set"), ["a"])
+    assert len(filling.refused(story.history, 9.0)) == found
 
 
 def test_an_element_does_not_outlive_its_sessions_deletion(story):

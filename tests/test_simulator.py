@@ -169,6 +169,7 @@ LEVEL_REGRESSIONS = (
     ("calls/tight", 1195),  # of many puts that had to load their key, the last took it along unwritten
     ("calls/tight", 1211),  # values left memory while a store listed its keys, which ended it
     ("atomic/races", 710015),  # the checker took a read of an own write for fractured, by an outrun step
+    ("filling/stores", 20),  # the checker overlooked that a put goes to a second store as the stores begin
     ("nested/cramped", 37),  # nobody was told of a standstill in which one executor had no queue
     ("nested/roomy", 76),  # a DAG waited for the place of an executor that could not leave before it ended
     ("nested/crowded", 653),  # new callers got the kept executor, for other load had hidden that they wait

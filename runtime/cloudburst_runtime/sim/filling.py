@@ -18,7 +18,7 @@ from random import Random
 from cloudburst_runtime.errors import StorageFull
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.sim import checkers, crashes, growing, rest, restarts
-from cloudburst_runtime.sim.history import Act, History, Operation
+from cloudburst_runtime.sim.history import Act, History, Operation, moved
 from cloudburst_runtime.sim.processes import ClientProcess
 from cloudburst_runtime.sim.workload import SHARED_KEYS, Session
 from cloudburst_runtime.sim.world import World
@@ -121,8 +121,7 @@ def drive(world: World) -> list[str]:
     restarts.crash(world, [], amid=False)
     _last_reads(final, world.start_client("z1"))
     history = world.history
-    if not _has_changes(world):  # else a write may have gone to its old store and to its new one
-        wrong += refused(history, world.config.resend_ms)
+    wrong += refused(history, world.config.resend_ms)
     wrong += [*checkers.ends(history), *checkers.orders(history), *checkers.owned(history)]
     return [*wrong, *growing.shrunk(history), *revived(history)]
 
@@ -199,8 +198,8 @@ def refused(history: History, resend_ms: Millis) -> list[str]:
 
 
 def _sent_once(history: History, resend_ms: Millis) -> Iterator[Operation]:
-    """The writes that were refused before they were overdue, while no process ended, on wires that repeat
-    nothing."""
+    """The writes that were refused before they were overdue or went to a second store, while no process
+    ended, on wires that repeat nothing."""
     events = history.events
     if any(event.kind == "lossy" for event in events):
         return
@@ -208,6 +207,9 @@ def _sent_once(history: History, resend_ms: Millis) -> Iterator[Operation]:
     for each in history.operations():
         if each.act.kind in ("put", "grow") and each.kind == "fail" and each.value[0] == StorageFull.__name__:
             assert each.end is not None
+            meanwhile = {(event.session, event.kind) for event in events[each.begin : each.end]}
+            if (each.session, moved(each.act.name)) in meanwhile:
+                continue
             begun, over = events[each.begin].at, events[each.end].at
             if over - begun < resend_ms and not any(begun - resend_ms <= at <= over for at in ends):
                 yield each

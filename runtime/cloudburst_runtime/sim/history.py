@@ -183,6 +183,11 @@ class History:
         ]
 
 
+def moved(key: str) -> str:
+    """The note of a client that has sent a put of this key, unanswered so far, to a second store."""
+    return f"moved {key}"
+
+
 def _shown(act: Act) -> str:
     parts = [act.kind, act.name, "" if act.value is None else repr(act.value)]
     if act.timeout is not None:

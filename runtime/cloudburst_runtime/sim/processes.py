@@ -59,11 +59,13 @@ from cloudburst_runtime.messages import (
     History,
     HistoryReply,
     Message,
+    Put,
     Result,
     Version,
     VersionReply,
 )
 from cloudburst_runtime.sim.faults import SkewedClock
+from cloudburst_runtime.sim.history import moved
 from cloudburst_runtime.sim.usercode import STEP_MS, UserCode, revealed
 from cloudburst_runtime.unanswered import at_rest
 
@@ -185,6 +187,7 @@ class ClientProcess(Process):
         self.carry[Dispatched] = self._stay_connected
         self._asked: Counter[PeerName] = Counter()
         self._news: dict[PeerName, bool | None] = {}
+        self._first_stores: dict[int, PeerName] = {}  # by request, where a put was sent first
 
     def _resolve(self, effect: Resolve) -> None:
         self.world.results.append(effect.result)
@@ -205,6 +208,13 @@ class ClientProcess(Process):
         super()._send(effect)
         if type(effect.message) in READ_AT_ONCE:
             self._ask_who_reads(effect.peer)
+        elif type(effect.message) is Put and self.world.faults.full:
+            self._note_if_moved(effect.message, effect.peer)
+
+    def _note_if_moved(self, put: Put, store: PeerName) -> None:
+        """A put that goes to a second store may be refused by one of them, and taken by the other."""
+        if self._first_stores.setdefault(put.req, store) != store:
+            self.world.history.note(self.world.now, self.name, moved(put.key))
 
     def _rouse(self, effect: Rouse) -> None:
         self.world.leave_unread(self.name, effect.peer)
