@@ -611,6 +611,14 @@ def test_deleted_keys_are_looked_at_once_however_often_their_arc_or_the_ring_cha
     assert arcs.digest(7, deleted=True) == live + before
 
 
+def test_a_write_that_was_taken_back_leaves_no_trace_in_the_digest() -> None:
+    records = Records(Config())
+    records.keep("k", 0, Max(1))
+    before = Arcs(records).digest("k")
+    records.undo(records.keep("k", 0, Max(2)))
+    assert Arcs(records).digest("k") == before
+
+
 def test_a_deletion_that_is_forgotten_is_compared_no_more() -> None:
     replica = ReplicaCore(Config(tombstones_max=1))
     reconciler = StoreCore(CONFIG, replica).reconciler
