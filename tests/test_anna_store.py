@@ -10,10 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.arcs import Arcs
-from cloudburst_runtime.anna.reconcile import HASHED_MAX, PAUSE_MS
+from cloudburst_runtime.anna.reconcile import HASHED_MAX, PAUSE_MS, SWEPT_MAX
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.replica import ReplicaCore
-from cloudburst_runtime.anna.ring import partition_of
+from cloudburst_runtime.anna.ring import PARTITIONS, partition_of
 from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.transactions import record_key
@@ -629,6 +629,53 @@ def test_a_deletion_that_is_forgotten_is_compared_no_more() -> None:
     assert arcs.digest(partition_of("k"), deleted=True)
     records.keep("other", 2, None)
     assert not arcs.digest(partition_of("k"), deleted=True)
+
+
+def _after_a_handover_of_deleted_keys() -> tuple[Bench, set[str]]:
+    """A store whose ring has just settled, and the deleted keys that are others' now."""
+    bench = Bench(replication=1)
+    deleted = [f"gone{n}" for n in range(10 * SWEPT_MAX)]
+    for req, key in enumerate(deleted):
+        bench.tell("c1", Delete(req, key, 1))
+        bench.tell("c2", Put(req, f"k{req}", Max(1)))
+    bench.ring(["node", "s2"], [["node"]])
+    bench.tell("s2", Compare(bench.epoch, [*range(PARTITIONS)], [b""] * PARTITIONS, True))
+    bench.ring(["node", "s2"])
+    assert bench.store.owners is not None
+    of = bench.store.owners.of
+    assert all(of(key) == ("node",) for key in bench.store.replica.records.live)
+    return bench, {key for key in deleted if of(key) == ("s2",)}
+
+
+def _left_after_each_pause(bench: Bench, keys: set[str]) -> list[int]:
+    left = []
+    for _ in range(12):
+        left.append(len(keys & bench.store.replica.records.deleted.keys()))
+        bench.now += PAUSE_MS
+        bench.store.handle(Timer("store"), bench.now)
+        bench.store.validate()
+    return left
+
+
+@pytest.mark.parametrize("refused", [False, True])
+def test_deleted_keys_that_others_keep_now_are_dropped_little_by_little(refused: bool) -> None:
+    bench, others = _after_a_handover_of_deleted_keys()
+    assert bench.store.reconciler.due is not None
+    if refused:
+        bench.store.reconciler.taken_back()
+        bench.store.reconciler.begin_again(bench.now)
+        bench.store.first_count()
+    left = [len(others), *_left_after_each_pause(bench, others)]
+    assert all(before - after < 2 * SWEPT_MAX for before, after in pairwise(left))
+    assert left[-1] == 0
+    assert len(bench.store.replica.records.deleted) == 10 * SWEPT_MAX - len(others)
+
+
+def test_no_deleted_key_is_dropped_while_parts_change_hands_again() -> None:
+    bench, others = _after_a_handover_of_deleted_keys()
+    bench.ring(["node", "s2", "s3"], [["node", "s2"], ["node"]])
+    left = _left_after_each_pause(bench, others)
+    assert left[-1] == left[0] > 0
 
 
 # ---------------------------------------------------------------- two types under one new key

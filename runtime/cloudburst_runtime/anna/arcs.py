@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from hashlib import blake2b
-from itertools import chain
 from operator import countOf
 from typing import NamedTuple
 
@@ -105,14 +104,15 @@ class Arcs:
         self._hashed.clear()
 
     def all(self) -> Iterable[tuple[int, Iterable[str]]]:
-        """All arcs, with their keys, of which none may come or go meanwhile."""
-        return [(arc, self._in(arc)) for arc in self._keys]
+        """All arcs, with their keys but for those that lie aside; none may come or go meanwhile."""
+        return self._keys.items()
 
-    def _in(self, arc: int) -> Iterable[str]:
-        return chain(self._keys.get(arc, ()), self._gone.get(arc, ()))
+    def keys(self, arc: int) -> list[str]:
+        """All keys of an arc."""
+        return [*self._keys.get(arc, ()), *self._gone.get(arc, ())]
 
     def _find(self, part: Part) -> dict[str, Stored]:
-        keys = [part] if isinstance(part, str) else list(self._in(part))
+        keys = [part] if isinstance(part, str) else self.keys(part)
         if not keys:
             return {}  # as in most arcs, where there are few keys
         if self._apart and not isinstance(part, str):
@@ -160,7 +160,7 @@ class Arcs:
     def _hashes(self, arc: int) -> dict[str, int | None]:
         """The keys of an arc but for those that lie aside, with the hashes that still hold."""
         if arc not in self._hashed:
-            self._keys[arc], self._hashed[arc] = dict.fromkeys(self._in(arc)), None
+            self._keys[arc], self._hashed[arc] = dict.fromkeys(self.keys(arc)), None
             self._gone.pop(arc, None)
         return self._keys[arc]
 

@@ -34,6 +34,9 @@ from cloudburst_runtime.unanswered import at_rest
 HASHED_MAX, PAUSE_MS = 150, 10.0
 """So many keys are hashed for a comparison at rest; then requests have so long, here and elsewhere."""
 
+SWEPT_MAX = 300
+"""Of arcs that others keep now, so many deleted keys are dropped, and the rest of an arc, before a pause."""
+
 TURNS_MAX = 10
 """Else it begins comparisons so many times in ``anti_entropy_ms``: each wakes all owners."""
 
@@ -75,6 +78,8 @@ class Reconciler:
         self._touched: dict[Part, Millis] = {}
         self._pauses_until: Millis = 0.0
         self._stray: dict[str, None] = {}  # not ours to keep, but not told to all yet
+        self._unswept: list[int] = []  # arcs that are not ours, and may have deleted keys still
+        self._sweeps_at: Millis = 0.0
 
     # ------------------------------------------------------------ the ring
 
@@ -85,6 +90,8 @@ class Reconciler:
 
     def begin(self, owners: Owners) -> None:
         """There is a ring: compare the parts of ours that are disputed."""
+        if owners is not self._owners:
+            self._unswept.clear()  # they may be ours again, or we may be asked for them
         self._owners = owners
         self._arcs.part(owners.apart)
         todo = {
@@ -210,8 +217,10 @@ class Reconciler:
 
     @property
     def due(self) -> Millis | None:
-        """When something is to be compared, or asked again."""
+        """When something is to be compared, asked again, or dropped."""
         dues = [] if self._repair.due is None else [self._repair.due]
+        if self._unswept:
+            dues.append(self._sweeps_at)
         if self._touched and self._owners is not None and self._owners.is_settled:
             dues.append(max(next(iter(self._touched.values())) + self._after_ms, self._pauses_until))
         return min(dues, default=None)
@@ -239,13 +248,35 @@ class Reconciler:
     # ------------------------------------------------------------ what is not ours to keep
 
     def find_strays(self) -> Effects:
-        """The ring is settled: drop what others keep."""
+        """The ring is settled: drop what others keep.
+
+        Keys that exist go at once, for they would be listed and counted. Deleted ones may be far more, and do
+        no harm: they go little by little.
+        """
         owners = self._ring()
         for arc, keys in self._arcs.all():
             if self._name not in owners.keep(arc):
-                self._stray.update(dict.fromkeys(key for key in keys if self._name not in owners.of(key)))
-        self._stray.update(dict.fromkeys(key for key in owners.apart if self._name not in owners.of(key)))
+                self._note_strays(keys)
+                self._unswept.append(arc)
+        self._note_strays(owners.apart)
+        return self._sweep()
+
+    def sweep(self, now: Millis) -> Effects:
+        """Drop more of the deleted keys that others keep, if it is time."""
+        if not self._unswept or now < self._sweeps_at:
+            return []
+        self._sweeps_at = now + PAUSE_MS
+        return self._sweep()
+
+    def _sweep(self) -> Effects:
+        most = len(self._stray) + SWEPT_MAX
+        while self._unswept and len(self._stray) < most:
+            self._note_strays(self._arcs.keys(self._unswept.pop()))
         return self.drop_strays()
+
+    def _note_strays(self, keys: Iterable[str]) -> None:
+        of = self._ring().of
+        self._stray.update(dict.fromkeys(key for key in keys if self._name not in of(key)))
 
     def drop_strays(self) -> Effects:
         """Drop what others keep, once nobody waits to hear of it from here."""

@@ -450,6 +450,7 @@ class StoreCore(Partner):
             effects += self.exchange.overdue(now)
         effects += self.pulls.overdue(now)
         effects += self.reconciler.overdue(now)
+        effects += self.reconciler.sweep(now)
         effects += self.absent.overdue(now)
         return self._armed_with(effects + self._reported(now), now)
 
