@@ -24,7 +24,7 @@ from cloudburst_runtime.anna.past import BESIDE, NEVER, Origin, Pasts, origin
 from cloudburst_runtime.anna.prefixes import Prefixes
 from cloudburst_runtime.anna.results import RESULTS_PREFIX, Results
 from cloudburst_runtime.anna.shelf import later
-from cloudburst_runtime.anna.stored import Change, Cold, Stored, type_of
+from cloudburst_runtime.anna.stored import Change, Cold, Stored, compact, type_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import NODE, Micros, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice, Causal
@@ -261,9 +261,8 @@ class Records:
                     said = max(said, origin(before))
         others = {self.name: 0, **entry.version}
         said = said if type(entry.lattice) is not LWW else past.said(entry.lattice, said)
-        change = self._replace(
-            key, before, entry.generation, entry.lattice, others, *said, entry.deps or None, met
-        )
+        lattice = None if entry.lattice is None else compact(entry.lattice, said[1])
+        change = self._replace(key, before, entry.generation, lattice, others, *said, entry.deps or None, met)
         return self._with(change, beside)
 
     def _met_by(self, theirs: Entry, said: Origin) -> list[Stored]:

@@ -12,10 +12,9 @@ from itertools import islice
 from typing import Any
 
 from cloudburst_runtime.ids import Micros
-from cloudburst_runtime.lattices import LWW, AnyLattice, lub
-from cloudburst_runtime.lattices.wrap import private_bytes, shared_bytes
+from cloudburst_runtime.lattices import AnyLattice, lub
+from cloudburst_runtime.lattices.wrap import lighten, private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
-from cloudburst_runtime.values import NO_BUFFERS
 from cloudburst_runtime.vectors import covers, joined
 
 ENTRY_OVERHEAD_BYTES = 256
@@ -94,8 +93,7 @@ class Shelf:
                 self._absent_max = min(self._absent_max + 2 * ABSENT_TOGETHER, ABSENT_GROWN_MAX)
         elif key in self._absent:
             del self._absent[key]
-        if type(entry.lattice) is LWW and not entry.lattice.value.buffers:
-            entry.lattice.value.buffers = NO_BUFFERS  # else the garbage collector goes through them all
+        lighten(entry.lattice)
         self.entries[key] = entry
         if self._derived:
             self._derived.pop(key, None)

@@ -13,10 +13,11 @@ import msgspec
 
 from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, MapLattice
+from cloudburst_runtime.lattices.atomic import RESULT
 from cloudburst_runtime.lattices.compound import called
+from cloudburst_runtime.lattices.wrap import lighten
 from cloudburst_runtime.messages import Met
-from cloudburst_runtime.values import NO_BUFFERS
 from cloudburst_runtime.vectors import Vector
 
 
@@ -97,8 +98,27 @@ def compact(lattice: AnyLattice, writer: PeerName) -> AnyLattice:
     >>> compact(LWW(7, "".join(["c", "1"]), encode(1)), name).writer is name
     True
     """
-    if type(lattice) is not LWW:
-        return lattice
-    if not lattice.value.buffers:
-        lattice.value.buffers = NO_BUFFERS
-    return LWW(lattice.stamp, writer, lattice.value) if lattice.writer == writer else lattice
+    lighten(lattice)
+    if type(lattice) is LWW and lattice.writer == writer:
+        return LWW(lattice.stamp, writer, lattice.value)
+    if type(lattice) is MapLattice and RESULT in lattice.entries:
+        return _compact_record(lattice)
+    return lattice
+
+
+def _compact_record(record: MapLattice) -> MapLattice:
+    """The record of an atomic call, of which there are as many as calls in half a minute: each of its writes
+    comes with the same names, of all its keys too. A user's map that has such an entry stays as it is."""
+    entries: dict[bytes, AnyLattice] = {}
+    common: tuple[Micros, PeerName, str, tuple[str, ...] | bytes] = (0, "", "", ())
+    for place, part in record.entries.items():
+        lighten(part)
+        if type(part) is Atomic:
+            own = (part.stamp, part.writer, part.transaction, part.keys)
+            stamp, writer, transaction, keys = common = common if own == common else own
+            entries[place] = Atomic(stamp, writer, part.value, transaction, keys)
+        elif place == RESULT:
+            entries[place] = part
+        else:
+            return record
+    return MapLattice(entries)

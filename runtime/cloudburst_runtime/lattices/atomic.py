@@ -54,7 +54,7 @@ def packed(keys: tuple[str, ...]) -> tuple[str, ...] | bytes:
     return keys if len(keys) <= LISTED_MAX else zlib.compress(msgspec.msgpack.encode(keys))
 
 
-class Atomic(Lattice, tag="atomic", frozen=True, array_like=True):
+class Atomic(Lattice, tag="atomic", frozen=True, array_like=True, gc=False):
     """A plain write, and the transaction that published it: its name and `packed` keys; none for a put."""
 
     name: ClassVar[str] = LWW.name  # which is what it is to whoever puts under its key

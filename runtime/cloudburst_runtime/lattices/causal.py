@@ -50,7 +50,7 @@ ADDS = -1
 _stamp, _value = attrgetter("stamp"), attrgetter("value")
 
 
-class Context(msgspec.Struct, array_like=True, frozen=True):
+class Context(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """A set of writes of one key.
 
     Attributes
@@ -156,7 +156,7 @@ def _gathered(top: int, runs: list[Run]) -> tuple[int, list[Run]]:
     return spans[0][1], [first if first == last else (first, last) for first, last in spans[1:]]
 
 
-class Sibling(msgspec.Struct, array_like=True, frozen=True):
+class Sibling(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """One write: its dot, when it was made, and its value."""
 
     writer: PeerName
@@ -165,7 +165,7 @@ class Sibling(msgspec.Struct, array_like=True, frozen=True):
     value: Value
 
 
-class Causal(Lattice, tag="causal", frozen=True, array_like=True):
+class Causal(Lattice, tag="causal", frozen=True, array_like=True, gc=False):
     """Siblings in the order of their dots, the latest plain write beside them, and the context."""
 
     name: ClassVar[str] = "causal"

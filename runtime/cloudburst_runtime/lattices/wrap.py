@@ -39,7 +39,7 @@ from cloudburst_runtime.lattices.counters import Counter, Grow, VectorClock
 from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.shared import Shared
-from cloudburst_runtime.values import Value, encode
+from cloudburst_runtime.values import NO_BUFFERS, Value, encode
 
 DEPTH_MAX = 16
 INTEGER_MAX = 2**63 - 1
@@ -300,6 +300,21 @@ def shared_bytes(lattice: AnyLattice) -> int:
         return 0 if lattice.value.shared is None else lattice.value.shared.nbytes
     found = _shared(lattice)
     return sum(shared.nbytes for shared in found) if found else 0
+
+
+def lighten(lattice: AnyLattice | None) -> None:
+    """What a plain put has made is to be kept: let its values share one empty list of buffers.
+
+    Each comes out of a message with its own, and the garbage collector would go through them all.
+    """
+    if type(lattice) is LWW or type(lattice) is Atomic:
+        if not lattice.value.buffers:
+            lattice.value.buffers = NO_BUFFERS
+    elif type(lattice) is Causal:
+        lighten(lattice.plain)
+        for sibling in lattice.siblings:
+            if not sibling.value.buffers:
+                sibling.value.buffers = NO_BUFFERS
 
 
 def _shared(lattice: AnyLattice | None) -> list[Shared]:
