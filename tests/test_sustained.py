@@ -21,6 +21,8 @@ from cloudburst_runtime.lattices.causal import Causal, Context, Sibling
 from cloudburst_runtime.messages import Entry, Put
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
+from tests.levels_world import Cluster
+from tests.test_atomic_writes import run
 
 COUNT = 500
 Keep = Callable[[str, AnyLattice], object]
@@ -104,3 +106,15 @@ def test_records_of_two_attempts_that_have_met_stay_as_they_are(key):
     replica = ReplicaCore(Config())
     replica.handle(Received("e1", Put(1, key, arrived(both))), 0.0)
     assert replica.records.live[key].lattice == both
+
+
+def test_an_executor_leaves_it_nothing_for_the_records_that_it_is_to_delete():
+    def call(number: int) -> None:
+        run(cluster, number, a=1, b=2)
+        cluster.replica.discard(record_key(f"c1.{number}"))
+        cluster.told.clear()
+
+    cluster = Cluster(outputs_kept_max=1)
+    for number in range(1, 1_200):  # until all that is bounded is full
+        call(number)
+    assert tracked(call, first=1_200) < 0.5

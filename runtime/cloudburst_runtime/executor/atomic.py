@@ -32,7 +32,7 @@ from cloudburst_runtime.executor.kept import Read
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import CallId, HybridClock, Millis, PeerName
 from cloudburst_runtime.lattices import LWW, Atomic, MapLattice
-from cloudburst_runtime.lattices.atomic import packed, size_of
+from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX, packed, size_of
 from cloudburst_runtime.lattices.causal import NEVER, Order
 from cloudburst_runtime.lattices.compound import takes_plain
 from cloudburst_runtime.messages import TAKEN, WAITS, AskCallsEnded, CallsEnded, Due, Entry, Failure, Session
@@ -132,25 +132,26 @@ class _Unasked:
     """Records that are published in full, of whose calls it was not asked yet whether they have ended."""
 
     def __init__(self, bytes_max: int) -> None:
-        self._records: OrderedDict[str, tuple[CallId, int]] = OrderedDict()
+        self._records: OrderedDict[str, int] = OrderedDict()  # how many bytes each has
         self._nbytes = 0
         self._bytes_max = bytes_max
 
-    def add(self, key: str, call: CallId, nbytes: int) -> dict[PeerName, list[int]]:
+    def add(self, key: str, nbytes: int) -> dict[PeerName, list[int]]:
         """If they hold too much with this one, take the older half out: their calls' numbers, by client."""
-        self._records[key] = (call, nbytes)
+        self._records[key] = nbytes
         self._nbytes += nbytes
         numbers: dict[PeerName, list[int]] = {}
         if self._nbytes > self._bytes_max:
             while self._nbytes > self._bytes_max // 2:
-                _, (old, size) = self._records.popitem(last=False)
+                old, size = self._records.popitem(last=False)
                 self._nbytes -= size
-                numbers.setdefault(old.client, []).append(old.number)
+                client, _, number = old.removeprefix(RECORDS_PREFIX).rpartition(".")
+                numbers.setdefault(client, []).append(int(number))
         return numbers
 
     def discard(self, key: str) -> None:
         """This one no longer counts."""
-        self._nbytes -= self._records.pop(key, (None, 0))[1]
+        self._nbytes -= self._records.pop(key, 0)
 
 
 def _too_many(count: int, nbytes: int) -> Failure:
@@ -199,7 +200,9 @@ class Publishing:
         self._pass_on = pass_on
         self._ran_count = ran_count
         self._ran: int | None = None  # when records were last deleted
-        self._kept: OrderedDict[str, tuple[Millis, _Rest]] = OrderedDict()  # by when they may go
+        self._kept: OrderedDict[str, Millis] = OrderedDict()
+        """When records may go, in that order: as many as calls in half a minute, so no object for each."""
+        self._rests: dict[str, _Rest] = {}  # of those that are not published in full
         self._of_one_key, self._of_several = _Unasked(bytes_max), _Unasked(SEVERAL_TIMES * bytes_max)
 
     def publish(self, task: Task, value: Value, then: Published, now: Millis) -> Effects:
@@ -274,7 +277,7 @@ class Publishing:
             if failures or not (self._cache.sync if rest.sync is None else rest.sync):
                 return effects  # after a crash, the record may be all that there is of a write
             nbytes = result.value.nbytes + sum(part.value.nbytes for part in parts.values())
-            old = (self._of_several if len(parts) > 1 else self._of_one_key).add(key, task.id.call, nbytes)
+            old = (self._of_several if len(parts) > 1 else self._of_one_key).add(key, nbytes)
             return effects + [Send(client, AskCallsEnded(self._name, old[client])) for client in old]
 
         return self._write(rest, done, now)
@@ -306,11 +309,14 @@ class Publishing:
 
     def _keep(self, rest: _Rest, now: Millis) -> Effects:
         self._forget(rest.key)
-        self._kept[rest.key] = (now + RECORD_KEPT_MS, rest)
+        self._kept[rest.key] = now + RECORD_KEPT_MS
+        if rest.parts:
+            self._rests[rest.key] = rest
         return [SetTimer(TIMER, now + RECORD_KEPT_MS)] if len(self._kept) == 1 else []
 
     def _forget(self, key: str) -> None:
         self._kept.pop(key, None)
+        self._rests.pop(key, None)
         self._of_one_key.discard(key)
         self._of_several.discard(key)
 
@@ -318,25 +324,26 @@ class Publishing:
         """Delete the records whose time is over; of those that are not published in full, try the rest."""
         effects: Effects = []
         while self._kept:
-            due, rest = next(iter(self._kept.values()))
+            key, due = next(iter(self._kept.items()))
             if due > now:
                 return [*effects, SetTimer(TIMER, min(self._several_due(), due + LATE_MAX_MS))]
-            self._forget(rest.key)
-            effects += self._try_rest(rest, now) if rest.parts else self._delete(rest.key, now)
+            rest = self._rests.get(key)
+            self._forget(key)
+            effects += self._delete(key, now) if rest is None else self._try_rest(rest, now)
         return effects
 
     def _several_due(self) -> Millis:
         """When the time of so many records is over as go together."""
         before, self._ran = self._ran, self._ran_count()
         count = AT_REST_MAX if before is not None and before == self._ran else TOGETHER_MAX
-        return max(due for due, _ in islice(self._kept.values(), count))
+        return max(islice(self._kept.values(), count))
 
     def on_ended(self, message: CallsEnded, now: Millis) -> Effects:
         """No other attempt will look for the records of these calls."""
         effects: Effects = []
         for number in message.numbers:
             key = record_key(str(CallId(message.client, number)))
-            if key in self._kept and not self._kept[key][1].parts:
+            if key in self._kept and key not in self._rests:
                 self._forget(key)
                 effects += self._delete(key, now)
         return effects
