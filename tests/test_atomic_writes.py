@@ -66,6 +66,18 @@ def test_of_records_that_take_much_room_the_older_go_when_their_calls_have_ended
     assert kept() == []
 
 
+def test_records_that_take_much_room_go_some_at_a_time_unless_more_must():
+    def asked():
+        return [each.numbers for each in cluster.told if isinstance(each, AskCallsEnded)]
+
+    cluster = Cluster(records_bytes_max=200_000)
+    for number in range(1, 241):
+        run(cluster, number, weights=bytes(1_000))
+    assert asked() == [[*range(1, 33)], [*range(33, 65)]]
+    run(cluster, 241, weights=bytes(150_000))
+    assert 0 < (240 - asked()[-1][-1]) * 1_000 <= 50_000
+
+
 @pytest.mark.parametrize(
     ("apart_ms", "is_busy", "at_rest_max", "wake_ups_max"),
     [

@@ -137,16 +137,20 @@ class _Unasked:
         self._bytes_max = bytes_max
 
     def add(self, key: str, nbytes: int) -> dict[PeerName, list[int]]:
-        """If they hold too much with this one, take the older half out: their calls' numbers, by client."""
+        """If they hold too much with this one, take the oldest out: their calls' numbers, by client.
+
+        Down to half of the bound, but no more than go together, if that is enough.
+        """
         self._records[key] = nbytes
         self._nbytes += nbytes
         numbers: dict[PeerName, list[int]] = {}
-        if self._nbytes > self._bytes_max:
-            while self._nbytes > self._bytes_max // 2:
-                old, size = self._records.popitem(last=False)
-                self._nbytes -= size
-                client, _, number = old.removeprefix(RECORDS_PREFIX).rpartition(".")
-                numbers.setdefault(client, []).append(int(number))
+        taken = 0
+        while self._nbytes > (self._bytes_max // 2 if 0 < taken < TOGETHER_MAX else self._bytes_max):
+            old, size = self._records.popitem(last=False)
+            self._nbytes -= size
+            taken += 1
+            client, _, number = old.removeprefix(RECORDS_PREFIX).rpartition(".")
+            numbers.setdefault(client, []).append(int(number))
         return numbers
 
     def discard(self, key: str) -> None:
