@@ -385,7 +385,7 @@ class ReplicaCore:
         generation = self.records.next_generation(delete.key, delete.stamp)
         state.deleted[delete.req] = generation
         if len(state.deleted) > DELETES_KEPT_MAX:
-            del state.deleted[next(iter(state.deleted))]
+            state.deleted.popitem(last=False)
         effects = self._end(delete.key, generation, delete.stamp, peer, True)
         effects.append(self._acknowledge(peer, delete.req, generation))
         return effects

@@ -68,7 +68,7 @@ class Shelf:
         self._absent: OrderedDict[str, None] = OrderedDict()  # the one that has been so for longest first
         self._absent_max = ABSENT_MAX
         self._went: OrderedDict[str, None] = OrderedDict()  # one for each lot of absences that has gone
-        self._generations: dict[str, Micros] = {}
+        self._generations: OrderedDict[str, Micros] = OrderedDict()
         self._shared_max = shared_bytes_max
         self._shared: OrderedDict[str, int] = OrderedDict()  # bytes by key, if there is such a bound
         self._shared_bytes = 0
@@ -172,7 +172,7 @@ class Shelf:
             self._generations.pop(key, None)
             self._generations[key] = generation
             if len(self._generations) > GENERATIONS_MAX:
-                del self._generations[next(iter(self._generations))]
+                self._generations.popitem(last=False)
 
 
 def includes(mine: Entry | None, theirs: Entry) -> bool:

@@ -7,6 +7,7 @@ lacks comes to be. Until then it goes on from the key that it has waited for.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Callable
 
 from cloudburst_runtime.effects import Send
@@ -28,7 +29,7 @@ class Peer:
         self.pushed = 0
         self.watched: dict[str, int] = {}  # key: the request that last asked to watch it
         self.parked: dict[int, str] = {}  # request: the missing key it waits for
-        self.deleted: dict[int, Micros] = {}  # request: the generation it began
+        self.deleted: OrderedDict[int, Micros] = OrderedDict()  # request: the generation it began
 
 
 class Watches:
@@ -137,7 +138,7 @@ class Watches:
         """The peer's deletion that began this generation has not happened."""
         state = self.peers.get(name)
         if state is not None:
-            state.deleted = {req: begun for req, begun in state.deleted.items() if begun != generation}
+            state.deleted = OrderedDict(each for each in state.deleted.items() if each[1] != generation)
 
     def lose(self, name: PeerName) -> None:
         """A peer is gone."""
