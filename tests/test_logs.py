@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.anna import logs
+from cloudburst_runtime.anna import journal, logs
 from cloudburst_runtime.anna.durable import key_of, unpack
 from cloudburst_runtime.anna.estates import come_back
 from cloudburst_runtime.anna.journal import TIMER
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Persist, Received, Send, Timer
+from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer
 from cloudburst_runtime.lattices import AnyLattice, below, lub
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import Delete, Entry, Failed, Get, Put, PutReply
@@ -273,3 +273,38 @@ def acknowledged(store: Store, batch: list[tuple[str, int, bool]], number: int) 
     effects = store.journal.handle_all([Received("c1", put) for put in puts], 0.0)
     replies = [each.message for each in effects if type(each) is Send and type(each.message) is PutReply]
     return [puts[reply.req] for reply in replies if puts[reply.req].sync]
+
+
+# ---------------------------------------------------------------- how much may wait to be written
+
+
+def flushes_asked_for(store: Store, puts: list[tuple[str, AnyLattice]]) -> list[int]:
+    """After which of these puts, which nobody waits for, the disk is to be written at once."""
+    asked = []
+    for number, (key, lattice) in enumerate(puts):
+        writes = store.disk.writes
+        for request in (Put(2 * number + 100, key, lattice, sync=False), Get(2 * number + 101, ["other"])):
+            effects = store.journal.handle(Received("c1", request), 5.0)
+            assert store.disk.writes == writes
+            if SetTimer(TIMER, 5.0) in effects:
+                asked.append(number)
+                store.journal.handle(Timer(TIMER), 5.0)
+                writes += 1
+    return asked
+
+
+@pytest.mark.parametrize(
+    ("keys", "size", "expected"), [(20, 3_000, [4, 9, 14, 19]), (3, 3_000, []), (1, 30_000, [])]
+)
+def test_what_nobody_waits_for_is_written_at_once_if_it_is_much(monkeypatch, keys, size, expected):
+    """All of a tenth of a second went into one transaction: 300 MB, for which the store stood a second."""
+    monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 10_000)
+    puts = [(f"k{number % keys}", element(bytes(size), "lww", 1 + number)) for number in range(20)]
+    assert flushes_asked_for(Store(Disk(), CONFIG), puts) == expected
+
+
+def test_small_changes_of_large_values_are_not_much(monkeypatch):
+    monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 10_000)
+    store = grown(Disk())
+    store.ask(Put, "k2", element(WORDS))
+    assert flushes_asked_for(store, [(key, element({n})) for n in range(9, 15) for key in ("k", "k2")]) == []

@@ -3,7 +3,7 @@
 Law: *all persistence of a batch precedes its sends.* A core says `Persist` among its effects and need not
 know when that happens; the journal takes a batch of events, gathers what is to be written, writes it in one
 transaction (*group commit*), and gives out the effects only then. What need not be waited for is written
-with the next batch that is, or after `flush_ms`.
+with the next batch that is, or after `flush_ms`; sooner if it is more than `STAGED_BYTES_MAX`.
 
 If the transaction cannot be written, each event's part is tried by itself. Where that fails too, what the
 event was to send is dropped, as if the network had lost it, and the core hears `Unwritten`: it takes the
@@ -26,6 +26,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna.durable import Damaged, key_of
 from cloudburst_runtime.anna.fallout import REPEATABLE, Fallout, request_of
 from cloudburst_runtime.anna.logs import Growth, Logs, Storage, read
+from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.effects import (
     Core,
     Load,
@@ -46,6 +47,9 @@ from cloudburst_runtime.messages import Failure
 TIMER = "journal:flush"
 RETRY_FLUSHES = 10
 """What was refused is tried again after so many times ``flush_ms``."""
+STAGED_BYTES_MAX = 32 << 20
+"""So much may wait for ``flush_ms``, besides the latest batch: nobody is served while it is written, and it
+is in memory three times then. What was overwritten meanwhile is never written, and does not count."""
 LOADS_MAX = 10
 """How often one event may ask to load: what it needs is there after the first time."""
 
@@ -119,6 +123,7 @@ class Journal:
         self._flush_ms = flush_ms
         self._batch: dict[bytes, Any] = {}  # what the events at hand persist, the newest of each place
         self._staged: dict[bytes, Any] = {}  # what earlier ones did, and is not on disk yet
+        self._staged_bytes = 0
         self._logs = Logs() if logs is None else logs
         self._grown: dict[bytes, Growth] = {}  # how some of both came about
         self._refused: dict[bytes, Any] = {}  # what was acknowledged, and then could not be written
@@ -214,14 +219,27 @@ class Journal:
                 if self._write({**self._staged, **batch}) is not None:
                     return self._one_by_one(groups, now)
                 self._staged.clear()
+                self._staged_bytes = 0
                 self._grown.clear()
-            else:
-                self._staged.update(batch)
+            elif batch and self._stage(batch) > STAGED_BYTES_MAX:
+                self._armed = True
+                groups.append(_Group(None, [SetTimer(TIMER, now)], []))
         if (self._staged or self._refused) and not self._armed:
             groups.append(self._later(now))
         if len(groups) == 1:
             return groups[0].effects
         return [effect for group in groups for effect in group.effects]
+
+    def _stage(self, batch: dict[bytes, Any]) -> int:
+        """Let this wait, too; how many bytes are left to write of what has waited before."""
+        added = 0
+        for place, record in batch.items():
+            if place not in self._grown:  # else only what the change brought is written, as a rule
+                self._staged_bytes -= _nbytes(self._staged.get(place))
+                added += _nbytes(record)
+        self._staged.update(batch)
+        self._staged_bytes += added
+        return self._staged_bytes - added
 
     def _later(self, now: Millis) -> _Group:
         self._armed = True
@@ -250,7 +268,7 @@ class Journal:
 
     def _one_by_one(self, groups: list[_Group], now: Millis) -> list[Any]:
         """The batch cannot be written: write what can be, in order; the rest is taken back, in reverse."""
-        waiting, self._staged = self._staged, {}
+        waiting, self._staged, self._staged_bytes = self._staged, {}, 0
         self._refused.update(self._write_most(_by_key(waiting)))
         gone = {group.event.peer for group in groups if type(group.event) is PeerLost}
         fallout = Fallout()
@@ -288,6 +306,10 @@ class Journal:
         fallout.lose(persists, failure)
         kept = [effect for effect in effects if type(effect) is not Send]
         return _Verdict(kept, Unwritten(event, persists, failure), again)
+
+
+def _nbytes(record: Any) -> int:
+    return record.nbytes if type(record) is Stored else 0
 
 
 def _by_key(changes: dict[bytes, Any]) -> list[dict[bytes, Any]]:
