@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import Any
 
 import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.anna import tiers
 from cloudburst_runtime.anna.durable import (
     FORMAT,
     Damaged,
@@ -480,6 +482,27 @@ def test_values_come_and_go_between_the_tiers(
         on_disk = {place for place in store.disk.data if place[:1] == b"k"}
         versions = store.replica.records.versions
         assert on_disk <= {version_place(key, each.seq) for key in model for each in versions(key)}
+
+
+def test_values_that_have_to_be_written_leave_memory_a_few_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A fifth of the limit went in one transaction: seconds for each gigabyte, in which nobody was served."""
+    monkeypatch.setattr(tiers, "STEP_BYTES", 2_000)
+    monkeypatch.setattr(tiers, "STEP_BYTES_PER_KEY", 1)
+    store, written = Store(Disk(), Config(memory_bytes_max=100_000)), [0]
+    for number in range(300):
+        store.put(f"k{number}", 1, "x" * 1_000)
+        written.append(len(store.disk.data))
+        assert store.replica.records.warm_bytes <= 100_000
+    assert max(after - before for before, after in pairwise(written)) == 3
+
+
+def test_a_use_keeps_a_value_in_memory_for_longer_than_one_step() -> None:
+    store = Store(Disk(), Config(memory_bytes_max=100_000))
+    for number in range(150):
+        store.put(f"k{number}", 1, "x" * 1_000)
+        if number == 110:  # the first step is over, and two follow
+            store.get("k30")
+    assert [len(store.replica.keeper.cold([key])) for key in ("k29", "k30", "k60")] == [1, 0, 1]
 
 
 def test_a_value_that_fits_nowhere_is_refused_and_the_rest_stays() -> None:

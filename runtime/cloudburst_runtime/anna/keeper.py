@@ -68,7 +68,7 @@ class Keeper:
         self._whole_bytes_max = config.history_bytes_max
         self._used: dict[str, None] = {}
         self._heavy: dict[str, None] = {}
-        """The keys that have a value in memory that could leave it, the oldest first: there may be
+        """The keys that have a value in memory that could leave it, the coldest first: there may be
         millions of others, which are small or have left."""
         self._written: dict[bytes, None] = {}  # without a state_dir: the places that are on disk
         self._damaged: dict[str, list[bytes]] = {}
@@ -247,7 +247,8 @@ class Keeper:
         """Let values leave memory if there are too many; without room, the latest change is undone, unless it
         ``stays``."""
         undo, self._latest = () if stays else self._latest, ()
-        wanted = tiers.excess(self._records.warm_bytes, self._bytes_max)
+        unwritten = 0 if self._durable else len(self._heavy)
+        wanted = tiers.excess(self._records.warm_bytes, self._bytes_max, unwritten)
         if not wanted:
             return []
         effects: list[Persist] = []
@@ -262,6 +263,9 @@ class Keeper:
         for key in tiers.coldest(self._current(), self._used, left):
             effects += self._demote(key, self._records.live[key], undo, moved)
             demoted.append(key)
+        for key in self._used:  # they go to the back, or a use would count only until the next step
+            if self._heavy.pop(key, 0) is None:
+                self._heavy[key] = None
         self._used.clear()
         for key in demoted:
             self._weigh(key)

@@ -17,18 +17,27 @@ NOTED_FROM_SHARE = 0.5
 LOWERED_TO_SHARE = 0.8
 """Values leave until memory is below this share of the limit."""
 
+STEP_BYTES, STEP_BYTES_PER_KEY = 32 << 20, 512
+"""Or only so far below it, if they have to be written first, for nobody is served meanwhile. Further if there
+are very many keys: to look through them, which is done each time, is to take less long than to write."""
 
-def excess(warm_bytes: int, bytes_max: int | None) -> int:
-    """How many bytes have to leave memory.
+
+def excess(warm_bytes: int, bytes_max: int | None, unwritten: int = 0) -> int:
+    """How many bytes have to leave memory; ``unwritten``: among how many keys, if the disk lacks them.
 
     Examples
     --------
     >>> excess(900, 1000), excess(1100, 1000), excess(1100, None)
     (0, 300, 0)
+    >>> [excess((10 << 30) + 1, 10 << 30, keys) >> 20 for keys in (0, 10_000, 2**18, 10**7)]
+    [2048, 32, 128, 2048]
     """
     if bytes_max is None or warm_bytes <= bytes_max:
         return 0
-    return warm_bytes - int(LOWERED_TO_SHARE * bytes_max)
+    lowest = int(LOWERED_TO_SHARE * bytes_max)
+    if unwritten:
+        lowest = max(lowest, bytes_max - max(STEP_BYTES, STEP_BYTES_PER_KEY * unwritten))
+    return warm_bytes - lowest
 
 
 def coldest(values: Iterable[tuple[str, int]], used: Mapping[str, None], wanted: int) -> list[str]:
