@@ -5,6 +5,7 @@ import pytest
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, PeerLost, Received, Send, SetTimer, Timer
+from cloudburst_runtime.executor import endings
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.tasks import (
@@ -37,6 +38,7 @@ from cloudburst_runtime.messages import (
     Due,
     Entry,
     ExecutorLost,
+    Failed,
     Failure,
     Fetch,
     Fix,
@@ -346,6 +348,25 @@ def test_the_output_key_is_written_before_the_result_is_sent(bench):
     _, put = one(bench.ran(7), Put)
     assert (put.key, decode(put.lattice.value)) == ("k", 7)
     assert one(bench.tell("node", PutReply(put.req, 0, 1)), Result)[0] == "c1"
+
+
+@pytest.mark.parametrize("session", [None, Session("atomic")], ids=["put", "published"])
+@pytest.mark.parametrize("end", ["refused", "cancelled"])
+def test_a_task_that_stores_waits_while_much_is_on_its_way_to_the_store(bench, monkeypatch, session, end):
+    """A burst of 1,000 calls with outputs of 1 MB reached the store as one transaction."""
+    monkeypatch.setattr(endings, "STORING_BYTES_MAX", 1_000)
+    bench.call(1, output_key="k", session=session)
+    assert bench.core.endings.may_end(bench.core.running[0])
+    _, asked = one(bench.ran(bytes(2_000)), Put if session is None else Get)
+    bench.call(2)
+    assert bench.core.endings.may_end(bench.core.running[0])
+    bench.ran()
+    bench.call(3, output_key="k")
+    assert not bench.core.endings.may_end(bench.core.running[0])
+    if end == "cancelled":
+        bench.tell("c1", Cancel("c1", 1, 0, 1))
+    bench.tell("node", Failed(asked.req, Failure("StorageError", "no")))
+    assert bench.core.endings.may_end(bench.core.running[0])
 
 
 def test_an_output_that_was_left_is_not_put_and_one_that_was_left_in_vain_is_put_as_it_was(bench):

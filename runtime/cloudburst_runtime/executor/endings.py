@@ -55,6 +55,10 @@ Stored = Callable[[Value | Failure, Millis], Effects]
 PACKED_BYTES_MAX = 4_096
 """A message with a larger value is kept as it is: to copy that takes longer than packing saves."""
 
+STORING_BYTES_MAX, STORING_WAIT_MS = 16 << 20, 1_000.0
+"""While more is on its way to the store for tasks that have run, one that would add to it waits, as a put
+does: for so long at most, since a store may be away."""
+
 _id = attrgetter("id")
 
 
@@ -96,6 +100,7 @@ class Endings:
         self._operations = operations
         self._releases = releases
         self._deliver = deliver
+        self._storing_bytes = 0
 
     # ------------------------------------------------------------ a value
 
@@ -191,6 +196,13 @@ class Endings:
 
         return end(outcome, now) if outcome.value is None else self._store(task, outcome.value, stored, now)
 
+    def may_end(self, task: Task) -> bool:
+        """Whether the shell need not wait to say that a task has run: with a time-out it would be late."""
+        if self._storing_bytes <= STORING_BYTES_MAX or task.cancelled:
+            return True
+        stores = task.header.output_key is not None or (task.session is not None and task.session.writes)
+        return not stores or task.function is None or task.function.timeout is not None
+
     def _store(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         if self._operations.levels.level(task) == "atomic":
             return self._publish(task, value, then, now)
@@ -205,9 +217,11 @@ class Endings:
             task.session.writes[task.header.output_key] = LWW(self._clock.tick(now), self._name, value)
         if not task.session.writes:
             return then(value, now)
-        task.state = "storing"
+        task.state, nbytes = "storing", sum(each.nbytes for each in sessions.written(task.session))
+        self._storing_bytes += nbytes
 
         def published(result: Value | Failure, attempt: int, later: Millis) -> Effects:
+            self._storing_bytes -= nbytes
             if not isinstance(result, Failure) and attempt != task.id.attempt:
                 task.published = attempt
             return then(result, later)
@@ -236,8 +250,11 @@ class Endings:
         """Write the result under the call's output key first: who has the result finds the write."""
         key, task.state = task.header.output_key, "storing"
         assert key is not None
+        nbytes = value.nbytes
+        self._storing_bytes += nbytes
 
         def stored(result: Any, later: Millis) -> Effects:
+            self._storing_bytes -= nbytes
             if task.cancelled:
                 return []
             if isinstance(result, Failure):
