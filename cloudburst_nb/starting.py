@@ -112,8 +112,9 @@ def up(
         whole number and from which call it is: the same in each run, with however many executors.
     durability
         With a ``state_dir``, when a put is acknowledged: ``"disk"`` (the default), when it is on disk, or
-        ``"memory"``, when the store has it, which writes it within a tenth of a second. If there was no room
-        for one then, all puts wait for the disk until there is, so that whoever writes hears of it.
+        ``"memory"``, when the store has it, which begins to write it a tenth of a second later, or sooner if
+        32 MiB wait. If there was no room for one then, all puts wait for the disk until there is, so that
+        whoever writes hears of it.
     history
         How many versions of a key are kept, the current one included; see `Client.history`.
     store_memory
