@@ -45,6 +45,7 @@ from cloudburst_runtime.lattices.causal import draft
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import AskLeg, Failure, Leg, Result, Trigger
 from cloudburst_runtime.trails import after_leg, size_of
+from cloudburst_runtime.unanswered import BYTES_PER_MS
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import joined
 
@@ -57,7 +58,8 @@ PACKED_BYTES_MAX = 4_096
 
 STORING_BYTES_MAX, STORING_WAIT_MS = 16 << 20, 1_000.0
 """While more is on its way to the store for tasks that have run, one that would add to it waits, as a put
-does: for so long at most, since a store may be away."""
+does: for so long at most, since a store may be away. And no longer than a slow link takes for what it adds,
+since that may be for another store, and other calls wait behind it."""
 
 _id = attrgetter("id")
 
@@ -196,9 +198,20 @@ class Endings:
 
         return end(outcome, now) if outcome.value is None else self._store(task, outcome.value, stored, now)
 
+    def wait_ms(self, tasks: list[Task], outcomes: list[Outcome]) -> Millis:
+        """How long at most the shell is to wait until these `may_end`, which have run."""
+        if self._storing_bytes <= STORING_BYTES_MAX:
+            return 0.0
+        nbytes = sum(
+            _stored_bytes(task, outcome.value)
+            for task, outcome in zip(tasks, outcomes, strict=True)
+            if outcome.value is not None and not self.may_end(task)
+        )
+        return min(STORING_WAIT_MS, nbytes // BYTES_PER_MS)
+
     def may_end(self, task: Task) -> bool:
         """Whether the shell need not wait to say that a task has run: with a time-out it would be late."""
-        if self._storing_bytes <= STORING_BYTES_MAX or task.cancelled:
+        if self._storing_bytes <= STORING_BYTES_MAX or task.cancelled or task.targets:
             return True
         stores = task.header.output_key is not None or (task.session is not None and task.session.writes)
         return not stores or task.function is None or task.function.timeout is not None
@@ -213,11 +226,12 @@ class Endings:
     def _publish(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         """The call is over: its writes are published, all or none, and then its result."""
         assert task.session is not None
+        nbytes = _stored_bytes(task, value)
         if task.header.output_key is not None:
             task.session.writes[task.header.output_key] = LWW(self._clock.tick(now), self._name, value)
         if not task.session.writes:
             return then(value, now)
-        task.state, nbytes = "storing", sum(each.nbytes for each in sessions.written(task.session))
+        task.state = "storing"
         self._storing_bytes += nbytes
 
         def published(result: Value | Failure, attempt: int, later: Millis) -> Effects:
@@ -348,6 +362,11 @@ class Endings:
         if value is None or (not value.buffers and value.shared is None):
             return value is None or len(value.data) <= limit
         return value.nbytes <= limit and not value.is_live
+
+
+def _stored_bytes(task: Task, value: Value) -> int:
+    """What a task that stores gives the store: its value is in an atomic call's record, too."""
+    return value.nbytes + sum(each.nbytes for each in sessions.written(task.session))
 
 
 def _may_outrun(last: Task) -> bool:

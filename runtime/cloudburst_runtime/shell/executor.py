@@ -23,7 +23,7 @@ from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Send, SetTimer, Told
 from cloudburst_runtime.errors import RuntimeUnavailable
-from cloudburst_runtime.executor import arrears, endings, fusion, runner, stealing
+from cloudburst_runtime.executor import arrears, fusion, runner, stealing
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
@@ -271,10 +271,14 @@ class ExecutorProcess:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.feeds_last(task, outcomes[0]):
                 self._courtesy.step_aside()
-        elif not self.core.endings.may_end(task):
-            self.loop.wait(partial(self.core.endings.may_end, task), now_ms() + endings.STORING_WAIT_MS)
+        elif wait_ms := self.core.endings.wait_ms(tasks, outcomes):
+            self._wait_for_store(tasks, wait_ms)
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
+
+    def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
+        """These have run, and would add to what a store is behind with."""
+        self.loop.wait(lambda: all(map(self.core.endings.may_end, tasks)), now_ms() + wait_ms)
 
     def _run_taken_over(self, tasks: list[Task]) -> list[Outcome]:
         """The last one is measured, for there may be more like it."""
