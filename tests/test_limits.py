@@ -6,7 +6,7 @@ import pytest
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import limits
-from cloudburst_runtime.executor.tasks import Execute, Gave, Interrupt, Outcome, Ran
+from cloudburst_runtime.executor.tasks import Execute, Gave, Interrupt, Lingers, Outcome, Ran
 from cloudburst_runtime.messages import Failure, FunctionSpec, Handover, Pin, Result, Shed, Trigger
 from cloudburst_runtime.sim import workload
 from cloudburst_runtime.sim.run import run
@@ -67,6 +67,15 @@ def test_a_step_that_has_given_its_result_is_not_late(bench):
     assert not messages(look(bench, 2000.0))
     assert not messages(bench.take(Ran([task], [outcome])))
     assert not bench.core.tasks
+
+
+def test_a_step_that_waits_for_the_store_after_it_has_run_is_not_late_but_the_next_may_be(bench):
+    for number in (1, 2):
+        bench.call(number, FIRST)
+    bench.take(Lingers())
+    assert look(bench, 2000.0) == [SetTimer(limits.TIMER, 4000.0)]
+    assert one(bench.ran(), Trigger)[1].failure is None
+    assert interrupted(look(bench, 4000.0)) == ["c1.2.0.0"]
 
 
 def test_its_time_begins_when_it_runs_and_not_when_it_waits(bench):

@@ -7,9 +7,9 @@ import pytest
 from cloudburst_runtime.executor import endings
 from cloudburst_runtime.executor.tasks import Op, Outcome
 from cloudburst_runtime.lattices import LWW
-from cloudburst_runtime.messages import Cancel, Failure, Session
+from cloudburst_runtime.messages import Cancel, Failure, FunctionSpec, Pin, Session
 from cloudburst_runtime.values import Value, encode
-from tests.test_executor_core import BATCH, CHAIN, Bench
+from tests.test_executor_core import BATCH, CHAIN, Bench, plan
 
 MUCH = 2_000_000
 
@@ -68,3 +68,13 @@ def test_the_result_of_an_atomic_call_counts_since_it_is_in_its_record():
         bench.take(Op(bench.core.running[0], number, "write", ("k", LWW(number, "e1", encode(1)))))
         assert wait_ms(bench, MUCH) == (0 if number == 1 else 1_000)
         bench.ran(bytes(2_000))
+
+
+@pytest.mark.parametrize("nodes", [["brief"], ["f", "brief"]], ids=["alone", "a step"])
+def test_a_function_with_a_time_out_waits_as_others_do(behind, nodes):
+    edges = [(0, 1)][: len(nodes) - 1]
+    behind.tell("node", Pin([FunctionSpec("brief", 1, b"", timeout=2.0)], [plan(11, nodes, edges)]))
+    behind.call(2, 11, ["e1", "e1"], output_key="other")
+    if edges:
+        behind.ran()
+    assert wait_ms(behind, MUCH) == 1_000

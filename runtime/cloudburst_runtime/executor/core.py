@@ -74,6 +74,7 @@ from cloudburst_runtime.executor.tasks import (
     Gave,
     Interrupt,
     Leave,
+    Lingers,
     Measured,
     Op,
     Outcome,
@@ -325,6 +326,8 @@ class ExecutorCore:
             return self.load.on_computed(event.surplus_ms, self.runner)
         if kind is Tallied:
             return self.load.on_tallied(event, self.runner, now)
+        if kind is Lingers:
+            return self.limits.on_lingers()
         raise TypeError(f"the executor core knows no event {event!r}")
 
     def _to_cache(self, event: Any, now: Millis) -> Effects:

@@ -210,11 +210,10 @@ class Endings:
         return min(STORING_WAIT_MS, nbytes // BYTES_PER_MS)
 
     def may_end(self, task: Task) -> bool:
-        """Whether the shell need not wait to say that a task has run: with a time-out it would be late."""
+        """Whether the shell need not wait to say that a task has run."""
         if self._storing_bytes <= STORING_BYTES_MAX or task.cancelled or task.targets:
             return True
-        stores = task.header.output_key is not None or (task.session is not None and task.session.writes)
-        return not stores or task.function is None or task.function.timeout is not None
+        return task.header.output_key is None and (task.session is None or not task.session.writes)
 
     def _store(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         if self._operations.levels.level(task) == "atomic":

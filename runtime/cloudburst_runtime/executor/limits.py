@@ -48,6 +48,8 @@ class Limits:
         self._runner = runner
         self._ended = ended
         self._due: Millis | None = None
+        self._lingers_after: int | None = None
+        """How many tasks had ended when some last began to wait for the store."""
 
     def ready(self, task: Task, now: Millis) -> Effects:
         """A task is ready whose function has a limit, as a step of a DAG."""
@@ -59,11 +61,17 @@ class Limits:
         self._due = due
         return [SetTimer(TIMER, due)]
 
+    def on_lingers(self) -> Effects:
+        """What runs was in time, however long it waits for the store."""
+        self._lingers_after = self._runner.ran_count
+        return []
+
     def on_timer(self, now: Millis) -> Effects:
         """End what is late, and look again when the next one could be."""
         self._due = None
         runner, effects = self._runner, []
-        running = [task for task in runner.running if is_limited(task) and not _is_over(task)]
+        in_user_code = [] if self._lingers_after == runner.ran_count else runner.running
+        running = [task for task in in_user_code if is_limited(task) and not _is_over(task)]
         late = [task for task in running if runner.since + _limit_ms(task) <= now]
         if late:
             effects += self._end(late, now)

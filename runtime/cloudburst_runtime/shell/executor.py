@@ -40,6 +40,7 @@ from cloudburst_runtime.executor.tasks import (
     Gave,
     Interrupt,
     Leave,
+    Lingers,
     Measure,
     Measured,
     Op,
@@ -278,6 +279,7 @@ class ExecutorProcess:
 
     def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
         """These have run, and would add to what a store is behind with."""
+        self.loop.post(Lingers())
         self.loop.wait(lambda: all(map(self.core.endings.may_end, tasks)), now_ms() + wait_ms)
 
     def _run_taken_over(self, tasks: list[Task]) -> list[Outcome]:
