@@ -103,6 +103,21 @@ def test_a_disk_is_waited_for():
     assert usage.share() < 0.5
 
 
+def test_a_disk_that_is_behind_is_not_helped_by_more_executors(monkeypatch):
+    """A burst of calls with large outputs had 32 of them, and 16 MiB on their way from each."""
+    now = 0.0
+    monkeypatch.setattr(usage_module, "now_ms", lambda: now)
+    usage = Usage()
+    with usage.store_is_behind():
+        now += 1e7
+        assert usage.share() > 0.5
+        now += 1e7
+    assert usage.share() > 0.5
+    usage.asks_store()
+    now += 1e7
+    assert usage.share() < 0.5
+
+
 def test_polls_count_for_the_processor_s_time_unless_something_was_told(monkeypatch):
     seconds = iter([1.0, 1.1, 1.2])
     monkeypatch.setattr(time, "process_time", lambda: next(seconds))

@@ -280,7 +280,8 @@ class ExecutorProcess:
     def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
         """These have run, and would add to what a store is behind with."""
         self.loop.post(Lingers())
-        self.loop.wait(lambda: all(map(self.core.endings.may_end, tasks)), now_ms() + wait_ms)
+        with self._usage.store_is_behind():  # or more executors would come, each to add as much
+            self.loop.wait(lambda: all(map(self.core.endings.may_end, tasks)), now_ms() + wait_ms)
 
     def _run_taken_over(self, tasks: list[Task]) -> list[Outcome]:
         """The last one is measured, for there may be more like it."""

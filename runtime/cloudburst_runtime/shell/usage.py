@@ -62,6 +62,17 @@ class Usage:
         self._asked_at = math.inf
         self._stores += self._waited(since)
 
+    @contextlib.contextmanager
+    def store_is_behind(self) -> Iterator[None]:
+        """A wait for one that has too much to do counts in full, though it be for a disk or a network."""
+        usual_ms, self._store_ms = self._store_ms, math.inf
+        since = self.asks_store()
+        try:
+            yield
+        finally:
+            self.asked_store(since)
+            self._store_ms = usual_ms
+
     def _waited(self, since: Millis) -> Millis:
         return min(self._store_ms, now_ms() - max(since, self._at))
 
