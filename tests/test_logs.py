@@ -306,5 +306,30 @@ def test_what_nobody_waits_for_is_written_at_once_if_it_is_much(monkeypatch, key
 def test_small_changes_of_large_values_are_not_much(monkeypatch):
     monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 10_000)
     store = grown(Disk())
-    store.ask(Put, "k2", element(WORDS))
+    for value in (WORDS, {0}):  # the first change begins its log
+        store.ask(Put, "k2", element(value))
     assert flushes_asked_for(store, [(key, element({n})) for n in range(9, 15) for key in ("k", "k2")]) == []
+
+
+def test_large_changes_of_a_large_value_are_much(monkeypatch):
+    monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 2_500)
+    puts = [("k", element({f"{number:01000}"})) for number in range(8)]
+    assert flushes_asked_for(grown(Disk()), puts) == [3, 7]
+
+
+@pytest.mark.parametrize("pieces_max", [None, 2], ids=["no log", "a full log"])
+def test_small_changes_are_much_if_the_values_are_written_whole_for_them(monkeypatch, pieces_max):
+    """An entry more in each of 300 maps of 1 MB was one transaction of 300 MB."""
+    monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 30_000)
+    monkeypatch.setattr(logs, "PIECES_MAX", pieces_max or logs.PIECES_MAX)
+    store, keys = Store(Disk(), CONFIG), [f"k{number}" for number in range(6)]
+    for key in keys:
+        for value in (WORDS, *({number} for number in range(pieces_max or 0))):
+            store.ask(Put, key, element(value))
+    assert flushes_asked_for(store, [(key, element({"more"})) for key in keys]) == [2, 5]
+
+
+def test_a_value_counts_whole_and_once_when_its_changes_together_outgrow_its_log(monkeypatch):
+    monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 50_000)
+    puts = [("k", element({f"{number:05000}"})) for number in range(6)]
+    assert flushes_asked_for(grown(Disk()), puts) == [5]

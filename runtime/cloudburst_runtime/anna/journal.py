@@ -19,6 +19,7 @@ makes one when it is first needed (for values that do not fit into memory).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from math import inf
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace
@@ -49,7 +50,8 @@ RETRY_FLUSHES = 10
 """What was refused is tried again after so many times ``flush_ms``."""
 STAGED_BYTES_MAX = 32 << 20
 """So much may wait for ``flush_ms``, besides the latest batch: nobody is served while it is written, and it
-is in memory three times then. What was overwritten meanwhile is never written, and does not count."""
+is in memory three times then. What was overwritten meanwhile is never written, and does not count; but
+each part does by which a large value has grown."""
 LOADS_MAX = 10
 """How often one event may ask to load: what it needs is there after the first time."""
 
@@ -126,6 +128,7 @@ class Journal:
         self._staged_bytes = 0
         self._logs = Logs() if logs is None else logs
         self._grown: dict[bytes, Growth] = {}  # how some of both came about
+        self._rooms: dict[bytes, float] = {}  # how much more these may grow before they count whole
         self._refused: dict[bytes, Any] = {}  # what was acknowledged, and then could not be written
         self._armed = False
 
@@ -221,7 +224,8 @@ class Journal:
                 self._staged.clear()
                 self._staged_bytes = 0
                 self._grown.clear()
-            elif batch and self._stage(batch) > STAGED_BYTES_MAX:
+                self._rooms.clear()
+            elif batch and self._stage(batch, persists) > STAGED_BYTES_MAX:
                 self._armed = True
                 groups.append(_Group(None, [SetTimer(TIMER, now)], []))
         if (self._staged or self._refused) and not self._armed:
@@ -230,16 +234,25 @@ class Journal:
             return groups[0].effects
         return [effect for group in groups for effect in group.effects]
 
-    def _stage(self, batch: dict[bytes, Any]) -> int:
+    def _stage(self, batch: dict[bytes, Any], persists: list[Persist]) -> int:
         """Let this wait, too; how many bytes are left to write of what has waited before."""
-        added = 0
+        added = sum(map(self._grown_bytes, persists)) if self._grown else 0
         for place, record in batch.items():
-            if place not in self._grown:  # else only what the change brought is written, as a rule
+            if place not in self._grown:
                 self._staged_bytes -= _nbytes(self._staged.get(place))
                 added += _nbytes(record)
         self._staged.update(batch)
         self._staged_bytes += added
         return self._staged_bytes - added
+
+    def _grown_bytes(self, persist: Persist) -> int:
+        """What is to be written for a version that has grown: what it brought, unless a log has to begin."""
+        if persist.growth is None:
+            return 0
+        upon, nbytes = persist.growth.upon, persist.growth.part.nbytes
+        room = self._rooms.pop(upon, self._logs.room(upon))
+        self._rooms[persist.place] = room - nbytes if nbytes <= room else inf
+        return nbytes if nbytes <= room else _nbytes(persist.record)
 
     def _later(self, now: Millis) -> _Group:
         self._armed = True
@@ -274,6 +287,7 @@ class Journal:
         fallout = Fallout()
         verdicts = [self._judge(group, fallout) for group in groups]
         self._grown.clear()
+        self._rooms.clear()
         again = [each.again for each in verdicts if each.again is not None and each.again.peer not in gone]
         repeated = set(map(request_of, again)) - {None}
         for verdict in reversed(verdicts):

@@ -144,6 +144,11 @@ class Logs:
                 strays[key] = [piece_place(key, first, index) for first, index in left]
         return strays
 
+    def room(self, place: bytes) -> int:
+        """How large a piece may be that is added to the version at this place; negative if none can be."""
+        log = self._of.get(place)
+        return -1 if log is None or log.length >= PIECES_MAX else log.room - PIECE_BYTES
+
     def write(
         self, storage: Storage, changes: dict[bytes, Any], grown: dict[bytes, Growth], beyond: bool = False
     ) -> None:
