@@ -78,3 +78,17 @@ def test_a_function_with_a_time_out_waits_as_others_do(behind, nodes):
     if edges:
         behind.ran()
     assert wait_ms(behind, MUCH) == 1_000
+
+
+def test_a_thread_that_the_function_has_left_may_put_while_the_shell_asks(behind):
+    behind.call(2, session=Session("atomic"))
+    writes = behind.core.running[0].session.writes
+
+    class Overtaken:
+        @property
+        def value(self):
+            writes["later"] = LWW(2, "e1", encode(1))
+            return encode(1)
+
+    writes["k"] = Overtaken()
+    assert wait_ms(behind, MUCH) == 1_000
