@@ -9,6 +9,7 @@ from cloudburst_runtime.anna.gossip import (
     BATCH_BYTES_MAX,
     BATCH_KEYS_MAX,
     WINDOW,
+    WINDOW_BYTES_MAX,
     Batch,
     Incoming,
     Outgoing,
@@ -147,6 +148,34 @@ def test_a_batch_is_bounded_in_keys_and_in_bytes() -> None:
     batch = out.next_batch(3, 0.0)
     assert batch is not None
     assert list(batch.keys) == ["large"]
+
+
+def test_nothing_follows_a_very_large_value_until_that_is_acknowledged() -> None:
+    out = Outgoing(1000.0)
+    for key in "ab":
+        out.change(key, WINDOW_BYTES_MAX, 1)
+    assert [out.next_batch(2, 0.0) is None for _ in range(2)] == [False, True]
+    out.acknowledge(1, 1.0)
+    assert out.next_batch(2, 1.0) is not None
+
+
+SIZES = st.sampled_from([0, BATCH_BYTES_MAX // 2, BATCH_BYTES_MAX, WINDOW_BYTES_MAX // 2, WINDOW_BYTES_MAX])
+
+
+@given(st.lists(st.tuples(st.lists(SIZES, max_size=12), st.integers(0, WINDOW)), max_size=8))
+def test_the_keys_that_are_said_to_be_next_are_those_that_are_sent(
+    rounds: list[tuple[list[int], int]],
+) -> None:
+    out, seq = Outgoing(1000.0), 0
+    for sizes, unacknowledged in rounds:
+        for nbytes in sizes:
+            seq += 1
+            out.change(f"k{seq % 20}", nbytes, seq)
+        said, sent = out.next_keys(), []
+        while (batch := out.next_batch(seq, 0.0)) is not None:
+            sent += batch.keys
+        assert said == sent
+        out.acknowledge(out.mark(seq)[0] - unacknowledged, 0.0)
 
 
 def test_the_interval_doubles_until_something_is_acknowledged() -> None:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import pytest
 
+from cloudburst_runtime.anna import gossip
 from cloudburst_runtime.anna.recovery import recover
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.levels import CAUSAL, LEVELS
@@ -307,6 +308,16 @@ def test_nobody_is_shown_what_a_full_disk_refuses_and_nothing_else_is_lost(scena
 def test_nothing_is_lost_of_values_that_come_and_go_between_memory_and_disk(scenario):
     for seed in range(STORES_SEEDS):
         check(seed, scenario)
+
+
+@pytest.mark.parametrize("scenario", ["calls/tight", f"{VERSIONS}/tight"])
+def test_nor_if_they_are_too_large_to_be_gossiped_together(scenario, monkeypatch):
+    monkeypatch.setattr(gossip, "VALUES_BYTES_MAX", 20)
+    monkeypatch.setattr(gossip, "WINDOW_BYTES_MAX", 40)
+    reports = [run(seed, scenario=scenario) for seed in range(STORES_SEEDS)]
+    assert [report.violations for report in reports] == [[]] * STORES_SEEDS
+    monkeypatch.undo()
+    assert any(each.world.digest != run(each.seed, scenario=scenario).world.digest for each in reports)
 
 
 def test_disks_that_fill_refuse_many_writes_and_have_logs():

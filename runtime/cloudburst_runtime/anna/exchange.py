@@ -89,10 +89,10 @@ class Exchange:
 
     # ------------------------------------------------------------ telling
 
-    def change(self, key: str, nbytes: int, seq: int, to: Iterable[PeerName]) -> None:
-        """The change ``seq`` was of this key, and these stores keep it, too."""
+    def change(self, key: str, nbytes: int, seq: int, to: Iterable[PeerName], whole: int = 0) -> None:
+        """The change ``seq`` was of this key, and these stores keep it, too; sizes as of `Outgoing`."""
         for store in to:
-            self._out[store].change(key, nbytes, seq)
+            self._out[store].change(key, nbytes, seq, whole)
 
     def has(self, store: PeerName, key: str, seq: int) -> bool:
         """Whether a store has the key with all changes up to ``seq``, as far as it was to be told of them."""
@@ -104,8 +104,16 @@ class Exchange:
         return any(out.since(key) is not None for out in self._out.values())
 
     def next_keys(self) -> list[str]:
-        """The keys that may be told, or told again, now: their entries will be read."""
+        """The keys whose entries `flush` would read now."""
         return [key for out in self._out.values() for key in out.next_keys()]
+
+    def overdue_keys(self, now: Millis) -> list[str]:
+        """Those that `overdue` may read."""
+        return [key for out in self._out.values() if out.is_overdue(now) for key in out.sent_keys()]
+
+    def sent_keys(self, store: PeerName) -> list[str]:
+        """Those that `acknowledge` may read, if this store wants them once more."""
+        return self._out[store].sent_keys() if store in self._out else []
 
     def flush(self, now: Millis) -> list[Send]:
         """Tell what may be told now."""

@@ -7,11 +7,15 @@ takes them in order and no other way: so once it has taken batch ``n``, marked w
 number ``seq``, it is *informed* of all that the sender changed up to there in the keys that both own. A key
 that changes again before its batch has left is in it once, and while `WINDOW` batches are under way, changes
 gather: under load, batches grow by themselves. When nothing changes, nothing is sent and nothing is due.
+
+However far the other store is behind, what waits for it is names: only the values of batches that are sent
+have to be in memory, here and there.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
 
@@ -21,25 +25,34 @@ from cloudburst_runtime.unanswered import BACKOFF_MAX
 WINDOW = 4
 """Batches under way to one store."""
 
+WINDOW_BYTES_MAX = 32 << 20
+"""No further one follows those whose values have so many bytes together."""
+
 BATCH_KEYS_MAX = 512
 BATCH_BYTES_MAX = 1_048_576
 """A batch has no more keys, nor more bytes once it has one key."""
+
+VALUES_BYTES_MAX = 4 << 20
+"""Nor have its values more, however little of them travels. Both stores need the whole of a value in memory
+for a part of it; and one that lies in shared memory may be on disk by its turn, and travels after all."""
 
 
 class Batch(NamedTuple):
     """Keys whose entries are sent together, with the first change of each that was not sent before.
 
-    The sender's changes up to ``seq`` are in batches so far.
+    The sender's changes up to ``seq`` are in batches so far. Their values have ``nbytes``.
     """
 
     number: int
     keys: dict[str, int]
     seq: int
+    nbytes: int
 
 
 class _Waiting(NamedTuple):
     nbytes: int
     first: int
+    whole: int
 
 
 class Outgoing:
@@ -55,7 +68,7 @@ class Outgoing:
     >>> out = Outgoing(resend_ms=1000.0)
     >>> out.change("k", nbytes=10, seq=7)
     >>> out.next_batch(seq=7, now=0.0)
-    Batch(number=1, keys={'k': 7}, seq=7)
+    Batch(number=1, keys={'k': 7}, seq=7, nbytes=10)
     >>> out.since("k"), len(out.overdue(now=1000.0))
     (7, 1)
     >>> out.acknowledge(1, now=1000.0)
@@ -72,35 +85,56 @@ class Outgoing:
         self._waiting: dict[str, _Waiting] = {}
         self._first = 0  # no change that waits is older
         self._under_way: deque[Batch] = deque()
+        self._under_way_bytes = 0
         self._number = 0
 
-    def change(self, key: str, nbytes: int, seq: int) -> None:
-        """The key's entry is another since the change ``seq``."""
+    def change(self, key: str, nbytes: int, seq: int, whole: int = 0) -> None:
+        """The key's entry is another since the change ``seq``; so many bytes travel, of a ``whole`` value."""
         self._first = min(self._first, seq) if self._waiting else seq
         before = self._waiting.get(key)
-        self._waiting[key] = _Waiting(nbytes, seq if before is None else min(seq, before.first))
+        first = seq if before is None else min(seq, before.first)
+        self._waiting[key] = _Waiting(nbytes, first, max(nbytes, whole))
+
+    def sent_keys(self) -> list[str]:
+        """The keys that are under way."""
+        return [key for batch in self._under_way for key in batch.keys]
 
     def next_keys(self) -> list[str]:
-        """The keys that are under way, and those that the next batches may have."""
-        under_way = [key for batch in self._under_way for key in batch.keys]
-        return under_way + list(islice(self._waiting, WINDOW * BATCH_KEYS_MAX))
+        """The keys of the batches that `next_batch` would give now."""
+        found: list[str] = []
+        room = WINDOW_BYTES_MAX - self._under_way_bytes
+        for keys, nbytes in islice(self._lots(), WINDOW - len(self._under_way)):
+            if room <= 0:
+                break
+            found += keys
+            room -= nbytes
+        return found
+
+    def _lots(self) -> Iterator[tuple[dict[str, int], int]]:
+        """What waits, cut into the keys of batches and the bytes of their values."""
+        keys: dict[str, int] = {}
+        sent = values = 0
+        for key, (nbytes, first, whole) in self._waiting.items():
+            fits = sent + nbytes <= BATCH_BYTES_MAX and values + whole <= VALUES_BYTES_MAX
+            if keys and (not fits or len(keys) >= BATCH_KEYS_MAX):
+                yield keys, values
+                keys, sent, values = {}, 0, 0
+            keys[key] = first
+            sent, values = sent + nbytes, values + whole
+        if keys:
+            yield keys, values
 
     def next_batch(self, seq: int, now: Millis) -> Batch | None:
         """The next batch, if there is one to send and the window lets it; ``seq`` is the latest change."""
-        if not self._waiting or len(self._under_way) >= WINDOW:
+        if not self._waiting or len(self._under_way) >= WINDOW or self._under_way_bytes >= WINDOW_BYTES_MAX:
             return None
-        keys: dict[str, int] = {}
-        room = BATCH_BYTES_MAX
-        for key, waiting in self._waiting.items():
-            room -= waiting.nbytes
-            if keys and (room < 0 or len(keys) >= BATCH_KEYS_MAX):
-                break
-            keys[key] = waiting.first
+        keys, nbytes = next(self._lots())
         for key in keys:
             del self._waiting[key]
         self._number += 1
-        batch = Batch(self._number, keys, self._marked(seq))
+        batch = Batch(self._number, keys, self._marked(seq), nbytes)
         self._under_way.append(batch)
+        self._under_way_bytes += nbytes
         if self.due is None:
             self._interval = self._resend_ms
             self.due = now + self._interval
@@ -113,14 +147,20 @@ class Outgoing:
         """The other store has taken all batches up to this one; return the keys in them."""
         had: list[str] = []
         while self._under_way and self._under_way[0].number <= number:
-            had += self._under_way.popleft().keys
+            batch = self._under_way.popleft()
+            had += batch.keys
+            self._under_way_bytes -= batch.nbytes
             self._interval = self._resend_ms
             self.due = now + self._interval if self._under_way else None
         return had
 
+    def is_overdue(self, now: Millis) -> bool:
+        """Whether what is under way is to be sent again."""
+        return self.due is not None and self.due <= now
+
     def overdue(self, now: Millis) -> list[Batch]:
         """What to send again."""
-        return [] if self.due is None or self.due > now else self.again(now)
+        return self.again(now) if self.is_overdue(now) else []
 
     def again(self, now: Millis) -> list[Batch]:
         """Send all that is under way again, now."""

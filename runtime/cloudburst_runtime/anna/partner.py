@@ -168,6 +168,7 @@ class Partner:
     def _entry(self, key: str, as_plain: bool) -> Entry | None:
         record = self.replica.records.find(key)
         if record is None or isinstance(record.lattice, Cold):  # there is nothing, or it cannot be read
+            assert not self.replica.keeper.cold([key]), "a value is left out that was not loaded"
             return None
         return self.replica.records.entry(record, as_plain)
 
@@ -178,6 +179,11 @@ class Partner:
             if places:
                 return [Load(places, Timer(TIMER))]
         return list(self.exchange.flush(now))
+
+    def _repeat(self, now: Millis) -> Effects:
+        """Tell them again what they have not acknowledged in time."""
+        places = self.replica.keeper.cold(self.exchange.overdue_keys(now))
+        return [Load(places, Timer(TIMER))] if places else list(self.exchange.overdue(now))
 
     # ------------------------------------------------------------ gossip
 
@@ -285,7 +291,7 @@ class Partner:
         elif isinstance(message, Want):
             return self._loads_of_past(event)
         if isinstance(message, Heard) and message.plain:  # what is under way is sent again
-            keys = [*keys, *self.exchange.next_keys()]
+            keys = [*keys, *self.exchange.sent_keys(event.peer)]
         places = self.replica.keeper.cold(keys)
         return [Load(places, event)] if places else []
 

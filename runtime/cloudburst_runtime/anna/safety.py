@@ -65,7 +65,7 @@ class Safety:
             part = self._deltas.nbytes(key, record.seq)
             if part is None:
                 part = _travelling(record, not self._exchange.afar.keys().isdisjoint(partners))
-            self._exchange.change(key, part, first or record.seq, partners)
+            self._exchange.change(key, part, first or record.seq, partners, record.nbytes)
 
     def _is_safe(self, key: str, seq: int) -> bool:
         """Whether two owners have the key's changes up to this one, or all if there are fewer.

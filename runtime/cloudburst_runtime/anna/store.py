@@ -447,7 +447,7 @@ class StoreCore(Partner):
         self._armed = None
         effects = self._flush(now)
         if not any(type(effect) is Load for effect in effects):
-            effects += self.exchange.overdue(now)
+            effects += self._repeat(now)
         effects += self.pulls.overdue(now)
         effects += self.reconciler.overdue(now)
         effects += self.reconciler.sweep(now)
