@@ -16,7 +16,19 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send, Timer
 from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.wrap import reveal
-from cloudburst_runtime.messages import Get, Gossip, Heard, Members, Put, PutReply, Ring, Settled, Told
+from cloudburst_runtime.messages import (
+    Delete,
+    Entry,
+    Get,
+    Gossip,
+    Heard,
+    Members,
+    Put,
+    PutReply,
+    Ring,
+    Settled,
+    Told,
+)
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value
 from tests.test_logs import element
@@ -140,3 +152,31 @@ def test_small_additions_to_many_large_values_are_told_a_few_at_a_time() -> None
     three.go_on()
     assert three.most_read <= MEMORY_BYTES // VALUE_BYTES
     assert three.at_s3() == [{bytes(VALUE_BYTES), 1}] * len(KEYS)
+
+
+def test_values_that_another_store_has_deleted_are_not_read_for_that() -> None:
+    three = Three()
+    three.put_all(large())
+    three.stop()
+    for req, key in enumerate(KEYS):
+        three.take("node", Received("c1", Delete(req, key, 2)))
+    three.go_on()
+    assert (three.most_read, three.stores["s3"].key_count) == (0, 0)
+
+
+def test_nor_are_those_that_it_has_overwritten() -> None:
+    three = Three()
+    three.put_all(large())
+    three.stop()
+    three.put_all(element("small", "lww", 2))
+    three.go_on()
+    assert three.most_read == 0
+    assert three.at_s3() == ["small"] * len(KEYS)
+
+
+def test_a_value_on_disk_that_another_store_had_not_heard_of_is_noted_to_have_met_the_later_one() -> None:
+    three = Three()
+    three.put_all(large())
+    later = Entry(0, LWW(2, "c2", Value(b"", [])), {"s2": 1_000})
+    three.take("s3", Received("s2", Gossip(Told(1, 1, 1_000), ["k0"], [later])))
+    assert three.stores["s3"].replica.records.live["k0"].met

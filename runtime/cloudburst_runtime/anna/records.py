@@ -179,6 +179,15 @@ class Records:
         name = self.name if record.seq > self.base else self.former
         return meetings.unseen(record, record.seq, known.get(name, 0), known.get(HEARD))
 
+    def is_replaced(self, key: str, entry: Entry) -> bool:
+        """Whether another store's entry makes the value that is here useless, whatever that is."""
+        record, theirs = self.live.get(key), entry.lattice
+        if record is None or entry.generation != record.generation:
+            return record is None or entry.generation > record.generation
+        if type(theirs) is not LWW or record.lattice is None or type_of(record.lattice) != LWW.name:
+            return False
+        return theirs.stamp > record.stamp and covers(entry.version, self.version(record))  # else they met
+
     def entry(self, record: Stored | None, as_plain: bool = False) -> Entry | None:
         """A record as it is sent; ``as_plain``: with the value itself, not where it lies in shared memory."""
         if record is None:
@@ -247,7 +256,7 @@ class Records:
             version = self.version(before)
             if covers(version, entry.version) and before.generation >= entry.generation:
                 return None
-            if isinstance(before.lattice, Cold):  # it cannot be read
+            if isinstance(before.lattice, Cold):  # it is replaced, or cannot be read
                 seen = joined(before.deps or {}, entry.deps)
                 entry = Entry(entry.generation, entry.lattice, joined(version, entry.version), seen)
             else:

@@ -413,7 +413,8 @@ class ReplicaCore:
         self, key: str, entry: Entry, origin: Origin | None = None, full: Vector | None = None
     ) -> list[Effect]:
         """Merge what another store has of the key, as of `Records.absorb`; `make_room` is to follow."""
-        assert not self.records.cold or not self.keeper.cold([key]), "a value is merged that was not loaded"
+        if self.records.cold and self.keeper.cold([key]):
+            assert self.records.is_replaced(key, entry), "a value is merged that was not loaded"
         new = entry.lattice is not None and key not in self.records.live
         change = self.records.absorb(key, entry, origin, full)
         if change is None:
