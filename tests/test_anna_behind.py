@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from cloudburst_runtime.anna import gossip
+from cloudburst_runtime.anna import deltas, gossip
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.partner import TIMER
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -180,3 +180,15 @@ def test_a_value_on_disk_that_another_store_had_not_heard_of_is_noted_to_have_me
     later = Entry(0, LWW(2, "c2", Value(b"", [])), {"s2": 1_000})
     three.take("s3", Received("s2", Gossip(Told(1, 1, 1_000), ["k0"], [later])))
     assert three.stores["s3"].replica.records.live["k0"].met
+
+
+def test_what_was_added_meanwhile_is_kept_only_of_the_latest_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(deltas, "KEPT_BYTES_MAX", 3 * VALUE_BYTES + 1_000, raising=False)
+    three, old, new = Three(), bytes(2 * VALUE_BYTES), bytes(VALUE_BYTES)
+    three.put_all(element({old}))
+    three.stop()
+    three.put_all(element({new}))
+    node = three.stores["node"]
+    assert [key for key in KEYS if node.deltas.nbytes(key, node.replica.seq) is not None] == KEYS[-3:]
+    three.go_on()
+    assert three.at_s3() == [{old, new}] * len(KEYS)

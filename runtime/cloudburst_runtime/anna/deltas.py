@@ -25,6 +25,10 @@ from cloudburst_runtime.vectors import Vector, joined
 PARTS_MAX = 64
 """Parts of a key that are kept; then the whole is sent, which is as good."""
 
+KEPT_BYTES_MAX = 32 << 20
+"""Beyond, the parts of the keys that have not changed for longest go: they stay in memory when their values
+leave it, and a store that is behind would have all kept that was added meanwhile."""
+
 
 class _Part(NamedTuple):
     """What the change ``seq`` brought, which came after this store's change ``base`` of the key."""
@@ -34,6 +38,7 @@ class _Part(NamedTuple):
     lattice: AnyLattice
     deps: Vector
     generation: Micros
+    nbytes: int
 
 
 def is_worth(part: AnyLattice, record: Stored) -> bool:
@@ -86,19 +91,27 @@ class Deltas:
 
     def __init__(self, records: Records) -> None:
         self._records = records
-        self._parts: dict[str, list[_Part]] = {}
+        self._parts: dict[str, list[_Part]] = {}  # the key that has changed last is the last
+        self._nbytes = 0
 
     def note(self, change: Change, part: AnyLattice | None) -> None:
         """This store has made a change; ``part``: what it brought, if it is not the whole."""
         key, record, before = change.key, change.record, change.before
         if part is None or before is None or not is_worth(part, record):
-            self._parts.pop(key, None)
+            self.drop(key)
             return
-        parts = self._parts.setdefault(key, [])
+        parts = self._parts.get(key)
         base = self._records.version(before).get(self._records.name, 0)
         if parts and (parts[-1].seq != base or len(parts) >= PARTS_MAX or _is_over(parts, record)):
-            parts.clear()
-        parts.append(_Part(base, record.seq, part, record.deps or {}, record.generation))
+            self.drop(key)
+        self._keep(key, _Part(base, record.seq, part, record.deps or {}, record.generation, part.nbytes))
+
+    def _keep(self, key: str, part: _Part) -> None:
+        parts = self._parts[key] = self._parts.pop(key, [])
+        parts.append(part)
+        self._nbytes += part.nbytes
+        while self._nbytes > KEPT_BYTES_MAX and len(self._parts) > 1:
+            self.drop(next(iter(self._parts)))
 
     def since(self, key: str, first: int) -> tuple[int, Entry] | None:
         """What this store's changes of a key brought, the one numbered ``first`` and all later ones.
@@ -124,7 +137,7 @@ class Deltas:
         parts = self._parts.get(key)
         if not parts or first < parts[0].seq:
             return None
-        return sum(part.lattice.nbytes for part in parts if part.seq >= first)
+        return sum(part.nbytes for part in parts if part.seq >= first)
 
     def origins(self, entries: Mapping[str, Entry]) -> dict[str, Origin]:
         """When and by whom those of these entries were written that do not say so themselves."""
@@ -140,12 +153,14 @@ class Deltas:
         return self._records.version(self._records.live[key])
 
     def drop(self, key: str) -> None:
-        """Every store has the key as it is."""
-        self._parts.pop(key, None)
+        """Every store has the key as it is, or is to be sent the whole."""
+        for part in self._parts.pop(key, ()):
+            self._nbytes -= part.nbytes
 
     def clear(self) -> None:
         """Nothing is known of what other stores have."""
         self._parts.clear()
+        self._nbytes = 0
 
     def builds_on(self, key: str, entry: Entry, base: int, sender: str) -> bool:
         """Whether what a store has sent as a part may be merged here."""
