@@ -16,8 +16,10 @@ from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import LWW, Max, SetLattice
 from cloudburst_runtime.messages import Met
+from cloudburst_runtime.shell import disks
 from cloudburst_runtime.shell.disks import open_state, take_over
 from cloudburst_runtime.shell.names import DATA_NAME
+from cloudburst_runtime.shell.storage import LmdbStorage
 from cloudburst_runtime.values import encode
 from tests.full_disks import no_room_for_bytes
 
@@ -199,3 +201,18 @@ def test_of_too_many_deletions_the_oldest_are_forgotten_whichever_store_had_them
         records = begin(config).records
         assert (sorted(records.deleted), records.live) == (["just now", "k1", "k2"], {})
         assert records.deletions.forgotten == 17  # a later one would keep commits from being published
+
+
+def test_large_values_are_taken_over_a_few_at_a_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    config, large = Config(state_dir=str(tmp_path)), LWW(9, "c1", encode(bytes(100_000)))
+    leave(config, "s2", {f"k{seq}": Stored(large, 0, seq, nbytes=large.nbytes) for seq in range(1, 21)})
+    write, written = LmdbStorage.write, []
+
+    def noting(self: LmdbStorage, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+        written.append(sum(len(data or b"") for data in changes.values()))
+        write(self, changes, beyond)
+
+    monkeypatch.setattr(LmdbStorage, "write", noting)
+    monkeypatch.setattr(disks, "BATCH_BYTES_MAX", 250_000, raising=False)
+    assert begin(config).key_count == 20
+    assert max(written) < 350_000

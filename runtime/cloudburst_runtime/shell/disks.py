@@ -33,8 +33,9 @@ FAR_NAME = "store"
 """Of what a store on another host has, whatever name it has in the runtime."""
 STORE = re.compile(r"s\d+")
 """The names of stores that are processes of their own."""
-BATCH_MAX = 1_000
-"""Records that are written together when a store takes over another's."""
+BATCH_MAX, BATCH_BYTES_MAX = 1_000, 32 << 20
+"""Records that are written together when a store takes over another's, and bytes of their values: these are
+in memory three times then, whatever the store may keep there."""
 MEMORY_SHARE = 0.5
 """Of the memory there is, for the values of a store that was not told how much it may take."""
 
@@ -166,11 +167,13 @@ def publish_rest(disk: Disk, replica: ReplicaCore) -> None:
 def _write(disk: Disk, logs: Logs, units: Iterable[list[Persist]], beyond: bool = False) -> None:
     """Write what a store has taken over, much at a time; ``beyond``: its limit, if need be."""
     changes: dict[bytes, Kept | None] = {}
+    nbytes = 0
     for unit in units:
         changes.update((each.place, each.record) for each in unit)
-        if len(changes) >= BATCH_MAX:
+        nbytes += sum(each.record.nbytes for each in unit if isinstance(each.record, Stored))
+        if len(changes) >= BATCH_MAX or nbytes >= BATCH_BYTES_MAX:
             logs.write(disk.storage, changes, {}, beyond)
-            changes = {}
+            changes, nbytes = {}, 0
     if changes:
         logs.write(disk.storage, changes, {}, beyond)
 
