@@ -14,6 +14,8 @@ from benchmarks.contender import PEERS
 from benchmarks.run import Bench
 from benchmarks.table import table
 
+ENDINGS = (signal.SIGTERM, signal.SIGHUP)
+
 
 def main(arguments: list[str] | None = None) -> None:
     """Measure what was asked for, print the table, write the figures."""
@@ -47,7 +49,15 @@ def chosen(effort: Effort, only: str) -> list[Case]:
     return [case for case in every if only.lower() in f"{case.group}: {case.name}".lower()]
 
 
+def _end(number: int, frame: object) -> None:
+    """End what was started: systems that are suspended would stay for ever. Make repeats the signal."""
+    for each in ENDINGS:
+        signal.signal(each, signal.SIG_IGN)
+    sys.exit(128 + number)
+
+
 if __name__ == "__main__":
-    # asked to end, it ends what it has started: systems that are suspended would stay for ever
-    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    for ending in ENDINGS:
+        if signal.getsignal(ending) == signal.SIG_DFL:  # not behind `nohup`
+            signal.signal(ending, _end)
     main()

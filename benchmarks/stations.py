@@ -75,6 +75,7 @@ class Station:
             stdout=subprocess.PIPE,
             stderr=self._printed,
             env=environment(self._directory),
+            process_group=0,  # ended by a signal to our group, it would leave behind what is in none of ours
         )
         try:
             self._read(patience)

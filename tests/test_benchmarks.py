@@ -667,6 +667,29 @@ def test_a_run_that_is_asked_to_end_leaves_nobody_suspended() -> None:
 
 
 @pytest.mark.processes
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_a_signal_to_the_whole_group_reaches_the_run_alone_which_ends_its_stations(number: int) -> None:
+    """Stations that died of it left ipyparallel's processes behind, which have sessions of their own."""
+    command = [sys.executable, "-u", "-m", "benchmarks", "--quick", "--only", "Calls: ", "--peers", "futures"]
+    with subprocess.Popen(
+        command,
+        cwd=ROOT,
+        stdout=subprocess.PIPE,
+        env=ENVIRONMENT,
+        process_group=0,
+        preexec_fn=lambda: signal.signal(number, signal.SIG_DFL),  # the tests may run behind `nohup`
+    ) as process:
+        assert process.stdout is not None
+        assert b"no-op call" in process.stdout.readline()
+        family = descendants(process.pid)
+        groups = {os.getpgid(station.pid) for station in psutil.Process(process.pid).children()}
+        os.killpg(process.pid, number)
+        assert process.wait(60) == 128 + number
+    assert process.pid not in groups
+    assert not psutil.wait_procs(family, timeout=60)[1]
+
+
+@pytest.mark.processes
 def test_the_command_prints_a_table_and_writes_the_figures(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
