@@ -65,6 +65,9 @@ has come before it lets the kernel put it to sleep
 ([`shell/spinning.py`](../runtime/cloudburst_runtime/shell/spinning.py)), so a short call has one process to
 wake where the ping-pong has two. Executors and stores sleep as soon as they have nothing to do. A call that
 takes longer than the look, or on a machine whose cores are all taken, has its caller to wake as well.
+Where to wake another core takes long, a client that makes such calls one by one has their executors woken on
+its own ([`shell/handoff.py`](../runtime/cloudburst_runtime/shell/handoff.py)). It tries both ways, and keeps
+to the faster one; on one core, nothing that one process does is hidden behind another's work.
 
 {looking}{longer}{floors}{put}## What tracing costs when it is off
 
@@ -153,7 +156,8 @@ WHY = {
     "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. Two executors mostly have a core each, and the next one "
-    "has to be woken there, which takes what the table on the machine says. The rest is Python at work, up "
+    "has to be woken there, which takes what the table on the machine says; where that is long, they take "
+    "turns on the client's, and each also waits for the other's **end**. The rest is Python at work, up "
     "to twice as long while other machines use the same core of the host, and a share of waking the client, "
     "which sleeps for a long chain. " + AWAKE,
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "

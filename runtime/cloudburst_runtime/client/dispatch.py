@@ -422,6 +422,14 @@ def expected_ms(call: OwnedCall) -> Millis:
     return 0.0 if held is None or held.simple or not held.last else held.last[-1].ended - held.last[0].started
 
 
+def is_serial(call: OwnedCall) -> bool:
+    """Whether the tasks of a call are known to run one after the other."""
+    held = call.held
+    if held is None:
+        return call.kind == "function" and call.continuation is None
+    return held.simple or held.topology.is_chain
+
+
 def is_brief(steps: list[Step]) -> bool:
     """Whether a call was over in a moment."""
     return bool(steps) and steps[-1].ended - steps[0].started <= BRIEF_MS

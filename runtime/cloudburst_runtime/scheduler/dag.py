@@ -76,6 +76,11 @@ class Topology(Record, frozen=True):
             depth=tuple(depth),
         )
 
+    @property
+    def is_chain(self) -> bool:
+        """Whether one path leads through all nodes."""
+        return self.depth[self.sink] == len(self.order) - 1
+
 
 def fused(plan: Plan) -> Plan:
     """The plan by which a whole DAG is one task: of a single node, and under the negative number.

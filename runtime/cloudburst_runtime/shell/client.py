@@ -50,10 +50,11 @@ from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.shell import arena_file, descriptors, heap, holding
+from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
 from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
+from cloudburst_runtime.shell.handoff import Handoff
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
@@ -136,6 +137,7 @@ class ClientShell:
         self.forked = False
         """Whether this is a copy, in a forked child: its calls end in the parent alone."""
         self._turned_at = 0.0
+        self._handoff = Handoff()
         self._numbers = itertools.count(1)
         self._sinks: dict[int, Sink] = {}
         self._watching: weakref.WeakValueDictionary[int, Sink] = weakref.WeakValueDictionary()
@@ -246,6 +248,8 @@ class ClientShell:
         if self._seen_here is not None:
             inplace.calls()
             self._hear_executor()
+        if self._handoff.together and self._sinks:
+            self._part()
         self._sinks[call.number] = sink
         if call.watched:
             self._watching[call.number] = sink
@@ -267,10 +271,28 @@ class ClientShell:
                     self.loop.pass_by()
             elif spin is not None:
                 spin.sit_out(dispatch.expected_ms(call) * 1000)
+            if spin is not None:
+                self._hand_off(call)
         except BaseException:
             self._give_up([call])
             raise
         self._look(now)
+
+    def _hand_off(self, call: OwnedCall) -> None:
+        """The only call is under way: those that work for it may be left this processor (`handoff`)."""
+        handoff, now = self._handoff, now_ms()
+        was_together = handoff.together
+        if not dispatch.is_serial(call):
+            self._part()
+        elif handoff.note(call.number, call.submitted, now):
+            self.hub.name_seat(seats.seat(processors.here(), now))
+        elif was_together:
+            self.hub.name_seat(seats.NONE)
+
+    def _part(self) -> None:
+        if self._handoff.together:
+            self._handoff.part()
+            self.hub.name_seat(seats.NONE)
 
     def _hear_executor(self) -> None:
         """Go on from what the function that uses this client has seen by its library."""
@@ -297,6 +319,7 @@ class ClientShell:
         if self._seen_here is not None:
             inplace.calls()
             self._hear_executor()
+        self._part()
         if self._company.calls:
             self._submit_company()
         try:
@@ -403,7 +426,8 @@ class ClientShell:
         timeout = to_wait(timeout)
         if self.closed_because:
             return done()
-        return self.loop.wait(done, None if timeout is None else now_ms() + timeout * 1000)
+        now = self._handoff.waited_at = now_ms()
+        return self.loop.wait(done, None if timeout is None else now + timeout * 1000)
 
     def turn_is_due(self) -> bool:
         """Whether an event loop should turn for the sake of others, after what was awaited had come at once.

@@ -226,11 +226,13 @@ class ExecutorProcess:
         gc.freeze()
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
         loans, news = self._lending.loans, self._slate.news
+        client = followed = ""
         heap.keep()
         while True:
             while not todo:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
                     self._rest(now_ms())
+            client, before = todo[0][0].id.client, client
             self._run_next(self._take_next() if news[0] else todo.popleft())
             self._slate.unmark()
             sandbox.whereabouts.look_back()
@@ -239,6 +241,9 @@ class ExecutorProcess:
                 self._lending.settle()
             if HOLDING.ended:
                 HOLDING.settle()
+            if client != followed:  # of clients that take turns, none is to wait for another's processor
+                followed = client if client == before else ""
+                self.hub.follow(followed)
 
     def _execute(self, effect: Execute) -> None:
         tasks = effect.tasks

@@ -41,10 +41,11 @@ from cloudburst_runtime.unnamed import unnamed_file
 POSSIBLE = platform.machine() in ("x86_64", "AMD64") and sys.platform == "linux"
 """Whether this machine's processors write in order, and memory can be shared without a name."""
 
-SIZE, LOOKS, TAKEN, HEARS, PIECE = 0, 8, 9, 10, 16
+SIZE, SEAT, LOOKS, TAKEN, HEARS, PIECE = 0, 1, 8, 9, 10, 16
 """Where things stand in one way's part, in words of eight bytes: the size of the piece of the stream that is
-there, whether somebody looks for one, how many bytes were taken out of the socket, whether a
-doorbell is heard, and the piece. What the two ends write lies in different lines of their caches."""
+there, the sender's seat (`seats`), whether somebody looks for a piece, how many bytes were taken out of the
+socket, whether a doorbell is heard, and the piece. What the two ends write lies in different lines of their
+caches."""
 RUNG = 2
 """Who looks writes 1; this is what the other end writes there, who rings ahead of a message."""
 WORD = 8
@@ -91,6 +92,8 @@ class Line:
         How many bytes went through the socket; rings are not counted.
     near
         Whether it is among those that are looked at.
+    seat
+        A view of one word: the seat that the other end names.
     begins, bell, buffer
         As given, and where the end that has begun leaves writes for the other one.
 
@@ -121,6 +124,7 @@ class Line:
         "into",
         "near",
         "out",
+        "seat",
         "sent",
         "words",
     )
@@ -135,6 +139,7 @@ class Line:
         self.out, self.into = (0, WAY_WORDS) if begins else (WAY_WORDS, 0)
         self._looks, self._taken, self._hears = self.out + LOOKS, self.out + TAKEN, self.out + HEARS
         self._start, self._begin = (self.out + PIECE) * WORD, (self.into + PIECE) * WORD
+        self.seat = self.words[self.into + SEAT : self.into + SEAT + 1]
         self.sent = 0
         self.near = False
         self._fence = threading.Lock()
@@ -204,6 +209,10 @@ class Line:
     def look(self, looks: bool) -> None:
         """Say whether this end looks for pieces."""
         self.words[self.into + LOOKS] = looks
+
+    def name_seat(self, seat: int) -> None:
+        """Say where this end and those that work for it are to sleep."""
+        self.words[self.out + SEAT] = seat
 
     def hear(self) -> None:
         """Say that this end's bell wakes it from now on."""

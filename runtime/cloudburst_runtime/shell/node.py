@@ -10,6 +10,7 @@ import signal
 import socket
 from collections.abc import Callable
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from cloudburst_runtime import messages
@@ -20,7 +21,7 @@ from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, TakeLeft, Withdraw
 from cloudburst_runtime.errors import StorageError
-from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis
+from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis, is_client
 from cloudburst_runtime.messages import Hello, Papers
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
@@ -100,6 +101,7 @@ def run_node(
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     hub = Hub(directory, Hello(NODE, NODE, os.getpid(), 0, os.uname().nodename))
     hub.spin_for(config.spin_us)
+    hub.on_peers = partial(_follow_sole_client, hub)
     hub.adopt(supervisor, SUPERVISOR)
     hub.listen(listener)
     as_store()
@@ -162,6 +164,12 @@ def run_node(
 
     loop.serve(between_events, config.spins_for_work)
     os._exit(0)
+
+
+def _follow_sole_client(hub: Hub) -> None:
+    """Share a client's processor (`handoff`) only if there is no other one, which would wait for it."""
+    clients = list(islice(filter(is_client, hub.peers), 2))
+    hub.follow(clients[0] if len(clients) == 1 else "")
 
 
 def _own_store(hub: Hub, config: Config, replica: ReplicaCore) -> StoreCore:

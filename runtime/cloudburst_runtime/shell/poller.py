@@ -6,13 +6,17 @@ Law: descriptors and flags; what they belong to is not known here.
 from __future__ import annotations
 
 import select
+from collections.abc import Sequence
 from typing import Any
 
-from cloudburst_runtime.shell import processors, threads
+from cloudburst_runtime.shell import processors, seats, threads
+from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.doorbell import Doorbell
 from cloudburst_runtime.shell.lines import Lines
 from cloudburst_runtime.shell.roaming import Roaming
 from cloudburst_runtime.shell.spinning import Spin
+
+NO_SEAT = (seats.NONE,)
 
 
 class Poller:
@@ -30,6 +34,8 @@ class Poller:
         self._bells: dict[int, Doorbell] = {}
         self._spin: Spin | None = None
         self.lines = Lines()
+        self.seat: Sequence[int] = NO_SEAT
+        """Has the word that says where to sleep, without a look (`seats`); others may write it."""
 
     def spin_for(self, limit_us: float, turns_max: int) -> Spin | None:
         """From now on, let an eager `poll` look for so long before it sleeps; with epoll only."""
@@ -47,7 +53,12 @@ class Poller:
 
     def catch(self) -> list[tuple[int, int]]:
         """What comes within some microseconds, if it pays to look for that; else nothing: then `poll`."""
-        return [] if self._spin is None or self.lines.left else self._spin.catch()
+        if self._spin is None or self.lines.left or (self.seat[0] and self._seated()[1] > 0):
+            return []
+        return self._spin.catch()
+
+    def _seated(self) -> tuple[int, float]:
+        return seats.read(self.seat[0], now_ms())
 
     @property
     def live(self) -> bool:
@@ -86,8 +97,17 @@ class Poller:
         if self.lines.left:
             left, self.lines.left = self.lines.left, []
             return left
+        if self.seat[0] and timeout_ms != 0 and self._spin is not None:
+            processor, left_ms = self._seated()
+            if left_ms > 0:
+                self._spin.has_room = False
+                longest = left_ms if timeout_ms is None else min(left_ms, timeout_ms)
+                return processors.staying(self._sleep, longest, processor)
         if eager and self._spin is not None:
             return self._spin.wait(-1 if timeout_ms is None else timeout_ms / 1000)
+        return self._sleep(timeout_ms)
+
+    def _sleep(self, timeout_ms: float | None) -> list[tuple[int, int]]:
         if self.lines.open and (ready := self.lines.end()):
             return ready + self.poll(0)  # it may have lain there for long, and its cancel in the socket
         if self._epoll is not None:
@@ -113,6 +133,7 @@ class Poller:
 
     def close(self) -> None:
         self.lines.forget_all()
+        self.seat = NO_SEAT
         self._bells.clear()
         if self._epoll is not None:
             self._epoll.close()

@@ -16,6 +16,9 @@ from cloudburst_runtime.shell.libc import LIBC
 
 _getcpu = getattr(LIBC, "sched_getcpu", None)
 
+NOWHERE = -1
+"""In place of the number of a processor."""
+
 _bound: dict[int, set[int]] = {}
 """The threads that may not use all their processors at the moment, and what those are."""
 
@@ -30,15 +33,17 @@ def leave() -> None:
     free()
 
 
-def staying(poll: Callable[[float], list[Any]], timeout_s: float) -> list[Any]:
-    """``poll(timeout_s)``, woken on the processor on which it fell asleep."""
-    with contextlib.suppress(OSError):
+def staying(poll: Callable[[float], list[Any]], timeout: float, seat: int = NOWHERE) -> list[Any]:
+    """``poll(timeout)``, woken on the processor ``seat``, or else on that on which it fell asleep."""
+    try:  # not by `suppress`, here and in `free`: that takes longer than the system calls
         processors = os.sched_getaffinity(0)
-        own = here()
+        own = here() if seat == NOWHERE else seat
         if own in processors:
             _bind(processors, {own})
+    except OSError:
+        pass
     try:
-        return poll(timeout_s)
+        return poll(timeout)
     finally:
         free()
 
@@ -54,14 +59,16 @@ def free() -> None:
     thread = threading.get_ident()
     processors = _bound.get(thread)
     if processors is not None:
-        with contextlib.suppress(OSError):  # they were taken away meanwhile: the kernel has chosen others
+        try:  # noqa: SIM105
             os.sched_setaffinity(0, processors)
+        except OSError:  # they were taken away meanwhile: the kernel has chosen others
+            pass
         _bound.pop(thread, None)  # last, as an interrupt may come before
 
 
 def here() -> int:
-    """The number of the processor that this thread runs on; -1 if nobody says."""
-    return int(_getcpu()) if _getcpu is not None else -1
+    """The number of the processor that this thread runs on; `NOWHERE` if nobody says."""
+    return int(_getcpu()) if _getcpu is not None else NOWHERE
 
 
 def to_spare() -> bool:

@@ -26,13 +26,13 @@ import msgspec
 from cloudburst_runtime.effects import PeerLost, Received, Unreached
 from cloudburst_runtime.ids import NODE, PeerName, is_client, is_store
 from cloudburst_runtime.messages import Hello, Update
-from cloudburst_runtime.shell import descriptors, lines
+from cloudburst_runtime.shell import descriptors, lines, seats
 from cloudburst_runtime.shell.batch import Batch
 from cloudburst_runtime.shell.buffer import WriteBuffer, at_one_moment
 from cloudburst_runtime.shell.clock import HostClock
 from cloudburst_runtime.shell.connection import Connection, frame, length_bytes
 from cloudburst_runtime.shell.names import LAGGING_SUFFIX
-from cloudburst_runtime.shell.poller import Poller
+from cloudburst_runtime.shell.poller import NO_SEAT, Poller
 from cloudburst_runtime.shell.spinning import Spin
 from cloudburst_runtime.wire import pack
 
@@ -77,6 +77,7 @@ class Hub:
         self._unreached: dict[PeerName, None] = {}
         self._batch: Batch[Connection] | None = None
         self._poller = Poller()
+        self._seat = seats.NONE  # that this process names
         self._wake_r, self._wake_w = os.pipe()
         os.set_blocking(self._wake_r, False)
         os.set_blocking(self._wake_w, False)
@@ -97,6 +98,8 @@ class Hub:
         """In which order to take what several peers have left."""
         self.on_backlog: Callable[[], None] = lambda: None
         """Called when a socket has not taken all: the rest leaves only while somebody calls `collect`."""
+        self.on_peers: Callable[[], None] = lambda: None
+        """Called when `peers` has changed."""
         self.backlogs: set[Connection] = set()
         """Those that have such a rest."""
         self._leaving: dict[PeerName, Connection] = {}
@@ -183,6 +186,7 @@ class Hub:
         peer = connection.peer
         self.peers[peer] = connection
         if (line := connection.line) is not None:
+            line.name_seat(self._seat)
             if not line.begins:
                 self._leaving[peer] = connection
             if line.bell is not None and self._poller.add_bell(line.bell):
@@ -190,6 +194,7 @@ class Hub:
                 line.hear()
         for data in self.held.pop(peer, []):
             self.send_on(connection, data)
+        self.on_peers()
 
     def _listens(self, peer: PeerName) -> bool:
         """Whether a peer still accepts connections: the sockets of a process that ended close together."""
@@ -211,11 +216,14 @@ class Hub:
         connection.sock.close()
         if (line := connection.line) is not None:
             self._poller.lines.forget(line)
+            if self._poller.seat is line.seat:  # which would keep its memory, and a descriptor
+                self._poller.seat = NO_SEAT
             if line.bell is not None and self._chimes.pop(line.bell.chime, None) is not None:
                 self._poller.remove(line.bell.chime)
         if connection.peer and self.peers.get(connection.peer) is connection:
             del self.peers[connection.peer]
             self.lost.append(PeerLost(connection.peer, reason, self._listens(connection.peer)))
+            self.on_peers()
             self.wake()
 
     def disown(self) -> None:
@@ -471,6 +479,20 @@ class Hub:
     def spin_for(self, limit_us: float, turns_max: int = 0) -> None:
         """How long eager waits may spin; after so many turns taken on one processor, leave it (0: never)."""
         self.spin = self._poller.spin_for(limit_us, turns_max)
+
+    def name_seat(self, seat: int) -> None:
+        """Sleep on this seat, and have those do so that `follow` this process (`seats`)."""
+        if seat == self._seat:
+            return
+        self._seat, self._poller.seat = seat, (seat,)
+        for connection in list(self.peers.values()):
+            if connection.line is not None:
+                connection.line.name_seat(seat)
+
+    def follow(self, peer: PeerName) -> None:
+        """Sleep on the seat that this peer names, whenever it does; on none if there is no such peer."""
+        connection = self.peers.get(peer)
+        self._poller.seat = NO_SEAT if connection is None or connection.line is None else connection.line.seat
 
     def has_news(self, peer: PeerName) -> bool:
         """Whether something that this peer has sent may not have been collected; from any thread."""
