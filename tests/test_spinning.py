@@ -279,6 +279,26 @@ def test_so_it_may_after_an_interrupt_that_came_as_it_was_bound(
     assert os.sched_getaffinity(0) == before
 
 
+@pytest.mark.parametrize("function", [processors.leave, lambda: processors.staying(lambda seconds: [], 0)])
+def test_so_it_may_after_a_signal_handler_that_waited_just_before_it_was_bound(
+    monkeypatch: pytest.MonkeyPatch, function: Callable[[], object]
+) -> None:
+    before = os.sched_getaffinity(0)
+    bind = os.sched_setaffinity
+
+    def bind_after_handler(pid: int, mask: set[int]) -> None:
+        monkeypatch.undo()
+        processors.free()  # as a wait amid a wait does
+        bind(pid, mask)
+
+    monkeypatch.setattr(os, "sched_setaffinity", bind_after_handler)
+    try:
+        function()
+        assert os.sched_getaffinity(0) == before
+    finally:
+        bind(0, before)
+
+
 def interrupted(_: float) -> list[Any]:
     raise KeyboardInterrupt
 

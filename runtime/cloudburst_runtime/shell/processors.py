@@ -50,8 +50,12 @@ def staying(poll: Callable[[float], list[Any]], timeout: float, seat: int = NOWH
 
 def _bind(processors: set[int], some: set[int]) -> None:
     """Let this thread use only some of its processors until it is freed."""
-    _bound.setdefault(threading.get_ident(), processors)
-    os.sched_setaffinity(0, some)
+    thread = threading.get_ident()
+    try:
+        _bound.setdefault(thread, processors)
+        os.sched_setaffinity(0, some)
+    finally:  # again, as a signal handler that waits may have called `free` between the two
+        _bound.setdefault(thread, processors)
 
 
 def free() -> None:
