@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import signal
 import sys
@@ -13,7 +14,7 @@ from typing import Any
 import pytest
 
 from cloudburst_nb.interrupting import OWN, shorten, theirs
-from cloudburst_runtime.shell import interrupts
+from cloudburst_runtime.shell import interrupts, processors
 from cloudburst_runtime.shell.interrupts import Interrupts
 
 
@@ -93,6 +94,24 @@ def test_an_interrupt_does_not_cut_what_is_done_about_the_last_one(interrupted: 
     with pytest.raises(KeyboardInterrupt):
         interrupts.end()
     interrupts.release()
+
+
+def test_a_handler_that_cuts_into_a_sleep_has_all_processors(interrupted: None) -> None:
+    """A thread or a process that it starts would keep the one of the sleep for good."""
+    seen = []
+
+    def sleep(seconds: float) -> list[Any]:
+        signal.raise_signal(signal.SIGINT)
+        return []
+
+    signal.signal(signal.SIGINT, lambda number, frame: seen.append(os.sched_getaffinity(0)))
+    interrupts = Interrupts()
+    interrupts.guard()
+    interrupts.open()
+    processors.staying(sleep, 1.0)
+    interrupts.end()
+    interrupts.release()
+    assert seen == [os.sched_getaffinity(0)]
 
 
 def test_clients_that_take_turns_at_waiting_share_a_handler(interrupted: None) -> None:

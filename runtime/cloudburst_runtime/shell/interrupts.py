@@ -13,6 +13,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from cloudburst_runtime.shell import processors
+
 _getsignal = _signal.getsignal
 """What ``signal.getsignal`` calls before it spends microseconds on making an enum of the answer."""
 interrupting = int(signal.SIGINT)
@@ -44,6 +46,7 @@ class _Handler:
                 return
             if each.opened:
                 within = each
+        processors.free()  # amid a sleep: what the handler starts would have a single processor for good
         if within is None:
             self.previous(number, frame)
         else:
