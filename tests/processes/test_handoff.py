@@ -53,6 +53,17 @@ def test_user_code_has_all_processors_at_both_ends(seated):
         assert os.sched_getaffinity(0) == EVERY
 
 
+def test_a_seat_is_not_by_the_clock_that_a_users_test_has_set(seated, monkeypatch):
+    """As freezegun does. Executors and node would sleep on that processor for decades."""
+    client, where, _, _ = seated
+    monotonic = time.monotonic
+    with monkeypatch.context() as frozen:
+        frozen.setattr(time, "monotonic", lambda: monotonic() + 1e9)
+        where().get(PATIENCE)
+    _, left_ms = seats.read(client._shell.hub._poller.seat[0], monotonic() * 1000)
+    assert 0 < left_ms <= 2 * seats.STEP_MS
+
+
 def test_a_map_ends_it(seated):
     client, where, executor, _ = seated
     cb.gather(where.map(range(4)), timeout=PATIENCE)

@@ -21,6 +21,11 @@ def now_ms() -> Millis:
     return time.monotonic() * 1000.0
 
 
+def shared_ms() -> Millis:
+    """The same for a time that other processes go by; not by `time.monotonic`, which users' tests set."""
+    return time.clock_gettime(time.CLOCK_MONOTONIC) * 1000.0
+
+
 def wall_us() -> Micros:
     """The host's wall clock; not by `time.time`, which users' tests freeze."""
     return time.clock_gettime_ns(time.CLOCK_REALTIME) // 1000
