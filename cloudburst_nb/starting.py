@@ -131,8 +131,8 @@ def up(
         For how many microseconds, up to 1,000, every process looks for its next message before it sleeps.
         With 300, short calls that follow each other closely take about six sevenths of the time, and keep
         the executors' cores busy between them. By default only a caller looks, for its answer, and for 80 µs.
-        With 0 nobody does, as on one core and on a battery; nor does a caller then try whether calls that
-        it makes one by one are faster if their executors are woken on its own core.
+        With 0 nobody does, as on one core and on a battery. Only 0 also keeps a caller from trying
+        whether calls that it makes one by one are faster if their executors are woken on its own core.
     stores
         How many processes keep keys, or ``(min, max)``: then load and size decide. They share the keys
         among them, hand them over when one comes or goes, and make up for one that dies. With a ``state_dir``

@@ -2,7 +2,8 @@
 
 Law: a seat is one word, which a client writes and others read whole: the number of a processor, and until
 when that holds. So it ends also if the client says nothing more. A process is bound to it only while it
-sleeps (`processors.staying`): user code has all processors, as ever.
+sleeps (`processors.staying`): user code has all processors, as ever, but for a finalizer that cuts into that
+sleep, or the handler of a signal that `interrupts` does not stand before.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ STEP_MS = 8
 
 
 def seat(processor: int, now: Millis) -> int:
-    """The word for a processor from a time of the host's monotonic clock on; `NONE` for an unknown one, -1.
+    """The word for a processor from a time on (`clock.shared_ms`); `NONE` for `processors.NOWHERE`.
 
     Examples
     --------
