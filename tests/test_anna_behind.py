@@ -192,3 +192,15 @@ def test_what_was_added_meanwhile_is_kept_only_of_the_latest_keys(monkeypatch: p
     assert [key for key in KEYS if node.deltas.nbytes(key, node.replica.seq) is not None] == KEYS[-3:]
     three.go_on()
     assert three.at_s3() == [{old, new}] * len(KEYS)
+
+
+def test_a_store_whose_value_cannot_be_read_answers_gossip_from_before_its_deletion() -> None:
+    three = Three()
+    three.take("node", Received("c1", Delete(1, "k0", 2)), Received("c1", Put(2, "k0", large(3), 2)))
+    for req, key in enumerate(KEYS[1:]):
+        three.take("node", Received("c1", Put(req, key, large())))
+    three.disks["s3"].data.clear()
+    again = Gossip(Told(1, 0, 1), ["k0"], [Entry(0, large(), {"s2": 1})])
+    effects = three.journals["s3"].handle(Received("s2", again), 0.0)
+    assert list(three.stores["s3"].replica.keeper.unreadable) == ["k0"]
+    assert [type(each.message) for each in effects if type(each) is Send] == [Heard]

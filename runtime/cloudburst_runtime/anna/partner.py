@@ -204,9 +204,8 @@ class Partner:
                 self.exchange.take(peer, message)
         for key, entry in zip(message.keys, message.entries, strict=True):
             mine = self.replica.records.find(key)
-            if mine is not None and mine.generation > entry.generation:
-                newer = self._entry(key, True)
-                assert newer is not None
+            is_ended = mine is not None and mine.generation > entry.generation
+            if is_ended and (newer := self._entry(key, True)) is not None:  # else it cannot be read
                 heard.keys.append(key)
                 heard.entries.append(newer)
         if heard.keys:
