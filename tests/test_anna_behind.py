@@ -43,7 +43,7 @@ KEYS = [f"k{number}" for number in range(100)]
 def small_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     """All is a hundredth of what it is with values of a megabyte."""
     monkeypatch.setattr(gossip, "BATCH_BYTES_MAX", VALUE_BYTES)
-    monkeypatch.setattr(gossip, "VALUES_BYTES_MAX", 9 * VALUE_BYTES // 2, raising=False)
+    monkeypatch.setattr(gossip, "VALUES_BYTES_MAX", 9 * VALUE_BYTES // 2)
 
 
 class ReadDisk(Disk):
@@ -183,7 +183,7 @@ def test_a_value_on_disk_that_another_store_had_not_heard_of_is_noted_to_have_me
 
 
 def test_what_was_added_meanwhile_is_kept_only_of_the_latest_keys(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(deltas, "KEPT_BYTES_MAX", 3 * VALUE_BYTES + 1_000, raising=False)
+    monkeypatch.setattr(deltas, "KEPT_BYTES_MAX", 3 * VALUE_BYTES + 1_000)
     three, old, new = Three(), bytes(2 * VALUE_BYTES), bytes(VALUE_BYTES)
     three.put_all(element({old}))
     three.stop()

@@ -213,6 +213,6 @@ def test_large_values_are_taken_over_a_few_at_a_time(tmp_path: Path, monkeypatch
         write(self, changes, beyond)
 
     monkeypatch.setattr(LmdbStorage, "write", noting)
-    monkeypatch.setattr(disks, "BATCH_BYTES_MAX", 250_000, raising=False)
+    monkeypatch.setattr(disks, "BATCH_BYTES_MAX", 250_000)
     assert begin(config).key_count == 20
     assert max(written) < 350_000

@@ -284,11 +284,8 @@ class Partner:
         message: Any = event.message
         keys: list[str] = []
         if isinstance(message, (Gossip, Heard, Wanted)):  # a small message may end many large values
-            is_replaced, told = (
-                self.replica.records.is_replaced,
-                zip(message.keys, message.entries, strict=True),
-            )
-            keys = [key for key, entry in told if not is_replaced(key, entry)]
+            told = zip(message.keys, message.entries, strict=True)
+            keys = [key for key, entry in told if not self.replica.records.is_replaced(key, entry)]
         elif isinstance(message, Pull):
             keys = message.keys
         elif isinstance(message, Pulled):
