@@ -11,6 +11,7 @@ the part's own once it has merged it, whatever else it has. One that has not say
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -91,7 +92,8 @@ class Deltas:
 
     def __init__(self, records: Records) -> None:
         self._records = records
-        self._parts: dict[str, list[_Part]] = {}  # the key that has changed last is the last
+        # The key that has changed last is the last. A dict's first is found only past all that were deleted.
+        self._parts: OrderedDict[str, list[_Part]] = OrderedDict()
         self._nbytes = 0
 
     def note(self, change: Change, part: AnyLattice | None) -> None:
