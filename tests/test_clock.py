@@ -12,7 +12,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.shell.clock import UPTIME, HostClock, RemoteClock, RuntimeClock, make_clock, wall_us
+from cloudburst_runtime.shell.clock import (
+    UPTIME,
+    HostClock,
+    RemoteClock,
+    RuntimeClock,
+    make_clock,
+    now_ms,
+    wall_us,
+)
+from cloudburst_runtime.shell.spinning import clock_us
 
 OFFSETS = st.integers(-(10**15), 10**15)
 EVENTS = st.lists(
@@ -84,6 +93,16 @@ def test_whatever_its_clocks_show_a_host_s_stamps_are_those_of_any_hybrid_clock(
             host.observe(observed)
             last = max(last + 1, observed + 1, wall_ns // 1000)
             assert host.tick(0.0) == last
+
+
+def test_timers_and_looks_do_not_go_by_clocks_that_a_test_has_frozen(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As freezegun does, at the time of day: what was due by that lay decades ahead afterwards."""
+    before = time.monotonic() * 1000
+    with monkeypatch.context() as frozen:
+        for name in ("monotonic", "perf_counter"):
+            frozen.setattr(time, name, lambda: 1.6e9)
+        times = [now_ms(), clock_us() / 1000]
+    assert before <= times[0] <= times[1] <= time.monotonic() * 1000
 
 
 def test_a_stamp_is_the_time_of_day_in_microseconds() -> None:

@@ -151,7 +151,7 @@ def test_nobody_is_bound_without_a_seat_that_holds(pair, why):
 
 def test_a_sleep_without_a_time_out_ends_with_its_seat(pair, monkeypatch):
     follower, client, bound = pair
-    monkeypatch.setattr("cloudburst_runtime.shell.poller.shared_ms", lambda: 1000.0)
+    monkeypatch.setattr("cloudburst_runtime.shell.poller.now_ms", lambda: 1000.0)
     client.name_seat(seats.seat(max(os.sched_getaffinity(0)), 1000.0))
     assert follower.wait(None) == []
     assert len(bound) == 2

@@ -52,7 +52,7 @@ from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
 from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
-from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, shared_ms
+from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
 from cloudburst_runtime.shell.interrupts import Interrupts
@@ -280,12 +280,12 @@ class ClientShell:
 
     def _hand_off(self, call: OwnedCall) -> None:
         """The only call is under way: those that work for it may be left this processor (`handoff`)."""
-        handoff = self._handoff
+        handoff, now = self._handoff, now_ms()
         was_together = handoff.together
         if not dispatch.is_serial(call):
             self._part()
-        elif handoff.note(call.number, call.submitted, now_ms()):
-            self.hub.name_seat(seats.seat(processors.here(), shared_ms()))
+        elif handoff.note(call.number, call.submitted, now):
+            self.hub.name_seat(seats.seat(processors.here(), now))
         elif was_together:
             self.hub.name_seat(seats.NONE)
 

@@ -14,16 +14,13 @@ from cloudburst_runtime.shell.names import CLOCK_NAME
 ORIGIN = struct.Struct("q")
 UPTIME: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """The clock that nobody sets, and that goes on while a laptop sleeps."""
+MONOTONIC: int = getattr(time, "CLOCK_UPTIME_RAW", time.CLOCK_MONOTONIC)
+"""That of `time.monotonic`, which itself users' tests freeze, or set decades ahead."""
 
 
 def now_ms() -> Millis:
     """The host's monotonic clock, in milliseconds: the same in every process of the host."""
-    return time.monotonic() * 1000.0
-
-
-def shared_ms() -> Millis:
-    """The same for a time that other processes go by; not by `time.monotonic`, which users' tests set."""
-    return time.clock_gettime(time.CLOCK_MONOTONIC) * 1000.0
+    return time.clock_gettime(MONOTONIC) * 1000.0
 
 
 def wall_us() -> Micros:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from cloudburst_runtime.shell import processors, seats, threads
-from cloudburst_runtime.shell.clock import shared_ms
+from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.doorbell import Doorbell
 from cloudburst_runtime.shell.lines import Lines
 from cloudburst_runtime.shell.roaming import Roaming
@@ -58,7 +58,7 @@ class Poller:
         return self._spin.catch()
 
     def _seated(self) -> tuple[int, float]:
-        return seats.read(self.seat[0], shared_ms())
+        return seats.read(self.seat[0], now_ms())
 
     @property
     def live(self) -> bool:

@@ -19,7 +19,7 @@ STEP_MS = 8
 
 
 def seat(processor: int, now: Millis) -> int:
-    """The word for a processor from a time on (`clock.shared_ms`); `NONE` for `processors.NOWHERE`.
+    """The word for a processor from a time on (`clock.now_ms`); `NONE` for `processors.NOWHERE`.
 
     Examples
     --------

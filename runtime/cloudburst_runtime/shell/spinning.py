@@ -34,6 +34,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from cloudburst_runtime.shell.clock import MONOTONIC
 from cloudburst_runtime.shell.lines import Lines
 from cloudburst_runtime.shell.roaming import TURNS_MAX, Roaming
 
@@ -181,7 +182,7 @@ class Tries:
 
 def clock_us() -> float:
     """A clock for short times, the same in all processes of a host."""
-    return time.perf_counter() * 1e6
+    return time.clock_gettime(MONOTONIC) * 1e6
 
 
 class Spin:
