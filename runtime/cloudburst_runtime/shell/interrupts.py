@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cloudburst_runtime.shell import processors
+from cloudburst_runtime.shell import affinity
 
 _getsignal = _signal.getsignal
 """What ``signal.getsignal`` calls before it spends microseconds on making an enum of the answer."""
@@ -46,7 +46,7 @@ class _Handler:
                 return
             if each.opened:
                 within = each
-        processors.free()  # amid a sleep: what the handler starts would have a single processor for good
+        affinity.free()  # amid a sleep: what the handler starts would have a single processor for good
         if within is None:
             self.previous(number, frame)
         else:

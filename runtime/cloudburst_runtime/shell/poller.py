@@ -9,7 +9,7 @@ import select
 from collections.abc import Sequence
 from typing import Any
 
-from cloudburst_runtime.shell import processors, seats, threads
+from cloudburst_runtime.shell import affinity, processors, seats, threads
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.doorbell import Doorbell
 from cloudburst_runtime.shell.lines import Lines
@@ -126,7 +126,7 @@ class Poller:
         self.lines.break_off()
         for bell in list(self._bells.values()):
             bell.repeat()
-        processors.free()
+        affinity.free()
 
     def fileno(self) -> int:
         return self._epoll.fileno() if self._epoll is not None else -1

@@ -1,26 +1,23 @@
 """The processors of this machine: on which one a thread runs, and whether there is time to spare on them.
 
 Law: what is changed of a thread's choice of processors is as it was before when the function is left. An
-interrupt may prevent that; who catches it calls `free`.
+interrupt may prevent that; who catches it calls `affinity.free`.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-import threading
 from collections.abc import Callable
 from typing import Any
 
+from cloudburst_runtime.shell.affinity import bind, free
 from cloudburst_runtime.shell.libc import LIBC
 
 _getcpu = getattr(LIBC, "sched_getcpu", None)
 
 NOWHERE = -1
 """In place of the number of a processor."""
-
-_bound: dict[int, set[int]] = {}
-"""The threads that may not use all their processors at the moment, and what those are."""
 
 
 def leave() -> None:
@@ -29,45 +26,23 @@ def leave() -> None:
         processors = os.sched_getaffinity(0)
         others = processors - {here()}
         if others:
-            _bind(processors, others)
+            bind(processors, others)
     free()
 
 
 def staying(poll: Callable[[float], list[Any]], timeout: float, seat: int = NOWHERE) -> list[Any]:
     """``poll(timeout)``, woken on the processor ``seat``, or else on that on which it fell asleep."""
-    try:  # not by `suppress`, here and in `free`: that takes longer than the system calls
+    try:  # `suppress` takes longer than the system calls
         processors = os.sched_getaffinity(0)
         own = here() if seat == NOWHERE else seat
         if own in processors:
-            _bind(processors, {own})
+            bind(processors, {own})
     except OSError:
         pass
     try:
         return poll(timeout)
     finally:
         free()
-
-
-def _bind(processors: set[int], some: set[int]) -> None:
-    """Let this thread use only some of its processors until it is freed."""
-    thread = threading.get_ident()
-    try:
-        _bound.setdefault(thread, processors)
-        os.sched_setaffinity(0, some)
-    finally:  # again, as a signal handler that waits may have called `free` between the two
-        _bound.setdefault(thread, processors)
-
-
-def free() -> None:
-    """Let this thread use all its processors again, if it is bound."""
-    thread = threading.get_ident()
-    processors = _bound.get(thread)
-    if processors is not None:
-        try:  # noqa: SIM105
-            os.sched_setaffinity(0, processors)
-        except OSError:  # they were taken away meanwhile: the kernel has chosen others
-            pass
-        _bound.pop(thread, None)  # last, as an interrupt may come before
 
 
 def here() -> int:
