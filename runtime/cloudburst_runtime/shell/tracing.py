@@ -19,7 +19,6 @@ was made last. Where one executor has run all steps, none overlap, and all count
 
 from __future__ import annotations
 
-import time
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
@@ -30,6 +29,7 @@ from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran, Task
 from cloudburst_runtime.ids import Millis, TaskId
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Call, Calls, Result, Results, Step, Trigger, Triggers
+from cloudburst_runtime.shell.clock import now_ms
 
 if TYPE_CHECKING:
     from cloudburst_runtime.shell.client import ClientShell
@@ -139,12 +139,12 @@ class _Traced:
 
         def waited(timeout_ms: float | None, eager: bool = False) -> list[tuple[int, int]]:
             ready = wait(timeout_ms, eager)
-            self.woken = clock()
+            self.woken = now_ms()
             return ready
 
         def caught() -> list[tuple[int, int]]:
             ready = catch()
-            self.woken = clock()
+            self.woken = now_ms()
             return ready
 
         hub.wait = waited  # type: ignore[method-assign]
@@ -185,7 +185,7 @@ class ClientTrace(_Traced):
         return stages(self.kept.get(number, []), steps)
 
     def _begin(self) -> int:
-        begun = clock()
+        begun = now_ms()
         number = self._new_number()
         self.keep(number, [begun])
         return number
@@ -194,7 +194,7 @@ class ClientTrace(_Traced):
         outcome = self._wait(done, timeout)
         stamps, self._resolved = self._resolved, None
         if stamps is not None:
-            stamps.append(clock())
+            stamps.append(now_ms())
         return outcome
 
     def handle(self, event: Any, now: Millis) -> list[Any]:
@@ -206,7 +206,7 @@ class ClientTrace(_Traced):
         else:
             return self.core.handle(event, now)
         effects = self.core.handle(event, now)
-        done = clock()
+        done = now_ms()
         for stamps in traced:
             stamps.append(done)
         return effects
@@ -214,7 +214,7 @@ class ClientTrace(_Traced):
     def _submitted(self, calls: list[OwnedCall]) -> list[Stamps]:
         traced = [self.kept.get(call.number, []) for call in calls]
         for stamps in traced:
-            stamps.append(clock())
+            stamps.append(now_ms())
         return traced
 
     def _arrived(self, results: list[Result]) -> list[Stamps]:
@@ -223,7 +223,7 @@ class ClientTrace(_Traced):
         traced = [stamps for stamps in traced if len(stamps) == 3]
         for stamps in traced:
             self._resolved = stamps
-            stamps += [self.woken, clock()]
+            stamps += [self.woken, now_ms()]
         return traced
 
 
@@ -237,9 +237,9 @@ class ExecutorTrace(_Traced):
         process.loop.core = self
 
     def _ran(self, tasks: list[Task]) -> list[Outcome]:
-        running = clock()
+        running = now_ms()
         outcomes = self._run(tasks)
-        ran = clock()
+        ran = now_ms()
         for task, outcome in zip(tasks, outcomes, strict=True):
             begun = [*self.kept.pop(task.id, [UNKNOWN] * 3), running]  # this executor may have fed it
             task.stamps = [*begun, ran]
@@ -249,18 +249,18 @@ class ExecutorTrace(_Traced):
 
     def handle(self, event: Any, now: Millis) -> list[Any]:
         """Take one event."""
-        read = clock()
+        read = now_ms()
         effects = self.core.handle(event, now)
         if type(event) is Gave or type(event) is Ran:
             self._tell(effects)
         elif type(event) is Received:
             for task_id in _tasks(event.message):
-                self.keep(task_id, [self.woken, read, clock()])
+                self.keep(task_id, [self.woken, read, now_ms()])
         return effects
 
     def _tell(self, effects: list[Any]) -> None:
         """Let the results that are sent now say when they were worded."""
-        ended = clock()
+        ended = now_ms()
         for effect in effects:
             for result in _results_in(effect.message) if type(effect) in (Send, Hand) else ():
                 if result.steps and (stamps := result.steps[-1].stamps):
@@ -281,8 +281,3 @@ def _tasks(message: Any) -> list[TaskId]:
         pairs = zip(message.numbers, message.nodes, strict=True)
         return [message.header.numbered(number).task(node) for number, node in pairs]
     return [message.header.task(message.target)] if isinstance(message, Trigger | Triggers) else []
-
-
-def clock() -> Millis:
-    """The host's monotonic clock, as in `clock.now_ms`, without a call between."""
-    return time.monotonic() * 1000.0
