@@ -83,7 +83,8 @@ def begun(session: Session) -> Session:
 
 def written(session: Session | None) -> list[Value]:
     """The values that wait in a session to be published."""
-    return [] if session is None else [write.value for write in session.writes.values()]
+    writes = [] if session is None else [*session.writes.values()]  # at once: a thread may still put
+    return [write.value for write in writes]
 
 
 def join(session: Session, other: Session) -> None:

@@ -365,8 +365,7 @@ class Endings:
 
 def _stored_bytes(task: Task, value: Value) -> int:
     """What a task that stores gives the store: its value is in an atomic call's record, too."""
-    writes = [*task.session.writes.values()] if task.session else []  # at once: a thread of it may still put
-    return value.nbytes + sum(each.value.nbytes for each in writes)
+    return value.nbytes + sum(each.nbytes for each in sessions.written(task.session))
 
 
 def _may_outrun(last: Task) -> bool:
