@@ -10,7 +10,7 @@ import pytest
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import REFUSED_MAX, Loop
-from cloudburst_runtime.shell.polling import PAUSE_FACTOR, Polling
+from cloudburst_runtime.shell.polling import FREE_MS, PAUSE_FACTOR, Polling
 from cloudburst_runtime.shell.transport import Hub
 from tests.processes.watching import eventually
 from tests.test_loop import Echo
@@ -38,3 +38,20 @@ def test_looks_take_a_bounded_share(
     assert (polling.is_due(10.5), polling.is_due(12.0)) == (False, True)
     polling.look(12.0)
     assert (polling.is_due(end + pause_ms), polling.is_due(end + pause_ms + 0.1)) == (False, True)
+
+
+def test_the_first_looks_for_a_new_call_are_not_held_up_by_earlier_ones(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The pause after the look that had found a result delayed the next one by four times its length."""
+    polling, now = Polling(SimpleNamespace(read_at=0.0, look=lambda: True), 0.05), 10.0
+    monkeypatch.setattr("cloudburst_runtime.shell.polling.now_ms", lambda: now)
+    polling.look(now - 5.0)
+    polling.renew()
+    assert polling.is_due(now)
+    pauses = []
+    for _ in range(4):
+        now += 10.0
+        polling.look(now - FREE_MS / 2)
+        pauses.append(polling.due - now)
+    assert pauses == pytest.approx([0.05, 0.05] + [FREE_MS / 2 * PAUSE_FACTOR] * 2)

@@ -371,6 +371,8 @@ class ClientShell:
         only after a while, and when that one lets go of the interpreter."""
         if not self.closed_because and self._polling.is_due(now := now_ms()):
             self._polling.look(now)
+            if not self._sinks:
+                self._polling.renew()
 
     def _before_waiting(self) -> None:
         """Whoever waits, or looks for results, does not let calls wait for company."""

@@ -16,6 +16,9 @@ from cloudburst_runtime.shell.loop import Loop
 PAUSE_FACTOR = 4
 """After a look there is none for so many times as long as it has taken."""
 
+FREE_MS = 0.5
+"""So much time of looks leads to no such pause after a `renew`: enough to see a short call end."""
+
 
 class Polling:
     """Rations the looks at one loop.
@@ -40,6 +43,7 @@ class Polling:
         self._loop = loop
         self._period_ms = period_ms
         self._give_way = give_way
+        self._free_ms: Millis = 0.0
 
     def is_due(self, now: Millis) -> bool:
         """Whether to `look`: not if somebody has just read."""
@@ -52,4 +56,10 @@ class Polling:
         if not self._loop.look():
             self._give_way()
         end = now_ms()
-        self.due = end + max(self._period_ms, PAUSE_FACTOR * (end - now))
+        took, free = end - now, self._free_ms
+        self._free_ms = max(0.0, free - took)
+        self.due = end + max(self._period_ms, PAUSE_FACTOR * (took - free))
+
+    def renew(self) -> None:
+        """All that was asked for has come: what is asked for next is not to wait because of that."""
+        self.due, self._free_ms = 0.0, FREE_MS
