@@ -20,6 +20,7 @@ from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.lattices.wrap import siblings as all_values
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.seconds import to_wait
+from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value, as_bytes, decode, decode_own, encode
 
 if TYPE_CHECKING:
@@ -168,7 +169,7 @@ class UserLibrary:
         adds = False
         if lattice is None and kind_of(value) is not None:
             value, adds = grown(key, value, self._lookup_one(key))
-        stamp = self._core.clock.tick(time.monotonic() * 1000.0)
+        stamp = self._core.clock.tick(monotonic() * 1000.0)
         made = element(key, value, lattice, self._core.name, stamp, self.consistency)
         if adds:
             made = added(made)

@@ -15,7 +15,6 @@ import os
 import pickle
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from time import monotonic
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
@@ -36,6 +35,7 @@ from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
+from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value, decode, decode_own, encode, explain, size_of_number
 
 if TYPE_CHECKING:

@@ -16,7 +16,6 @@ import contextlib
 import fcntl
 import mmap
 import os
-import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from functools import partial
@@ -33,6 +32,7 @@ from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, Seen, runs_of
 from cloudburst_runtime.shell.returning import bury, discard
+from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
@@ -285,7 +285,7 @@ class Arena:
         """Whether the runtime's arenas may take so many bytes more."""
         if self._has_room(nbytes):
             return True
-        now = time.monotonic()
+        now = monotonic()
         if now < self._reclaimed_at + RECLAIM_SECONDS:
             return False
         self._reclaimed_at = now
@@ -309,7 +309,7 @@ class Arena:
 
     def _left(self, nbytes: int) -> int:
         """How much memory the system has left for these bytes and others; they count as taken from now on."""
-        now = time.monotonic()
+        now = monotonic()
         if now >= self._spare_until or self._spare < nbytes:
             self._spare, self._spare_until = spare(), now + SPARE_SECONDS
         left = self._spare

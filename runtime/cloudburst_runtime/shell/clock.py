@@ -10,12 +10,11 @@ import time
 
 from cloudburst_runtime.ids import HybridClock, Micros, Millis
 from cloudburst_runtime.shell.names import CLOCK_NAME
+from cloudburst_runtime.steady import MONOTONIC
 
 ORIGIN = struct.Struct("q")
 UPTIME: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """The clock that nobody sets, and that goes on while a laptop sleeps."""
-MONOTONIC: int = getattr(time, "CLOCK_UPTIME_RAW", time.CLOCK_MONOTONIC)
-"""That of `time.monotonic`, which itself users' tests freeze, or set decades ahead."""
 
 
 def now_ms() -> Millis:

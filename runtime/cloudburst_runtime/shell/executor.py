@@ -16,7 +16,6 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from time import monotonic
 from typing import Any, NoReturn, TypeVar
 
 from cloudburst_runtime import inplace, messages
@@ -73,6 +72,7 @@ from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Polls, Usage, started_ms, surplus_ms
+from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
 
 A = TypeVar("A")
@@ -243,7 +243,8 @@ class ExecutorProcess:
                 HOLDING.settle()
             if client != followed:  # of clients that take turns, none is to wait for another's processor
                 followed = client if client == before else ""
-                self.hub.follow(followed)
+                with loop.lock:
+                    self.hub.follow(followed)
 
     def _execute(self, effect: Execute) -> None:
         tasks = effect.tasks

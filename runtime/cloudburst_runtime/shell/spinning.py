@@ -34,9 +34,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.shell.clock import MONOTONIC
 from cloudburst_runtime.shell.lines import Lines
 from cloudburst_runtime.shell.roaming import TURNS_MAX, Roaming
+from cloudburst_runtime.steady import MONOTONIC
 
 Poll = Callable[[float], list[Any]]
 
