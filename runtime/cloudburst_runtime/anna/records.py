@@ -257,6 +257,9 @@ class Records:
             if covers(version, entry.version) and before.generation >= entry.generation:
                 return None
             if isinstance(before.lattice, Cold):  # it is replaced, or cannot be read
+                if _is_past(entry, before.generation):
+                    self._claim(key, before, joined(version, entry.version))  # or it is sent again and again
+                    return None
                 seen = joined(before.deps or {}, entry.deps)
                 entry = Entry(entry.generation, entry.lattice, joined(version, entry.version), seen)
             else:
@@ -400,18 +403,25 @@ class Records:
             self.former, self.base = former, self.seq
 
     def fall_back(self, key: str, version: Stored) -> bool:
-        """A version cannot be had: drop it. False if it is the only one of its key, which stays."""
+        """A version cannot be had: drop it. False if it is the only one of its key, which stays for its
+        generation, and includes no change any more: so what any other store has of the key is news."""
         kept = self.past.get(key, [])
         if self.live.get(key) is not version:
             kept[:] = [other for other in kept if other is not version]
             self._account(version, -1)
             return True
         if not kept:
+            self._claim(key, version, {})
             return False
         latest = kept.pop()
         self._account(latest, -1)
         self.put(key, latest)
         return True
+
+    def _claim(self, key: str, record: Stored, version: Vector) -> None:
+        """A value that cannot be read stands for these changes; none is counted, and nothing written."""
+        name = self.name if record.seq > self.base else self.former
+        self.put(key, msgspec.structs.replace(record, others={name: 0, self.name: 0, **version}))
 
     # ------------------------------------------------------------ history
 
@@ -469,3 +479,8 @@ class Records:
             self.cold += sign
         else:
             self.warm_bytes += sign * record.nbytes
+
+
+def _is_past(entry: Entry, generation: Micros) -> bool:
+    """Whether an entry is from before any value of a generation."""
+    return entry.generation < generation or (entry.generation == generation and entry.lattice is None)

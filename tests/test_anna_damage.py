@@ -1,0 +1,138 @@
+"""A store that cannot read a value: nothing deleted comes back, and what others have of it is not lost."""
+
+from __future__ import annotations
+
+from collections import deque
+from itertools import count, islice
+from typing import Any
+
+import pytest
+
+from cloudburst_runtime.anna import arcs
+from cloudburst_runtime.anna.durable import version_place
+from cloudburst_runtime.anna.journal import Journal
+from cloudburst_runtime.anna.partner import TIMER
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.ring import partition_of
+from cloudburst_runtime.anna.store import StoreCore
+from cloudburst_runtime.anna.stored import Cold, type_of
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received, Send, Timer
+from cloudburst_runtime.lattices.wrap import reveal
+from cloudburst_runtime.messages import (
+    Delete,
+    Entry,
+    Gossip,
+    Members,
+    Put,
+    Ring,
+    Settled,
+    Told,
+)
+from tests.test_logs import element
+from tests.test_records import Disk
+
+BOTH = Members(["node", "s2"])
+KEY, NEIGHBOUR = islice((key for n in count() if partition_of(key := f"k{n}") == partition_of("k0")), 2)
+"""Two keys that are compared together."""
+
+MESSAGES_MAX = 1_000
+
+
+@pytest.fixture(autouse=True)
+def one_key_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(arcs, "ANSWER_BYTES_MAX", 1)
+
+
+class Two:
+    """Two stores that keep every key; what they say to each other is lost while they are ``apart``."""
+
+    def __init__(self, history_max: int = 1) -> None:
+        config = Config(state_dir="somewhere", history_max=history_max)
+        self.disks = {name: Disk() for name in BOTH.names}
+        self.replicas = {name: ReplicaCore(config, name) for name in BOTH.names}
+        self.journals = {
+            name: Journal(StoreCore(config, replica), self.disks[name])
+            for name, replica in self.replicas.items()
+        }
+        self.answers: list[Any] = []
+        self.now, self.apart = 0.0, False
+        for name in BOTH.names:
+            self.take(name, Received("node", Ring(1, BOTH, 2, live=BOTH.names, born=2)))
+
+    def take(self, name: str, event: Any) -> None:
+        queue = deque([(name, event)])
+        for _ in range(MESSAGES_MAX):
+            if not queue:
+                return
+            name, event = queue.popleft()
+            for each in self.journals[name].handle(event, self.now):
+                if type(each) is Send and each.peer not in self.journals:
+                    self.answers.append(each.message)
+                elif type(each) is Send and not self.apart and type(each.message) is not Settled:
+                    queue.append((each.peer, Received(name, each.message)))
+        pytest.fail("the stores talk without end")
+
+    def ask(self, name: str, *requests: Any) -> None:
+        for request in requests:
+            self.take(name, Received("c1", request))
+
+    def rest(self, *names: str) -> None:
+        """Let these, or both, say again what was not answered, and compare what has changed."""
+        self.apart = False
+        for _ in range(4):
+            self.now += 60_000.0
+            for name in names or BOTH.names:
+                self.take(name, Timer(TIMER))
+
+    def damage(self, name: str) -> None:
+        """The current value of the key leaves memory, and is not on disk."""
+        records = self.replicas[name].records
+        record = records.live[KEY]
+        assert record.lattice is not None
+        records.swap(KEY, record, Cold(type_of(record.lattice)))
+        del self.disks[name].data[version_place(KEY, record.seq)]
+
+    def hand_over(self) -> None:
+        """The other store leaves: the node asks for all that it has, and it asks for nothing."""
+        self.apart = False
+        for name in ("s2", "node"):
+            ring = Ring(2, Members(["node"]), 2, former=[BOTH], live=BOTH.names, born=2)
+            self.take(name, Received("node", ring))
+
+    def kept(self, name: str, key: str = KEY) -> tuple[int, Any]:
+        """The generation and the value that a store has, without anybody's asking for it."""
+        entry = self.replicas[name].entry(key)
+        assert entry is not None
+        return entry.generation, entry.lattice and reveal(entry.lattice)
+
+
+@pytest.mark.parametrize("late", [Entry(0, element({"old"}), {"s2": 9}), Entry(5, None, {"s2": 9})])
+def test_what_was_before_a_value_does_not_take_its_place(late: Entry) -> None:
+    two = Two()
+    two.apart = True
+    two.ask("node", Delete(1, KEY, 5), Put(2, KEY, element({"new"}), 5))
+    two.damage("node")
+    two.take("node", Received("s2", Gossip(Told(1, 1, 9), [KEY], [late])))
+    assert two.replicas["node"].records.generation(KEY) == 5
+    assert list(two.replicas["node"].keeper.unreadable) == [KEY]
+
+
+def test_nor_is_it_asked_for_again_and_again() -> None:
+    two = Two()
+    two.apart = True
+    two.ask("s2", Put(1, KEY, element({"old"})), Put(2, NEIGHBOUR, element({"other"})))
+    two.ask("node", Delete(3, KEY, 5), Put(4, KEY, element({"new"}), 5))
+    two.damage("node")
+    two.hand_over()
+    assert two.replicas["node"].records.generation(KEY) == 5
+    assert two.kept("node", NEIGHBOUR) == (0, {"other"})
+
+
+def test_a_store_does_not_claim_to_have_what_it_cannot_read() -> None:
+    two = Two()
+    two.ask("s2", Put(1, KEY, element({"a"})))
+    two.damage("node")
+    two.take("node", Received("s2", Gossip(Told(1, 2, 1), [KEY], [Entry(0, element({"b"}), {"s3": 1})])))
+    two.rest()
+    assert two.kept("node") == two.kept("s2") == (0, {"a", "b"})
