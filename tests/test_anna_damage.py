@@ -136,3 +136,15 @@ def test_a_store_does_not_claim_to_have_what_it_cannot_read() -> None:
     two.take("node", Received("s2", Gossip(Told(1, 2, 1), [KEY], [Entry(0, element({"b"}), {"s3": 1})])))
     two.rest()
     assert two.kept("node") == two.kept("s2") == (0, {"a", "b"})
+
+
+@pytest.mark.parametrize("history_max", [1, 8])
+def test_all_else_is_handed_over_and_so_is_the_deletion_before_it(history_max: int) -> None:
+    two = Two(history_max)
+    two.apart = True
+    two.ask("node", Put(1, KEY, element({"old"})))
+    two.ask("s2", Delete(2, KEY, 5), Put(3, KEY, element({"new"}), 5), Put(4, NEIGHBOUR, element({"other"})))
+    two.damage("s2")
+    two.hand_over()
+    assert two.kept("node") == (5, None)
+    assert two.kept("node", NEIGHBOUR) == (0, {"other"})

@@ -9,7 +9,7 @@ Deleted keys may be far more than all others. Once hashed they lie aside, where 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from hashlib import blake2b
 from operator import countOf
 from typing import NamedTuple
@@ -200,7 +200,9 @@ class Arcs:
             if key in records.past or key in records.pasts.cuts
         }
 
-    def lacking(self, part: Part, have: Have, earlier: HaveEarlier | None = None) -> Lacking:
+    def lacking(
+        self, part: Part, have: Have, earlier: HaveEarlier | None = None, unreadable: Container[str] = ()
+    ) -> Lacking:
         """What somebody lacks of a part who has this, or the first of it that fits into an answer."""
         theirs = {key: (generation, version) for key, generation, version in have}
         found = Lacking([], {}, False)
@@ -209,7 +211,7 @@ class Arcs:
             generation, version = theirs.get(key, (-1, {}))
             lacks = not self._is_covered(record, generation, version)
             versions = self._before(key, record, generation, version, lacks, (earlier or {}).get(key))
-            if not lacks and not versions:
+            if not lacks and (not versions or key in unreadable):  # what is never sent would always lack
                 continue
             room -= sum(ENTRY_BYTES + each.nbytes for each in ([record] if lacks else []) + versions)
             if (found.keys or found.earlier) and room < 0:

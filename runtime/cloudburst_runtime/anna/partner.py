@@ -167,9 +167,11 @@ class Partner:
 
     def _entry(self, key: str, as_plain: bool) -> Entry | None:
         record = self.replica.records.find(key)
-        if record is None or isinstance(record.lattice, Cold):  # there is nothing, or it cannot be read
-            assert not self.replica.keeper.cold([key]), "a value is left out that was not loaded"
+        if record is None:
             return None
+        if isinstance(record.lattice, Cold):  # it cannot be read: what was deleted before it stays so
+            assert not self.replica.keeper.cold([key]), "a value is left out that was not loaded"
+            return self.replica.records.head(key)
         return self.replica.records.entry(record, as_plain)
 
     def _flush(self, now: Millis) -> Effects:
@@ -205,7 +207,7 @@ class Partner:
         for key, entry in zip(message.keys, message.entries, strict=True):
             mine = self.replica.records.find(key)
             is_ended = mine is not None and mine.generation > entry.generation
-            if is_ended and (newer := self._entry(key, True)) is not None:  # else it cannot be read
+            if is_ended and (newer := self._entry(key, True)) is not None:
                 heard.keys.append(key)
                 heard.entries.append(newer)
         if heard.keys:

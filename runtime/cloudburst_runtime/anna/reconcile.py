@@ -205,7 +205,9 @@ class Reconciler:
 
     def lacking(self, message: Want) -> Lacking:
         """What a store lacks, or the first of it."""
-        return self._arcs.lacking(message.part, message.have, message.earlier)
+        return self._arcs.lacking(
+            message.part, message.have, message.earlier, self._replica.keeper.unreadable
+        )
 
     # ------------------------------------------------------------ changes of keys
 
