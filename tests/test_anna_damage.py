@@ -22,9 +22,12 @@ from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import (
     Delete,
     Entry,
+    Failed,
+    Get,
     Gossip,
     Members,
     Put,
+    PutReply,
     Ring,
     Settled,
     Told,
@@ -148,3 +151,53 @@ def test_all_else_is_handed_over_and_so_is_the_deletion_before_it(history_max: i
     two.hand_over()
     assert two.kept("node") == (5, None)
     assert two.kept("node", NEIGHBOUR) == (0, {"other"})
+
+
+@pytest.fixture(params=[1, 8], ids=["the only version", "one before it"])
+def damaged(request: pytest.FixtureRequest) -> Two:
+    """Both had a set of two, and the node's is damaged."""
+    two = Two(request.param)
+    two.ask("node", Put(1, KEY, element({"a"})), Put(2, KEY, element({"b"})))
+    two.rest()
+    two.damage("node")
+    return two
+
+
+def test_a_reader_is_given_what_another_store_has(damaged: Two) -> None:
+    damaged.ask("node", Get(3, [KEY]))
+    assert reveal(damaged.answers[-1].entries[0].lattice) == {"a", "b"}
+
+
+def test_a_writer_adds_to_that(damaged: Two) -> None:
+    damaged.ask("node", Put(3, KEY, element({"c"})))
+    damaged.rest()
+    assert damaged.kept("node") == damaged.kept("s2") == (0, {"a", "b", "c"})
+
+
+def test_it_comes_back_though_nobody_asks_for_it(damaged: Two) -> None:
+    damaged.take("node", Received("s2", Gossip(Told(1, 0, 0), [KEY], [Entry(0, None)])))
+    damaged.rest()
+    assert damaged.kept("node") == (0, {"a", "b"})
+
+
+def test_what_no_store_can_read_is_said_to_be_damaged_and_may_be_written_anew() -> None:
+    two = Two()
+    two.ask("node", Put(1, KEY, element({"a"})))
+    two.damage("node")
+    two.damage("s2")
+    two.ask("node", Get(2, [KEY]), Put(3, KEY, element({"b"})))
+    two.rest()
+    assert [type(each) for each in two.answers] == [PutReply, Failed, PutReply]
+    assert two.kept("node") == two.kept("s2") == (0, {"b"})
+
+
+def test_a_write_that_was_lost_before_another_store_had_it_is_acknowledged_when_it_is_repeated() -> None:
+    two, put = Two(), Put(1, KEY, element({"a"}))
+    two.apart = True
+    two.ask("node", put)
+    two.damage("node")
+    two.rest()
+    assert not two.answers
+    two.ask("node", put)
+    assert [type(each) for each in two.answers] == [PutReply]
+    assert two.kept("s2") == (0, {"a"})

@@ -111,6 +111,10 @@ class Safety:
             if isinstance(send.message, PutReply)
         ]
 
+    def forget(self, keys: Container[str]) -> None:
+        """The values of these keys are lost, perhaps untold: who waits for an answer will ask again."""
+        self._withheld.drop({change for change in self._withheld.shown if change[0] in keys})
+
     def release(self, key: str) -> Effects:
         """Give out what shows nothing any more that is not safe."""
         effects: Effects = []

@@ -18,6 +18,9 @@ sources, former owners among them (`reconcile`); until then it pulls what it is 
 an owner all along. When every store has compared everything, the node settles the ring, and who keeps a
 part no longer drops it. What changes while the ring is settled is compared once more some time later.
 
+*A value that cannot be read* is pulled from the other stores before its key is served again, and compared
+with them in any case: a write that came first would seem to include all of this store's earlier ones.
+
 *Stores that are away*, on other hosts, and may come back: what only they may have is not served (`absent`).
 """
 
@@ -27,6 +30,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.absent import Absent, reason
+from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
 from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
@@ -106,6 +110,8 @@ class StoreCore(Partner):
         self._history_max = config.history_max
         self._counted = ((0, 0, 0), 0)
         """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
+        self._doubted: dict[str, None] = {}
+        """The keys whose value was lost here, and has not been pulled since."""
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         """The shortest interval of all that `_first_due` asks."""
@@ -170,7 +176,7 @@ class StoreCore(Partner):
         elif type(event) is Unwritten:
             return self._unwritten(event, now)
         elif type(event) is Loaded and not all(type(each) is Stored for each in event.found.values()):
-            self.reconciler.taken_back()  # an earlier version takes the place of one that cannot be read
+            return self._unread(event, now)
         return list(self.replica.handle(event, now))
 
     def _received(self, event: Received, now: Millis) -> Effects:
@@ -187,6 +193,19 @@ class StoreCore(Partner):
             effects += self.replica.make_room()
         if kind in ROUTINE and self._armed is not None and self._armed <= now + self._soonest_ms:
             return effects  # to find what is due first is to look at all that waits, which may be thousands
+        return self._armed_with(effects, now)
+
+    def _unread(self, event: Loaded, now: Millis) -> Effects:
+        """Some values cannot be read: what is left of their keys may be less than other stores have."""
+        failed = {place for place, found in event.found.items() if type(found) is not Stored}
+        keys = dict.fromkeys(key_of(place) for place in event.found)
+        lost = [key for key in keys if not failed.isdisjoint(self.replica.keeper.cold([key]))]
+        effects = list(self.replica.handle(event, now))
+        self.reconciler.taken_back()
+        self.safety.forget(lost)
+        for key in lost:
+            self._doubted[key] = None
+            self.reconciler.note(key, now)
         return self._armed_with(effects, now)
 
     def _unwritten(self, event: Unwritten, now: Millis) -> Effects:
@@ -307,12 +326,14 @@ class StoreCore(Partner):
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
         handover = self.reconciler.handover
-        if not unseen and not handover:
+        if not unseen and not handover and not self._doubted:
             return {}
         for key in keys:
             stores = dict.fromkeys(unseen)
             if handover:
                 stores.update(dict.fromkeys(self.reconciler.unready(key)))
+            if key in self._doubted:
+                stores.update(dict.fromkeys(self._holders(key)))
             for store in stores:
                 lacking.setdefault(store, []).append(key)
         return lacking
@@ -382,6 +403,8 @@ class StoreCore(Partner):
         self.exchange.promise(peer, message.told)
         event = self.pulls.take(message.req)
         if event is not None:
+            for key in _keys(event.message) if self._doubted else ():
+                self._doubted.pop(key, None)
             effects += self._serve(event.peer, event.message, now)  # type: ignore[arg-type]
         return effects
 
