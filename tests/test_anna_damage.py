@@ -24,6 +24,7 @@ from cloudburst_runtime.messages import (
     Entry,
     Failed,
     Get,
+    GetVersion,
     Gossip,
     Members,
     Put,
@@ -201,3 +202,20 @@ def test_a_write_that_was_lost_before_another_store_had_it_is_acknowledged_when_
     two.ask("node", put)
     assert [type(each) for each in two.answers] == [PutReply]
     assert two.kept("s2") == (0, {"a"})
+
+
+def test_a_version_that_is_asked_for_by_its_number_is_said_to_be_damaged() -> None:
+    two = Two()
+    two.ask("node", Put(1, KEY, element("a", "lww", 7)))
+    two.damage("node")
+    two.damage("s2")
+    two.ask("node", GetVersion(2, KEY, 7))
+    assert two.answers[-1].failure.kind == "StorageError"
+
+
+def test_unless_another_store_has_it() -> None:
+    two = Two()
+    two.ask("node", Put(1, KEY, element("a", "lww", 7)))
+    two.damage("node")
+    two.ask("node", GetVersion(2, KEY, 7))
+    assert reveal(two.answers[-1].entry.lattice) == "a"

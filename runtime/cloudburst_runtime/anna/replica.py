@@ -551,6 +551,8 @@ class ReplicaCore:
 
     def _get_version(self, peer: PeerName, get: GetVersion) -> list[Effect]:
         version = self.records.asked(get)
+        if version is not None and get.key in self.keeper.unreadable:
+            return [Send(peer, Failed(get.req, Failure("StorageError", self.keeper.unreadable[get.key])))]
         entry = None if version is None else self.records.entry(version, True)
         return [Send(peer, VersionReply(get.req, entry, self.records.known(get.key)))]
 

@@ -440,7 +440,7 @@ class StoreCore(Partner):
             return []
         here = isinstance(message, GetVersion) and self.replica.records.asked(message)
         others = self._holders(message.key)
-        if here or not others or self._is_store(peer):
+        if (here and message.key not in self.replica.keeper.unreadable) or not others or self._is_store(peer):
             return list(self.replica.handle(event, now))
         return self.pulls.ask_all(event, others, now)
 
