@@ -216,3 +216,29 @@ def test_large_values_are_taken_over_a_few_at_a_time(tmp_path: Path, monkeypatch
     monkeypatch.setattr(disks, "BATCH_BYTES_MAX", 250_000)
     assert begin(config).key_count == 20
     assert max(written) < 350_000
+
+
+def leave_damaged(config: Config, name: str, key: str, generation: int, seq: int) -> None:
+    """Write a value that is too large to be looked at before it is wanted, and cannot be read then."""
+    large, place = LWW(90, "c1", encode(bytes(100_000))), version_place(key, seq)
+    data = bytes(pack(place, Stored(large, generation, seq, stamp=90, nbytes=large.nbytes)))
+    disk = open_state(config, name)
+    assert disk is not None
+    disk.storage.write({place: data[:-3] + b"xxx"})
+    disk.storage.close()
+
+
+@pytest.mark.parametrize("behind", [NODE, "s3"])
+def test_what_was_deleted_stays_so_though_the_value_after_it_is_damaged(tmp_path: Path, behind: str) -> None:
+    config = Config(state_dir=str(tmp_path))
+    leave(config, behind, {"k": Stored(Max(1), 0, 1)})
+    leave_damaged(config, "s2", "k", 70, 2)
+    records = begin(config).records
+    assert (list(records.live), records.generation("k")) == ([], 70)
+
+
+def test_the_version_before_a_damaged_one_is_taken_over(tmp_path: Path) -> None:
+    config, before = Config(state_dir=str(tmp_path)), LWW(80, "c1", encode("before"))
+    leave(config, "s2", {"k": Stored(before, 0, 1, stamp=80, writer="c1")})
+    leave_damaged(config, "s2", "k", 0, 2)
+    assert [version.lattice for version in begin(config).records.versions("k")] == [before]

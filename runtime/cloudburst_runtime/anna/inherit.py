@@ -23,7 +23,7 @@ from cloudburst_runtime.anna.recovery import Recovered
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Change, Cold, Stored
 from cloudburst_runtime.effects import Persist
-from cloudburst_runtime.ids import NODE
+from cloudburst_runtime.ids import NODE, Micros
 from cloudburst_runtime.lattices import below, lub
 from cloudburst_runtime.vectors import joined
 
@@ -75,15 +75,22 @@ def _inherited(records: Records, read: Read, left: Recovered, read_left: Read) -
     for key, versions in left.versions.items():
         *earlier, latest = in_order(versions)
         theirs = whole(key, latest, read_left)
+        past = _history(key, earlier, theirs, read_left)
+        if isinstance(theirs.lattice, Cold) and past:
+            theirs = past.pop()
         mine = records.find(key)
         merged = _merged(None if mine is None else whole(key, mine, read), theirs)
-        past = _history(key, earlier, theirs, read_left)
-        if merged is not None and not isinstance(merged.lattice, Cold):
+        if merged is not None and _is_news(merged, records.known(key)):
             if mine is None:
                 yield from (_kept(records, key, version) for version in past)
             yield _kept(records, key, merged)
         if mine is not None:
             yield from _laid(records, key, [*past, theirs])
+
+
+def _is_news(version: Stored, generation: Micros) -> bool:
+    """Of a value that cannot be read, the deletion before it is kept: else an older copy would come back."""
+    return not isinstance(version.lattice, Cold) or version.generation > generation
 
 
 def written(replica: ReplicaCore, changes: Iterator[Change]) -> Iterator[list[Persist]]:
