@@ -219,3 +219,15 @@ def test_unless_another_store_has_it() -> None:
     two.damage("node")
     two.ask("node", GetVersion(2, KEY, 7))
     assert reveal(two.answers[-1].entry.lattice) == "a"
+
+
+@pytest.mark.parametrize("history_max", [1, 8], ids=["none is kept", "it has the name of the current one"])
+def test_an_earlier_version_that_is_not_kept_is_not_asked_for_again_and_again(history_max: int) -> None:
+    two = Two(history_max)
+    two.apart = True
+    two.ask("s2", Put(1, KEY, element({"a"}), stamp=7), Put(2, NEIGHBOUR, element({"other"})))
+    merged = Entry(0, element({"a", "b"}), {"s2": 1, "s3": 1})
+    origin = (8, "c2") if history_max == 1 else (7, "c1")
+    two.take("node", Received("s2", Gossip(Told(1, 1, 1), [KEY], [merged], origins={KEY: origin})))
+    two.hand_over()
+    assert two.kept("node", NEIGHBOUR) == (0, {"other"})

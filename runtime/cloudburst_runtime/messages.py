@@ -1142,7 +1142,8 @@ class Want(Wire, tag=133):
     """Store → store: send me what I lack in this part. I have these keys, generations and versions.
 
     ``plain``: send the values themselves, for I cannot reach where they lie. ``earlier``: of the keys of
-    which I have earlier versions, up to where I keep none, and the origins of those that I have.
+    which I have earlier versions, up to where I keep none, and the origins of those that I have; after an
+    answer that had ``more``, of all keys and all versions.
     """
 
     epoch: int

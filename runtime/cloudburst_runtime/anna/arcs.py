@@ -191,9 +191,18 @@ class Arcs:
         version = self._records.version
         return [(key, record.generation, version(record)) for key, record in self._find(part).items()]
 
-    def earlier(self, part: Part) -> HaveEarlier:
-        """Which earlier versions there are of the keys of a part that have any."""
+    def earlier(self, part: Part, every: bool = False) -> HaveEarlier:
+        """Which earlier versions there are of the keys of a part that have any.
+
+        ``every``: of all keys, the current ones too. Else a store that is behind may send its own as an
+        earlier one, which is not kept here, and fill each answer with it.
+        """
         records = self._records
+        if every:
+            return {
+                key: (records.pasts.floor(key), [*map(origin, records.versions(key))])
+                for key in self._find(part)
+            }
         return {
             key: (records.pasts.floor(key), [*map(origin, records.past.get(key, ()))])
             for key in self._find(part)

@@ -35,6 +35,9 @@ Origin: TypeAlias = tuple[Micros, PeerName]
 NEVER: Origin = (-1, "")
 """Before all origins."""
 
+EVER: Origin = (2**63 - 1, "")
+"""After all origins."""
+
 BESIDE = 2**62
 """The number of a version that lies beside is this, and the number of the change with which it came."""
 
@@ -179,8 +182,10 @@ class Pasts:
 
     def floor(self, key: str) -> Origin:
         """Nothing of a key is kept up to here, whoever has it."""
+        if self._versions_max < 2:
+            return EVER
         kept, cut = self.of.get(key, []), self.cuts.get(key, NEVER)
-        return max(cut, origin(kept[0])) if len(kept) >= max(1, self._config.history_max - 1) else cut
+        return max(cut, origin(kept[0])) if len(kept) >= self._versions_max - 1 else cut
 
     def add(self, key: str, version: Stored) -> list[Stored]:
         """Keep what was current; return what is kept no more."""

@@ -142,7 +142,7 @@ class Reconciler:
         """What to ask now."""
         return self._questions(self._repair.next(now))
 
-    def _questions(self, questions: Iterable[Question], plain: bool = False) -> Effects:
+    def _questions(self, questions: Iterable[Question], plain: bool = False, more: bool = False) -> Effects:
         epoch, arcs, handover = self._ring().epoch, self._arcs, self.handover
         effects: Effects = []
         for source, parts, same in questions:
@@ -151,7 +151,7 @@ class Reconciler:
                 effects.append(Send(source, Compare(epoch, parts, digests, handover)))
             else:
                 effects += [
-                    Send(source, Want(epoch, part, arcs.have(part), plain, arcs.earlier(part)))
+                    Send(source, Want(epoch, part, arcs.have(part), plain, arcs.earlier(part, more)))
                     for part in parts
                 ]
         return effects
@@ -172,7 +172,7 @@ class Reconciler:
         versions: Iterable[Entry | Earlier] = chain(message.entries, *message.earlier.values())
         lost = any(is_lost(version.lattice) for version in versions)
         if message.more or lost:
-            return effects + self._questions([self._repair.go_on(message.part, now)], lost)
+            return effects + self._questions([self._repair.go_on(message.part, now)], lost, message.more)
         self._repair.answered(peer, [message.part])
         return effects + self.ask(now)
 
