@@ -333,3 +333,15 @@ def test_a_value_counts_whole_and_once_when_its_changes_together_outgrow_its_log
     monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 50_000)
     puts = [("k", element({f"{number:05000}"})) for number in range(6)]
     assert flushes_asked_for(grown(Disk()), puts) == [5]
+
+
+def test_an_entry_that_is_overwritten_again_and_again_counts_once(monkeypatch):
+    monkeypatch.setattr(journal, "STAGED_BYTES_MAX", 2_500)
+    store, value = Store(Disk(), CONFIG), dict.fromkeys(range(20), bytes(1_000))
+    for stamp, entries in enumerate((value, {0: b""}), 1):  # the first change begins its log
+        store.ask(Put, "k", element(entries, "map", stamp))
+    changes = [{number % 2: bytes([number]) * 1_000} for number in range(3, 30)]
+    puts = [("k", element(entries, "map", stamp)) for stamp, entries in enumerate(changes, 3)]
+    assert flushes_asked_for(store, puts) == []
+    store.journal.flush()
+    assert Store(store.disk, CONFIG).get("k") == store.get("k")

@@ -43,6 +43,7 @@ from cloudburst_runtime.effects import (
 )
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.lattices import lub
 from cloudburst_runtime.messages import Failure
 
 TIMER = "journal:flush"
@@ -50,8 +51,8 @@ RETRY_FLUSHES = 10
 """What was refused is tried again after so many times ``flush_ms``."""
 STAGED_BYTES_MAX = 32 << 20
 """So much may wait for ``flush_ms``, besides the latest batch: nobody is served while it is written, and it
-is in memory three times then. What was overwritten meanwhile is never written, and does not count; but
-each part does by which a large value has grown."""
+is in memory three times then. What was overwritten meanwhile is never written, and does not count; of a
+large value that has grown, the join of the parts does."""
 LOADS_MAX = 10
 """How often one event may ask to load: what it needs is there after the first time."""
 
@@ -236,11 +237,13 @@ class Journal:
 
     def _stage(self, batch: dict[bytes, Any], persists: list[Persist]) -> int:
         """Let this wait, too; how many bytes are left to write of what has waited before."""
-        added = sum(map(self._grown_bytes, persists)) if self._grown else 0
+        added = 0
         for place, record in batch.items():
             if place not in self._grown:
                 self._staged_bytes -= _nbytes(self._staged.get(place))
                 added += _nbytes(record)
+        if self._grown:
+            added += sum(map(self._grown_bytes, persists))
         self._staged.update(batch)
         self._staged_bytes += added
         return self._staged_bytes - added
@@ -249,10 +252,19 @@ class Journal:
         """What is to be written for a version that has grown: what it brought, unless a log has to begin."""
         if persist.growth is None:
             return 0
-        upon, nbytes = persist.growth.upon, persist.growth.part.nbytes
+        upon, nbytes = persist.growth.upon, self._gather(persist.place, persist.growth)
         room = self._rooms.pop(upon, self._logs.room(upon))
         self._rooms[persist.place] = room - nbytes if nbytes <= room else inf
         return nbytes if nbytes <= room else _nbytes(persist.record)
+
+    def _gather(self, place: bytes, growth: Growth) -> int:
+        """Join a part with those that wait before it, so that what it overwrites is gone; how many bytes more
+        they have."""
+        before = self._grown.pop(growth.upon, None)
+        if before is None:
+            return growth.part.nbytes
+        joined = self._grown[place] = Growth(before.upon, lub(before.part, growth.part))
+        return joined.part.nbytes - before.part.nbytes
 
     def _later(self, now: Millis) -> _Group:
         self._armed = True
