@@ -27,6 +27,8 @@ from cloudburst_runtime.messages import (
     GetVersion,
     Gossip,
     Members,
+    Pull,
+    Pulled,
     Put,
     PutReply,
     Ring,
@@ -231,3 +233,16 @@ def test_an_earlier_version_that_is_not_kept_is_not_asked_for_again_and_again(hi
     two.take("node", Received("s2", Gossip(Told(1, 1, 1), [KEY], [merged], origins={KEY: origin})))
     two.hand_over()
     assert two.kept("node", NEIGHBOUR) == (0, {"other"})
+
+
+def test_a_write_waits_for_its_stores_earlier_ones_though_they_are_lost_again_meanwhile() -> None:
+    two, three = Two(), Members([*BOTH.names, "s3"])
+    two.ask("node", Put(1, KEY, element({"a"})))
+    for name in BOTH.names:
+        two.take(name, Received("node", Ring(2, three, 3, live=three.names, born=3)))
+    two.damage("node")
+    two.ask("node", Put(2, KEY, element({"b"})))
+    [pull] = [each for each in two.answers if type(each) is Pull]  # s2 has answered, s3 has not
+    two.damage("node")
+    two.take("node", Received("s3", Pulled(pull.req, [None], Told(2, 0, 0))))
+    assert two.kept("node") == two.kept("s2") == (0, {"a", "b"})

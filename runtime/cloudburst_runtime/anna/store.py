@@ -19,7 +19,7 @@ an owner all along. When every store has compared everything, the node settles t
 part no longer drops it. What changes while the ring is settled is compared once more some time later.
 
 *A value that cannot be read* is pulled from the other stores before its key is served again, and compared
-with them in any case: a write that came first would seem to include all of this store's earlier ones.
+with them in any case (`doubts`).
 
 *Stores that are away*, on other hosts, and may come back: what only they may have is not served (`absent`).
 """
@@ -30,6 +30,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.absent import Absent, reason
+from cloudburst_runtime.anna.doubts import Doubts
 from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
@@ -110,8 +111,7 @@ class StoreCore(Partner):
         self._history_max = config.history_max
         self._counted = ((0, 0, 0), 0)
         """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
-        self._doubted: dict[str, None] = {}
-        """The keys whose value was lost here, and has not been pulled since."""
+        self._doubts = Doubts(replica.records)
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         """The shortest interval of all that `_first_due` asks."""
@@ -204,7 +204,7 @@ class StoreCore(Partner):
         self.reconciler.taken_back()
         self.safety.forget(lost)
         for key in lost:
-            self._doubted[key] = None
+            self._doubts.lose(key)
             self.reconciler.note(key, now)
         return self._armed_with(effects, now)
 
@@ -326,13 +326,13 @@ class StoreCore(Partner):
         lacking: dict[PeerName, list[str]] = {}
         unseen = [store for store, number in floor.items() if self._is_behind(store, number)]
         handover = self.reconciler.handover
-        if not unseen and not handover and not self._doubted:
+        if not unseen and not handover and not self._doubts.of:
             return {}
         for key in keys:
             stores = dict.fromkeys(unseen)
             if handover:
                 stores.update(dict.fromkeys(self.reconciler.unready(key)))
-            if key in self._doubted:
+            if key in self._doubts.of:
                 stores.update(dict.fromkeys(self._holders(key)))
             for store in stores:
                 lacking.setdefault(store, []).append(key)
@@ -401,12 +401,18 @@ class StoreCore(Partner):
             return self.pulls.again(message.req, now)
         effects = self._absorb(message.told.epoch, keys, message.entries, now, message.origins)
         self.exchange.promise(peer, message.told)
+        self._doubts.hear(peer, keys, message.entries)
         event = self.pulls.take(message.req)
-        if event is not None:
-            for key in _keys(event.message) if self._doubted else ():
-                self._doubted.pop(key, None)
-            effects += self._serve(event.peer, event.message, now)  # type: ignore[arg-type]
-        return effects
+        return effects if event is None else effects + self._serve_pulled(event, now)
+
+    def _serve_pulled(self, event: Received, now: Millis) -> Effects:
+        """All have answered that a request waited for; a put waits on if its key is still in doubt."""
+        message: Any = event.message
+        for key in filter(self._doubts.of.__contains__, _keys(message)):
+            stores = self._doubts.settle(key, self._holders(key))
+            if stores and type(message) is Put:
+                return self.pulls.begin(event, {store: [key] for store in stores}, now)
+        return self._serve(event.peer, message, now)
 
     def _has_all(self, entries: dict[str, Entry | None], heads: list[str]) -> bool:
         """Whether what was said to be here still is: a version that cannot be read falls back to another."""
