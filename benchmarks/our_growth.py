@@ -6,11 +6,14 @@ Law: that of `benchmarks.ours`, of which this is a part.
 from __future__ import annotations
 
 import itertools
+import time
 from typing import Any
 
 from benchmarks import work
 from benchmarks.measure import Probe, timed
 from benchmarks.our_runtime import Runtime
+
+ASKING_SECONDS, ASKING_SECONDS_PER_KEY = 5e-3, 50e-6
 
 
 class Growth(Runtime):
@@ -54,17 +57,26 @@ class Growth(Runtime):
         return timed(lambda: self.cb.put(f"set{count}", {next(self._names)}))
 
     def put_awaited(self, count: int) -> Probe:
-        """So many new keys are put, all of which a call waits for; the time for one, up to the result."""
+        """So many new keys are put, all of which a call waits for; the time for one, up to the result.
+
+        The call is given time to ask the store: a put that comes before that is of a key that nobody awaits.
+        """
         counting = self._function("counting", lambda *values: len(values))
+        keys: list[str] = []
+        future: Any = None
+
+        def call() -> None:
+            nonlocal future
+            keys[:] = [f"awaited{next(self._names)}" for _ in range(count)]
+            future = counting(*map(self.cb.ref, keys))
+            time.sleep(ASKING_SECONDS + count * ASKING_SECONDS_PER_KEY)
 
         def once() -> Any:
-            keys = [f"awaited{next(self._names)}" for _ in range(count)]
-            future = counting(*map(self.cb.ref, keys))
             for key in keys:
                 self.cb.put(key, 1)
             return future.get()
 
-        return timed(once, expect=count, each=count)
+        return timed(once, expect=count, before=call, each=count)
 
     def new_among_waiting(self, count: int) -> Probe:
         """A function is registered and called while so many calls wait, each for a key that never comes."""
