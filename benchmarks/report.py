@@ -49,6 +49,7 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
 - While the host of a virtual machine takes processors away, a whole run waits before its next block, five
   minutes in all at most. No sample is dropped.
 - *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory.
+  No program imports NumPy; this project's runtime does so by itself, and the others have that still to come.
 - **× limit** is the ratio to what Python processes need that do nothing but answer (or to the same bytes in
   memory): the median of the rounds' ratios, with their range.
 - A ping-pong of two processes on *one core* is several times faster than one across *two cores*, where the

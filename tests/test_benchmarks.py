@@ -170,6 +170,11 @@ def test_every_peer_says_how_it_is_used_without_being_installed(name: str) -> No
     compile(kind.life, name, "exec")
 
 
+@pytest.mark.parametrize("name", CONTENDERS)
+def test_no_life_is_charged_with_what_the_suite_imports(name: str) -> None:
+    assert "benchmarks" not in contender_class(name).life
+
+
 def test_a_peer_that_is_not_installed_is_named() -> None:
     class Absent(Contender):
         label = "Absent"

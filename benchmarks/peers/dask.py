@@ -52,7 +52,7 @@ import distributed
 imported = time.time()
 cluster = distributed.LocalCluster(n_workers=2, threads_per_worker=1, processes=True, dashboard_address=None)
 client = distributed.Client(cluster, direct_to_workers=True)
-from benchmarks.work import same
+def same(x): return x
 client.submit(same, 1).result()
 say(start, imported)
 client.close()

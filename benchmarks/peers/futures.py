@@ -22,7 +22,7 @@ start = time.time()
 from concurrent.futures import ProcessPoolExecutor
 import multiprocessing
 imported = time.time()
-from benchmarks.work import same
+def same(x): return x
 pool = ProcessPoolExecutor(2, multiprocessing.get_context("fork"))
 [future.result() for future in [pool.submit(same, 1), pool.submit(same, 2)]]
 say(start, imported)

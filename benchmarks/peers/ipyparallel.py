@@ -43,7 +43,7 @@ import time
 start = time.time()
 import ipyparallel
 imported = time.time()
-from benchmarks.work import same
+def same(x): return x
 cluster = ipyparallel.Cluster(n=2, log_level=40)
 client = cluster.start_and_connect_sync()
 client[:].apply_sync(same, 1)

@@ -23,7 +23,7 @@ import time
 start = time.time()
 import loky
 imported = time.time()
-from benchmarks.work import same
+def same(x): return x
 pool = loky.get_reusable_executor(max_workers=2, timeout=None)
 [future.result() for future in [pool.submit(same, 1), pool.submit(same, 2)]]
 say(start, imported)
