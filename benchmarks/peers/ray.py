@@ -17,6 +17,8 @@ from benchmarks.measure import Probe, rehearsed, timed, warm_up
 from benchmarks.processes import children_of
 
 NAMESPACE = "benchmarks"
+FIRST_CALLS, FIRST_SECONDS_MAX = 20, 1.0
+"""The first few calls of a compiled graph can take longer than a whole block, so they go by count."""
 
 
 class Worker:
@@ -189,6 +191,7 @@ ray.shutdown()
                 graph = build(given).experimental_compile()
             try:
                 probe = timed(lambda: self.ray.get(graph.execute(*args)), expect=expected)
+                probe(FIRST_CALLS, FIRST_SECONDS_MAX)
                 warm_up(probe, count, seconds)
                 return probe(count, seconds)
             finally:
