@@ -40,6 +40,7 @@ def chains(effort: Effort) -> list[Case]:
         HOP,
         "further_hop",
         HOPS,
+        rows=(Row("ray", "compiled_further_hop", HOPS, COMPILED),),
         peers=not effort.quick,
         bare=True,
         options=APART,

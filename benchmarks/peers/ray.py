@@ -7,6 +7,7 @@ import glob
 import logging
 import math
 import os
+import statistics
 from functools import partial
 from typing import Any, ClassVar
 
@@ -82,7 +83,13 @@ class Ray(Contender):
     module: ClassVar[str] = "ray"
     distribution: ClassVar[str] = "ray"
     settle_seconds: ClassVar[float] = 0.25
-    self_warming = ("compiled_noop", "compiled_chain", "compiled_square_increment", "compiled_fan")
+    self_warming = (
+        "compiled_noop",
+        "compiled_chain",
+        "compiled_further_hop",
+        "compiled_square_increment",
+        "compiled_fan",
+    )
     life: ClassVar[str] = """
 import time
 start = time.time()
@@ -167,6 +174,16 @@ ray.shutdown()
             return value
 
         return self._compiled(build, (1,), 1 + length)
+
+    def compiled_further_hop(self, short: int, long: int) -> Probe:
+        """A block of each length in turn, as the actors serve one graph at a time."""
+        less, more = self.compiled_chain(short), self.compiled_chain(long)
+
+        def block(count: int, seconds: float) -> list[float]:
+            usual = statistics.median(less(count, seconds))
+            return [(took - usual) / (long - short) for took in more(count, seconds)]
+
+        return block
 
     def compiled_square_increment(self) -> Probe:
         """``square(increment(x))`` as a compiled graph."""
