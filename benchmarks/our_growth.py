@@ -33,7 +33,7 @@ class Growth(Runtime):
     def get_among_keys(self, count: int) -> Probe:
         """A client holds what it reads again and again, but not that many keys."""
         self._fill(count)
-        keys = itertools.cycle(f"filled{index}" for index in range(0, count, max(1, count // 997)))
+        keys = itertools.cycle(work.keys_read(count))
         return timed(lambda: self.cb.get(next(keys)))
 
     def atomic_reads(self, count: int) -> Probe:

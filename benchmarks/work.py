@@ -100,6 +100,11 @@ def counts_of(count: int) -> dict[str, int]:
     return {f"word {number}": 1 for number in range(count)}
 
 
+def keys_read(count: int) -> list[str]:
+    """About a thousand of so many keys, evenly spread."""
+    return [f"filled{index}" for index in range(0, count, max(1, count // 997))]
+
+
 def value_of(size: int, as_bytes: bool = False) -> Any:
     """A value of about so many bytes: small ones are bytes, others an array unless ``as_bytes``."""
     return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)

@@ -79,7 +79,7 @@ class Redis(Contender):
     def get_among_keys(self, count: int) -> Probe:
         names = [f"filled{index}" for index in range(count)]
         self.client.mset(dict.fromkeys(names, b"12345678"))
-        keys = itertools.cycle(names)
+        keys = itertools.cycle(work.keys_read(count))
         return timed(lambda: self.client.get(next(keys)))
 
     def put_new(self) -> Probe:
