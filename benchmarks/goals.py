@@ -158,6 +158,7 @@ GOALS = (
     Goal(
         "10-way fan-out and fan-in, to ten messages in two pieces", to_limit("10 at once and their sum"), 2.5
     ),
+    Goal("the same spread over two executors", to_limit("10 at once and their sum", IN_TURN), 2.5),
     *(Goal(f"{name}", rate(name), 30_000.0, "/s", least=True) for name in BURST),
     Goal("durable puts, 100 writers", rate("put, 100 writers at once, on disk"), 20_000.0, "/s", least=True),
     *(Goal(f"{name}, ahead of the best peer", ahead(name), 5.0, least=True) for name in BURST),
@@ -167,6 +168,7 @@ GOALS = (
     Goal("get inside a function, 8 MB", median("get inside a function, 8 MB"), 8e-6, "s"),
     Goal("put from the client, 8 B, to a ping-pong", to_limit("put from the client, 8 B"), 2.0),
     Goal("get from the client, 8 B, to a ping-pong", to_limit("get from the client, 8 B"), 1.5),
+    Goal("the same of another key each time", to_limit("get of 1,000 keys in turn, 8 B"), 1.5),
     Goal("put from the client, 8 MB, to a copy", to_limit("put from the client, 8 MB"), 1.6),
     Goal("get from the client, 8 MB", median("get from the client, 8 MB"), 0.1e-3, "s"),
     Goal("shared counter, to a ping-pong", to_limit(COUNTER), 2.5),
@@ -184,6 +186,7 @@ GOALS = (
     Goal("a call among more functions, to the first", growth("registered functions"), 1.3),
     Goal("a call among more keys, to the first", growth("keys: a call"), 1.3),
     Goal("a call among more in flight, per call, to the first", growth("calls in flight, per call"), 1.3),
+    Goal("a call among the most in flight, to one among a tenth", last_step("calls in flight"), 1.3),
     Goal("a node of the largest DAGs, to one of those a tenth the size", last_step("DAG nodes"), 1.3),
     Goal("memory for each small key", per_key, 500.0, "B"),
 )

@@ -154,6 +154,9 @@ WHY = {
     "10-way": "the eleven functions run as one task, and each has its output looked for and its times noted "
     "(**between**). Where that outlasts the caller's look, the caller has to be woken (**reply**). The limit "
     "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
+    "spread over": "each of the eleven functions is a step of its own then, with an executor's stages from "
+    "**receive** to **end**; the limit's processes pass five messages on as one",
+    "another key": "the store is asked, and answers: a ping-pong, and Python at work at both ends",
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. Two executors mostly have a core each, and the next one "
     "has to be woken there, which takes what the table on the machine says; where that is long, they take "

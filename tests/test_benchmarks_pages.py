@@ -82,6 +82,19 @@ def test_every_goal_is_of_a_case_that_is_measured(effort: Any) -> None:
     assert len(missing) == 2
 
 
+def test_goals_are_also_judged_where_the_usual_case_cannot_miss_them() -> None:
+    fan = case("10 at once and their sum", **{"limit": US, "ours": 2 * US, goals.IN_TURN: 9 * US})
+    series = "calls in flight, per call"
+    flight = [{**case(f"{us}", limit=US, ours=us * US), "series": series} for us in (80, 10, 40)]
+    met = {text: met for text, *_, met in goals.verdicts(result_of(fan, *flight))}
+    assert met == {
+        "10-way fan-out and fan-in, to ten messages in two pieces": True,
+        "the same spread over two executors": False,
+        "a call among more in flight, per call, to the first": True,
+        "a call among the most in flight, to one among a tenth": False,
+    }
+
+
 def test_the_steepest_end_of_the_curves_of_dags_counts() -> None:
     def curve(series: str, *us: float) -> list[dict[str, Any]]:
         return [{**case(f"{series}: {each}", limit=US, ours=each * US), "series": series} for each in us]

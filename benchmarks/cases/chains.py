@@ -69,5 +69,5 @@ def _chain(length: int) -> Case:
 
 def _fan(effort: Effort) -> Case:
     name, limit = f"{WIDTH} at once and their sum", messages_limit("scatter", WIDTH)
-    compiled = Row("ray", "compiled_fan", (WIDTH,), COMPILED)
-    return Case(GROUP, name, "fan", (WIDTH,), rows=(compiled,), rounds=effort.more_rounds, **limit)
+    rows = Row("cloudburst", "fan", (WIDTH,), ON_TWO, APART), Row("ray", "compiled_fan", (WIDTH,), COMPILED)
+    return Case(GROUP, name, "fan", (WIDTH,), rows=rows, rounds=effort.more_rounds, **limit)
