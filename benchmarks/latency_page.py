@@ -85,6 +85,11 @@ and pickle what it returns. What lies above that is ours, and what lies between 
 interpreter's. Memory is judged with and without the client, which is the user's own process, and that for
 each key where there are most; [the benchmarks](benchmarks.md) have the other figures.
 
+A ping-pong here is one across two cores, which is the kinder measure: a client and its executor may share one
+core, and so may plain Python's processes, which is why these can be below the limit. Of the rows for the
+store, a *get* is of a key that was read before, unless it says otherwise; a small *put* and the counter's
+increment are left for the store, and not waited for.
+
 {goals}
 {machines}"""
 

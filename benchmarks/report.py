@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks import digest, latency_page, runs
+from benchmarks.cases.arrays import GROUP as ARRAYS
+from benchmarks.cases.chains import GROUP as COMPOSITIONS
 from benchmarks.cases.growth import GROUP as GROWTH
 from benchmarks.cases.growth import PEERS_FLIGHT_MAX
 from benchmarks.cases.levels import GROUP as LEVELS
@@ -44,8 +46,9 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
   the slowest one.
 - A system that is not asked is suspended meanwhile: one that wakes up all the time (*wake-ups at rest*) would
   take time from the others, and none has to share a machine with all its competitors. What a call takes when
-  the other systems are awake, with nothing to do, is a case of its own. The processes of the machine's limits
-  and of plain Python only sleep in a read, and need not be suspended.
+  the other systems are awake, with nothing to do, is a case of its own; a pool can be several times faster
+  there, so the lead over it depends on that. The processes of the machine's limits and of plain Python only
+  sleep in a read, and need not be suspended.
 - While the host of a virtual machine takes processors away, a whole run waits before its next block, five
   minutes in all at most. No sample is dropped.
 - *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory.
@@ -54,14 +57,20 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
   memory): the median of the rounds' ratios, with their range.
 - A ping-pong of two processes on *one core* is several times faster than one across *two cores*, where the
   other side has to be woken. An executor that computes is on another core than its client, so the ratio is
-  given to two cores; the one to one core stands beside it.
+  given to two cores, to which the limit's processes are pinned; the one to one core stands beside it. No
+  system is pinned, and with short calls any may take turns on one core: this project does so on purpose where
+  that is faster. So two cores are no floor, and a ratio below 1 does not mean less work than a ping-pong.
 - *Plain Python* is the same work by processes that do nothing else for a call
   ([`benchmarks/bare.py`](../benchmarks/bare.py)): the least that an interpreter at both ends takes.
 - *get from the client* reads one key again and again. The store keeps a client informed of such a key, so it
   is not asked; in *get of 1,000 keys in turn* it is. Redis can do the same from version 7.4 on, which takes a
   quarter off redis-py's time; it is not used here.
-- A small *put from the client* waits for nobody: the write is left in shared memory, where the store finds it
-  before it answers anybody. Redis's waits for its answer.
+- A large value that this project or Ray *gets* is a view, and none of its bytes is read; the others copy it.
+- A small *put*, from the client or inside a function, waits for nobody: the write is left in shared memory,
+  where the store finds it before it answers anybody. The store's work is not in the figure, and a get right
+  after it has to wait for that. Redis's put waits for its answer.
+- So it is with the *shared counter*: the function leaves its increment and does not learn the sum. Those of
+  the peers and of plain Python have been added when the call returns.
 - **× best peer** is the ratio to the fastest other system in that case; below 1 is faster than all of them.
 - An empty place: that system has no such thing.
 
@@ -75,6 +84,10 @@ registers functions or DAGs, and only Redis has keys. They are asked for {flight
 
 The longer a chain is that goes from one executor to the other at every node, the less likely it is to stay on
 one processor, where a hop takes half as long. By default a chain stays on one executor.
+
+The points of a curve are measured one after the other, and the limit has noise of its own: see p50 and the
+rounds before taking **× first** for growth. The largest points have few samples: where p95 and p99 are the
+same, that is the slowest one. Of the *executors*, all but one are idle: it is one call at a time.
 """
 
 GROWTH_HEADINGS = ("size", "p50", "p95", "p99", "rounds", "× limit", "× first", "best peer", "× best peer")
@@ -110,7 +123,27 @@ from being made. The figures are those of the short calls; see p99, too, as **×
 What they cost the map is not shown. A pool cannot be shared between processes.
 """
 
-NOTES = {LEVELS: LEVELS_NOTE, PROGRAMS: PROGRAMS_NOTE, BESIDE: BESIDE_NOTE}
+COMPOSITIONS_NOTE = """\
+By default this project runs such short functions as one task on one executor, also those of a fan-out. The
+limits, plain Python and the peers pass each result to another process; the row *on two executors in turn*
+does the same, and is the one to compare with them for that. This project's DAGs and Ray's compiled graphs are
+defined beforehand; the others are told of every function in each call.
+"""
+
+ARRAYS_NOTE = """\
+*Cold* arrays are new for each call. This project, Ray and Dask have stored them before the time is taken (see
+*put from the client* for that), while the pools and ipyparallel send them within it; the pools do so with
+hot ones, too. The limit maps its memory for each sum. An executor keeps the mappings of memory that is used
+again, which is how it can be below that.
+"""
+
+NOTES = {
+    COMPOSITIONS: COMPOSITIONS_NOTE,
+    ARRAYS: ARRAYS_NOTE,
+    LEVELS: LEVELS_NOTE,
+    PROGRAMS: PROGRAMS_NOTE,
+    BESIDE: BESIDE_NOTE,
+}
 
 
 def main(arguments: list[str] | None = None) -> None:

@@ -40,7 +40,8 @@ class Dask(Contender):
     label: ClassVar[str] = "Dask distributed"
     how: ClassVar[str] = (
         "LocalCluster of two single-threaded processes without dashboard, a client that talks to the workers "
-        "directly; results are passed as futures, arrays scattered to a worker, the counter is an actor; "
+        "directly; results are passed as futures, arrays scattered to a worker, the counter is an actor, "
+        "whose calls avoid the scheduler and are several times faster than the tasks of all other cases; "
         "tasks make tasks by worker_client(), and a short one beside a map has a higher priority"
     )
     module: ClassVar[str] = "distributed"
