@@ -16,20 +16,35 @@ BEGIN, END = "<!-- figures of `make bench`: begin -->", "<!-- figures of `make b
 
 LIMIT = "limit"
 PROCESSES, RAY, REDIS = "ProcessPoolExecutor", "Ray", "Redis"
+COMPILED = {"Ray's compiled graph": "Ray, compiled graph"}
+APART = {"this project on two executors": "cloudburst-nb, on two executors in turn"}
 LINES: tuple[tuple[str, tuple[str, ...], dict[str, str]], ...] = (
     (
         "one call, `.get()`",
         ("no-op call",),
-        {"bare ping-pong of two processes": LIMIT, PROCESSES: "", RAY: ""},
+        {"bare ping-pong of two processes": LIMIT, PROCESSES: "", RAY: "", **COMPILED},
     ),
     (
-        "`square(increment(x))`",
+        "`square(increment(x))`, on one executor",
         ("square(increment(x))",),
-        {"bare ring of three": LIMIT, PROCESSES: "", RAY: ""},
+        {**APART, "bare ring of three": LIMIT, PROCESSES: "", RAY: "", **COMPILED},
     ),
-    ("ten at once and their sum", ("10 at once and their sum",), {PROCESSES: "", RAY: ""}),
+    (
+        "ten at once and their sum, on one executor",
+        ("10 at once and their sum",),
+        {**APART, PROCESSES: "", RAY: "", **COMPILED},
+    ),
     ("many calls at once", ("2,000 calls at once", "500 calls at once"), {PROCESSES: "", RAY: ""}),
-    ("`put` of 8 bytes, a new key each time", ("put of a new key each time, 8 B",), {REDIS: ""}),
+    (
+        "map",
+        ("map over 2,000 elements", "map over 500 elements"),
+        {"ProcessPoolExecutor in chunks": PROCESSES},
+    ),
+    (
+        "`put` of 8 bytes, a new key each time; the store is not waited for",
+        ("put of a new key each time, 8 B",),
+        {REDIS: ""},
+    ),
     ("`put` to the same key again", ("put from the client, 8 B",), {REDIS: "", RAY: ""}),
     ("`get` of 8 bytes, another key each time", ("get of 1,000 keys in turn, 8 B",), {REDIS: ""}),
     ("`get` of the same key again", ("get from the client, 8 B",), {REDIS: "", RAY: ""}),
@@ -42,10 +57,14 @@ LINES: tuple[tuple[str, tuple[str, ...], dict[str, str]], ...] = (
     ("such an array to a function and back", ("8 MB there and back",), {PROCESSES: "", RAY: ""}),
     ("import", ("import",), {PROCESSES: "", RAY: ""}),
     ("from `up()` to the first result", ("up, to the first result",), {PROCESSES: "", RAY: ""}),
-    ("two executors at rest: memory", ("memory, besides the client",), {PROCESSES: "", RAY: ""}),
+    (
+        "two executors at rest: memory, besides the client",
+        ("memory, besides the client",),
+        {PROCESSES: "", RAY: ""},
+    ),
     ("two executors at rest: processor", ("processor at rest",), {PROCESSES: "", RAY: ""}),
 )
-"""What is said, the cases it may come from, and whom it is beside: the limit under a name, or a peer."""
+"""What is said, the cases it may come from, and whom it is beside: a peer, or by name the limit or a row."""
 
 
 def update(result: dict[str, Any], readme: Path) -> None:
@@ -79,7 +98,7 @@ def digest(result: dict[str, Any]) -> Iterator[str]:
 
 
 def _other(result: dict[str, Any], case: str, name: str, what: str) -> dict[str, Any] | None:
-    return row(result, case, role=LIMIT) if what == LIMIT else row(result, case, name)
+    return row(result, case, role=LIMIT) if what == LIMIT else row(result, case, what or name)
 
 
 def _text(text: str, case: dict[str, Any]) -> str:
