@@ -52,7 +52,7 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
 - While the host of a virtual machine takes processors away, a whole run waits before its next block, five
   minutes in all at most. No sample is dropped.
 - *Start-up* is measured from the second time on: bytecode is compiled then, and files are in memory.
-  No program imports NumPy; this project's runtime does so by itself, and the others have that still to come.
+  No program asks for NumPy; this project's runtime imports it all the same, and a pool has that to come.
 - **× limit** is the ratio to what Python processes need that do nothing but answer (or to the same bytes in
   memory): the median of the rounds' ratios, with their range.
 - A ping-pong of two processes on *one core* is several times faster than one across *two cores*, where the
@@ -125,7 +125,7 @@ What they cost the map is not shown. A pool cannot be shared between processes.
 
 COMPOSITIONS_NOTE = """\
 By default this project runs such short functions as one task on one executor, also those of a fan-out. The
-limits, plain Python and the peers pass each result to another process; the row *on two executors in turn*
+limits, plain Python and the peers pass results from process to process; the row *on two executors in turn*
 does the same, and is the one to compare with them for that. This project's DAGs and Ray's compiled graphs are
 defined beforehand; the others are told of every function in each call.
 """
