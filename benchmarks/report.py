@@ -66,9 +66,9 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
   is not asked; in *get of 1,000 keys in turn* it is. Redis can do the same from version 7.4 on, which takes a
   quarter off redis-py's time; it is not used here.
 - A large value that this project or Ray *gets* is a view, and none of its bytes is read; the others copy it.
-- A small *put*, from the client or inside a function, waits for nobody: the write is left in shared memory,
-  where the store finds it before it answers anybody. The store's work is not in the figure, and a get right
-  after it has to wait for that. Redis's put waits for its answer.
+- A small *put* of a key that no other process holds, from the client or inside a function, waits for nobody:
+  the write is left in shared memory, where the store finds it before it answers anybody. The store's work is
+  not in the figure, and a get right after it has to wait for that. Redis's put waits for its answer.
 - So it is with the *shared counter*: the function leaves its increment and does not learn the sum. Those of
   the peers and of plain Python have been added when the call returns.
 - **× best peer** is the ratio to the fastest other system in that case; below 1 is faster than all of them.

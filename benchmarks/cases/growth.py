@@ -58,7 +58,7 @@ def nodes(effort: Effort) -> list[Case]:
         for size in sizes
     ]
     apart = [
-        _point(f"DAG nodes: {name}, per node", probe, size, each="node")
+        _point(f"DAG nodes: {name}, per node", probe, size, each="node", rounds=effort.more_rounds)
         for name, probe in (
             ("on two executors in turn", "long_chain"),
             ("forks and joins with arguments, on two executors", "ladder"),
