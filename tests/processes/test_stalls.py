@@ -11,7 +11,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime.client import relief
-from cloudburst_runtime.shell import background
+from cloudburst_runtime.shell import background, polling
 from tests.processes.watching import Script, eventually, runtime
 
 pytestmark = pytest.mark.usefixtures("alone")
@@ -209,3 +209,22 @@ def test_calls_stay_where_user_code_has_left_no_descriptor_to_hand_them_over(tmp
         eventually((tmp_path / "began").exists)
         assert cb.gather(same.map(range(6)), timeout=LIMIT) == [*range(6)]
         assert (hoarding.get(LIMIT), hoarding.stderr) == (None, "")
+
+
+def test_a_polled_call_does_not_wait_out_the_pause_after_the_one_before(unattended, monkeypatch, tmp_path):
+    monkeypatch.setattr(background, "HURRIED_MS", HOURS_MS)
+    monkeypatch.setattr(polling, "PAUSE_FACTOR", HOURS_MS)
+    monkeypatch.setattr(polling, "FREE_MS", HOURS_MS)
+
+    def after(path):
+        time.sleep(0.01)
+        while not os.path.exists(path):
+            time.sleep(0.001)
+
+    with runtime(executors_min=1, executors_max=1) as client:
+        call, go = client.function(after), tmp_path / "go"
+        call(tmp_path).get(LIMIT)
+        first = call(go)
+        go.touch()
+        eventually(lambda: setattr(client._shell._polling, "due", 0.0) or first.done())
+        eventually(call(go).done)

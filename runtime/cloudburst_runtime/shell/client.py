@@ -370,8 +370,9 @@ class ClientShell:
         """Read what has come, for somebody who asks and does not wait. The background thread would do so
         only after a while, and when that one lets go of the interpreter."""
         if not self.closed_because and self._polling.is_due(now := now_ms()):
+            had_calls = self.has_calls
             self._polling.look(now)
-            if not self._sinks:
+            if had_calls and not self._sinks:
                 self._polling.renew()
 
     def _before_waiting(self) -> None:
