@@ -38,7 +38,7 @@ from cloudburst_runtime.messages import (
 from tests.test_logs import element
 from tests.test_records import Disk
 
-BOTH = Members(["node", "s2"])
+BOTH, THREE = Members(["node", "s2"]), Members(["node", "s2", "s3"])
 KEY, NEIGHBOUR = islice((key for n in count() if partition_of(key := f"k{n}") == partition_of("k0")), 2)
 """Two keys that are compared together."""
 
@@ -51,20 +51,21 @@ def one_key_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Two:
-    """Two stores that keep every key; what they say to each other is lost while they are ``apart``."""
+    """Two stores, or more, that keep every key; what they say is lost while they are ``apart``."""
 
-    def __init__(self, history_max: int = 1) -> None:
+    def __init__(self, history_max: int = 1, members: Members = BOTH) -> None:
         config = Config(state_dir="somewhere", history_max=history_max)
-        self.disks = {name: Disk() for name in BOTH.names}
-        self.replicas = {name: ReplicaCore(config, name) for name in BOTH.names}
+        self.disks = {name: Disk() for name in members.names}
+        self.replicas = {name: ReplicaCore(config, name) for name in members.names}
         self.journals = {
             name: Journal(StoreCore(config, replica), self.disks[name])
             for name, replica in self.replicas.items()
         }
         self.answers: list[Any] = []
         self.now, self.apart = 0.0, False
-        for name in BOTH.names:
-            self.take(name, Received("node", Ring(1, BOTH, 2, live=BOTH.names, born=2)))
+        ring = Ring(1, members, len(members.names), live=members.names, born=len(members.names))
+        for name in members.names:
+            self.take(name, Received("node", ring))
 
     def take(self, name: str, event: Any) -> None:
         queue = deque([(name, event)])
@@ -84,11 +85,11 @@ class Two:
             self.take(name, Received("c1", request))
 
     def rest(self, *names: str) -> None:
-        """Let these, or both, say again what was not answered, and compare what has changed."""
+        """Let these, or all, say again what was not answered, and compare what has changed."""
         self.apart = False
         for _ in range(4):
             self.now += 60_000.0
-            for name in names or BOTH.names:
+            for name in names or self.journals:
                 self.take(name, Timer(TIMER))
 
     def damage(self, name: str) -> None:
@@ -246,3 +247,66 @@ def test_a_write_waits_for_its_stores_earlier_ones_though_they_are_lost_again_me
     two.damage("node")
     two.take("node", Received("s3", Pulled(pull.req, [None], Told(2, 0, 0))))
     assert two.kept("node") == two.kept("s2") == (0, {"a", "b"})
+
+
+def missing(history_max: int) -> Two:
+    """The third store has missed a write, and the node's value is damaged."""
+    three = Two(history_max, THREE)
+    three.ask("node", Put(1, KEY, element({"a"})))
+    three.rest()
+    deaf = three.journals.pop("s3")
+    three.ask("node", Put(2, KEY, element({"b"})))
+    assert [each.seq for each in three.answers if type(each) is PutReply] == [1, 2]
+    three.journals["s3"] = deaf
+    three.damage("node")
+    return three
+
+
+@pytest.fixture(params=[1, 8], ids=["the only version", "one before it"])
+def missed(request: pytest.FixtureRequest) -> Two:
+    """The node has told it again."""
+    three = missing(request.param)
+    three.now += 2_000.0
+    three.take("node", Timer(TIMER))
+    return three
+
+
+def test_a_store_that_is_told_less_than_was_written_asks_before_it_answers(missed: Two) -> None:
+    missed.ask("s3", Get(3, [KEY], floor={"node": 2}))
+    assert reveal(missed.answers[-1].entries[0].lattice) == {"a", "b"}
+
+
+def test_and_gets_the_rest_though_nobody_asks_for_it(missed: Two) -> None:
+    missed.rest()
+    assert missed.kept("s3") == (0, {"a", "b"})
+
+
+@pytest.mark.parametrize("history_max", [1, 8], ids=["the only version", "one before it"])
+def test_a_store_that_pulls_less_than_was_written_asks_the_others_too(history_max: int) -> None:
+    three = missing(history_max)
+    three.ask("s3", Get(3, [KEY], floor={"node": 2}))
+    assert reveal(three.answers[-1].entries[0].lattice) == {"a", "b"}
+
+
+def test_a_read_waits_on_if_its_key_is_lost_while_another_store_is_asked() -> None:
+    three = Two(members=THREE)
+    deaf = three.journals.pop("s3")
+    three.ask("s2", Put(1, KEY, element({"a"})))
+    three.ask("node", Get(2, [KEY], floor={"s3": 1}))
+    [pull] = [each for each in three.answers if type(each) is Pull]
+    three.journals["s3"] = deaf
+    three.damage("node")
+    three.take("node", Received("s3", Pulled(pull.req, [None], Told(1, 0, 1))))
+    assert reveal(three.answers[-1].entries[0].lattice) == {"a"}
+
+
+def test_or_lost_again_before_the_last_store_has_answered() -> None:
+    three = Two(members=THREE)
+    del three.journals["s3"]
+    three.ask("s2", Put(1, KEY, element({"a"})))
+    three.damage("node")
+    three.ask("node", Get(2, [KEY]))
+    [pull] = [each for each in three.answers if type(each) is Pull]
+    three.damage("node")
+    three.take("node", Received("s3", Pulled(pull.req, [None], Told(1, 0, 0))))
+    assert reveal(three.answers[-1].entries[0].lattice) == {"a"}

@@ -1065,7 +1065,8 @@ class Gossip(Wire, tag=122):
 
     ``bases``: of the keys whose entries are only what was new, my change that they go on from; ``full``: the
     version of the whole of these. ``origins``: when and by whom entries were last written that do not say so
-    themselves, for the history, here and in the other messages between stores.
+    themselves, for the history, here and in the other messages between stores. ``doubted``: the keys whose
+    entries may be less than my changes were, since I could not read them.
     """
 
     told: Told
@@ -1074,6 +1075,7 @@ class Gossip(Wire, tag=122):
     bases: dict[str, int] = {}
     origins: dict[str, tuple[Micros, PeerName]] = {}
     full: dict[str, Vector] = {}
+    doubted: list[str] = []
 
 
 class Heard(Wire, tag=123):
@@ -1107,13 +1109,17 @@ class Pull(Wire, tag=124):
 
 
 class Pulled(Wire, tag=125):
-    """The answer, an entry per key; those of ``heads`` are without values, for the asker had no less."""
+    """The answer, an entry per key; those of ``heads`` are without values, for the asker had no less.
+
+    ``doubted``: as of `Gossip`.
+    """
 
     req: int
     entries: list[Entry | None]
     told: Told
     origins: dict[str, tuple[Micros, PeerName]] = {}
     heads: list[str] = []
+    doubted: list[str] = []
 
 
 class Compare(Wire, tag=126):

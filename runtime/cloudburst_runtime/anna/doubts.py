@@ -1,10 +1,14 @@
-"""The keys whose value a store has lost, until it has again what the others have of its changes.
+"""The keys whose value a store has lost, until it has again what the others have of them.
 
 Law: names and numbers only; this file says whom to ask, and asks nobody.
 
 A store's change of a key counts as including all its earlier ones. So it makes none before it has them back,
-or the copies would differ for good under one version. What came back may be lost again before all have
-answered: then the one that has most is asked alone, whose answer has no time to leave memory.
+or the copies would differ for good under one version; nor does it answer a read, whose floor it may have
+reached before. What came back may be lost again before all have answered: then one that has more is asked
+alone, whose answer has no time to leave memory.
+
+A store that is told of a key by one that doubts it, doubts it too: it counts as informed of changes that it
+may not have been sent.
 """
 
 from __future__ import annotations
@@ -12,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cloudburst_runtime.anna.records import Records
+from cloudburst_runtime.anna.shelf import includes
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Entry
 
@@ -22,7 +27,7 @@ class Doubts:
     Attributes
     ----------
     of
-        By key, the stores that have answered, and up to which of our changes each has it.
+        By key, the stores that have answered, and what each has, without the value.
 
     Examples
     --------
@@ -38,29 +43,31 @@ class Doubts:
     """
 
     def __init__(self, records: Records) -> None:
-        self.of: dict[str, dict[PeerName, int]] = {}
+        self.of: dict[str, dict[PeerName, Entry | None]] = {}
         self._records = records
 
     def lose(self, key: str) -> None:
-        """The value of the key cannot be read."""
+        """The value of the key cannot be read, here or where it was told from."""
         self.of.setdefault(key, {})
+
+    def among(self, keys: Iterable[str]) -> list[str]:
+        """Those of these keys that are in doubt."""
+        return [key for key in keys if key in self.of] if self.of else []
 
     def hear(self, store: PeerName, keys: Iterable[str], entries: Iterable[Entry | None]) -> None:
         """A store has said what it has under these keys."""
         for key, entry in zip(keys, entries, strict=False):
             if key in self.of:
-                self.of[key][store] = self._own(entry)
+                self.of[key][store] = entry and Entry(entry.generation, None, entry.version)
 
     def settle(self, key: str, holders: list[PeerName]) -> list[PeerName]:
-        """Whom of these to ask before the key is changed; if nobody, it is in doubt no more."""
+        """Whom of these to ask before the key is served; if nobody, it is in doubt no more."""
         heard = self.of[key]
         if silent := [store for store in holders if store not in heard]:
             return silent
-        here = self._own(self._records.head(key))
-        if ahead := [store for store in holders if heard[store] > here]:
-            return [max(ahead, key=heard.__getitem__)]
+        here = self._records.head(key)
+        for store in holders:
+            if (there := heard[store]) is not None and not includes(here, there):
+                return [store]
         del self.of[key]
         return []
-
-    def _own(self, entry: Entry | None) -> int:
-        return 0 if entry is None else entry.version.get(self._records.name, 0)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from cloudburst_runtime.anna.deltas import Deltas
+from cloudburst_runtime.anna.doubts import Doubts
 from cloudburst_runtime.anna.gossip import Batch, Incoming, Outgoing
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
@@ -29,6 +30,8 @@ class Exchange:
         How many changes the store has made.
     deltas
         What these have brought.
+    doubts
+        The keys of which the store may have less than it had.
     is_amid
         As `Unanswered` wants it, and for the same reason.
     """
@@ -39,6 +42,7 @@ class Exchange:
         entry: Callable[[str, bool], Entry | None],
         seq: Callable[[], int],
         deltas: Deltas,
+        doubts: Doubts,
         is_amid: Callable[[PeerName], bool] = at_rest,
     ) -> None:
         self.epoch = 0
@@ -49,6 +53,7 @@ class Exchange:
         self._entry = entry
         self._seq = seq
         self._deltas = deltas
+        self._doubts = doubts
         self._is_amid = is_amid
         self._out: dict[PeerName, Outgoing] = {}
         self._into: dict[PeerName, Incoming] = {}
@@ -155,9 +160,8 @@ class Exchange:
             elif (entry := self._entry(key, as_plain)) is not None:
                 had[key] = entry
         told, full = Told(self.epoch, batch.number, batch.seq), {key: self._deltas.full(key) for key in bases}
-        return Send(
-            store, Gossip(told, list(had), list(had.values()), bases, self._deltas.origins(had), full)
-        )
+        origins, doubted = self._deltas.origins(had), self._doubts.among(had)
+        return Send(store, Gossip(told, list(had), list(had.values()), bases, origins, full, doubted))
 
     def told(self, store: PeerName) -> Told:
         """How far this store has been told."""

@@ -14,6 +14,7 @@ from itertools import repeat
 from typing import Any
 
 from cloudburst_runtime.anna.deltas import Deltas
+from cloudburst_runtime.anna.doubts import Doubts
 from cloudburst_runtime.anna.exchange import Exchange
 from cloudburst_runtime.anna.fences import Fences
 from cloudburst_runtime.anna.owners import Owners
@@ -80,8 +81,9 @@ class Partner:
         self.name = replica.name
         self.owners: Owners | None = None
         self.deltas = Deltas(replica.records)
+        self._doubts = Doubts(replica.records)
         self.exchange = Exchange(
-            config.resend_ms, self._entry, lambda: replica.records.seq, self.deltas, is_amid
+            config.resend_ms, self._entry, lambda: replica.records.seq, self.deltas, self._doubts, is_amid
         )
         self.reconciler = Reconciler(config, replica, self.exchange, self._absorb, is_amid)
         self.pulls = Pulls(config.resend_ms, replica.records.head, is_amid)
@@ -157,6 +159,12 @@ class Partner:
         self.usage.touch(now)
         self.reconciler.note(key, now)
 
+    def _doubt(self, keys: Iterable[str], now: Millis) -> None:
+        """Other stores may have more of these keys, and will not tell: they are pulled, and compared."""
+        for key in keys:
+            self._doubts.lose(key)
+            self.reconciler.note(key, now)
+
     def _informed(self, effects: Iterable[Any]) -> Effects:
         """Say with each answer and update what is included of the other stores' changes."""
         out = list(effects)
@@ -204,6 +212,8 @@ class Partner:
                 epoch, origins = message.told.epoch, message.origins
                 effects += self._absorb(epoch, keys, entries, now, origins, message.full)
                 self.exchange.take(peer, message)
+                if message.doubted:
+                    self._doubt(filter(self._owns, message.doubted), now)
         for key, entry in zip(message.keys, message.entries, strict=True):
             mine = self.replica.records.find(key)
             is_ended = mine is not None and mine.generation > entry.generation
@@ -244,7 +254,8 @@ class Partner:
         entries = [heads.get(key) or self._entry(key, as_plain) for key in message.keys]
         found = {key: each for key, each in zip(message.keys, entries, strict=True) if each is not None}
         told, origins = self.exchange.told(peer), self.deltas.origins(found)
-        return [Send(peer, Pulled(message.req, entries, told, origins, list(heads)))]
+        doubted = self._doubts.among(message.keys)
+        return [Send(peer, Pulled(message.req, entries, told, origins, list(heads), doubted))]
 
     def _heads(self, theirs: Mapping[str, Entry]) -> dict[str, Entry]:
         """Our entries without their values, of those keys of which another store has no less."""

@@ -30,7 +30,6 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.absent import Absent, reason
-from cloudburst_runtime.anna.doubts import Doubts
 from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
@@ -111,7 +110,6 @@ class StoreCore(Partner):
         self._history_max = config.history_max
         self._counted = ((0, 0, 0), 0)
         """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
-        self._doubts = Doubts(replica.records)
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         """The shortest interval of all that `_first_due` asks."""
@@ -203,9 +201,7 @@ class StoreCore(Partner):
         effects = list(self.replica.handle(event, now))
         self.reconciler.taken_back()
         self.safety.forget(lost)
-        for key in lost:
-            self._doubts.lose(key)
-            self.reconciler.note(key, now)
+        self._doubt(lost, now)
         return self._armed_with(effects, now)
 
     def _unwritten(self, event: Unwritten, now: Millis) -> Effects:
@@ -401,18 +397,19 @@ class StoreCore(Partner):
             return self.pulls.again(message.req, now)
         effects = self._absorb(message.told.epoch, keys, message.entries, now, message.origins)
         self.exchange.promise(peer, message.told)
+        self._doubt(filter(keys.__contains__, message.doubted), now)
         self._doubts.hear(peer, keys, message.entries)
         event = self.pulls.take(message.req)
         return effects if event is None else effects + self._serve_pulled(event, now)
 
     def _serve_pulled(self, event: Received, now: Millis) -> Effects:
-        """All have answered that a request waited for; a put waits on if its key is still in doubt."""
+        """All have answered that a request waited for; it waits on if a key is still in doubt."""
         message: Any = event.message
-        for key in filter(self._doubts.of.__contains__, _keys(message)):
-            stores = self._doubts.settle(key, self._holders(key))
-            if stores and type(message) is Put:
-                return self.pulls.begin(event, {store: [key] for store in stores}, now)
-        return self._serve(event.peer, message, now)
+        lacking: dict[PeerName, list[str]] = {}
+        for key in dict.fromkeys(self._doubts.among(_keys(message))):
+            for store in self._doubts.settle(key, self._holders(key)):
+                lacking.setdefault(store, []).append(key)
+        return self.pulls.begin(event, lacking, now) if lacking else self._serve(event.peer, message, now)
 
     def _has_all(self, entries: dict[str, Entry | None], heads: list[str]) -> bool:
         """Whether what was said to be here still is: a version that cannot be read falls back to another."""
