@@ -310,3 +310,37 @@ def test_or_lost_again_before_the_last_store_has_answered() -> None:
     three.damage("node")
     three.take("node", Received("s3", Pulled(pull.req, [None], Told(1, 0, 0))))
     assert reveal(three.answers[-1].entries[0].lattice) == {"a"}
+
+
+def answers_for(two: Two, request: Any) -> list[Received]:
+    """What the others say when the node pulls for a request, and the node has not heard yet."""
+    pulls = [
+        each for each in two.journals["node"].handle(Received("c1", request), two.now) if type(each) is Send
+    ]
+    return [
+        Received(pull.peer, said.message)
+        for pull in pulls
+        for said in two.journals[pull.peer].handle(Received("node", pull.message), two.now)
+    ]
+
+
+def test_an_answer_from_before_a_write_does_not_say_that_nobody_has_it(damaged: Two) -> None:
+    [early] = answers_for(damaged, Put(3, KEY, element({"c"})))
+    damaged.ask("node", Put(4, KEY, element({"d"})))
+    damaged.damage("node")
+    answers_for(damaged, Get(5, [KEY]))
+    damaged.take("node", early)
+    damaged.rest()
+    assert damaged.kept("node") == damaged.kept("s2") == (0, {"a", "b", "c", "d"})
+
+
+def test_requests_that_overlap_do_not_keep_each_other_pulling() -> None:
+    three = Two(members=THREE)
+    three.ask("node", Put(1, KEY, element({"a"})))
+    three.apart = True
+    three.damage("s3")
+    three.ask("s3", Get(2, [KEY]))  # it stays in doubt, and says so
+    three.damage("node")
+    for answer in [*answers_for(three, Get(3, [KEY])), *answers_for(three, Get(4, [KEY]))]:
+        three.take("node", answer)
+    assert [each.req for each in three.answers] == [1, 3, 4]

@@ -5,7 +5,8 @@ Law: names and numbers only; this file says whom to ask, and asks nobody.
 A store's change of a key counts as including all its earlier ones. So it makes none before it has them back,
 or the copies would differ for good under one version; nor does it answer a read, whose floor it may have
 reached before. What came back may be lost again before all have answered: then one that has more is asked
-alone, whose answer has no time to leave memory.
+alone, whose answer has no time to leave memory. Only answers count to what was asked in this very doubt: an
+earlier one may be from before a change that was made, told, and lost since.
 
 A store that is told of a key by one that doubts it, doubts it too: it counts as informed of changes that it
 may not have been sent.
@@ -20,6 +21,9 @@ from cloudburst_runtime.anna.shelf import includes
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Entry
 
+Answers = dict[PeerName, Entry | None]
+"""The stores that have answered, and what each has of a key, without the value."""
+
 
 class Doubts:
     """What one store has lost.
@@ -27,38 +31,32 @@ class Doubts:
     Attributes
     ----------
     of
-        By key, the stores that have answered, and what each has, without the value.
+        By key, what was answered since it is in doubt.
 
     Examples
     --------
     >>> from cloudburst_runtime.config import Config
     >>> doubts = Doubts(Records(Config()))
     >>> doubts.lose("k")
-    >>> doubts.hear("s2", ["k"], [Entry(0, None, {"node": 7})])
+    >>> hear(doubts.among(["k"]), "s2", [("k", Entry(0, None, {"node": 7}))])
     >>> doubts.settle("k", ["s2", "s3"])
     ['s3']
-    >>> doubts.hear("s3", ["k"], [None])
+    >>> hear(doubts.among(["k"]), "s3", [("k", None)])
     >>> doubts.settle("k", ["s2", "s3"])
     ['s2']
     """
 
     def __init__(self, records: Records) -> None:
-        self.of: dict[str, dict[PeerName, Entry | None]] = {}
+        self.of: dict[str, Answers] = {}
         self._records = records
 
     def lose(self, key: str) -> None:
         """The value of the key cannot be read, here or where it was told from."""
         self.of.setdefault(key, {})
 
-    def among(self, keys: Iterable[str]) -> list[str]:
-        """Those of these keys that are in doubt."""
-        return [key for key in keys if key in self.of] if self.of else []
-
-    def hear(self, store: PeerName, keys: Iterable[str], entries: Iterable[Entry | None]) -> None:
-        """A store has said what it has under these keys."""
-        for key, entry in zip(keys, entries, strict=False):
-            if key in self.of:
-                self.of[key][store] = entry and Entry(entry.generation, None, entry.version)
+    def among(self, keys: Iterable[str]) -> dict[str, Answers]:
+        """Those of these keys that are in doubt, with where answers go to what is asked of them now."""
+        return {key: self.of[key] for key in keys if key in self.of} if self.of else {}
 
     def settle(self, key: str, holders: list[PeerName]) -> list[PeerName]:
         """Whom of these to ask before the key is served; if nobody, it is in doubt no more."""
@@ -71,3 +69,10 @@ class Doubts:
                 return [store]
         del self.of[key]
         return []
+
+
+def hear(asked: dict[str, Answers], store: PeerName, entries: Iterable[tuple[str, Entry | None]]) -> None:
+    """A store has said what it has under some keys, of which these were in doubt when it was ``asked``."""
+    for key, entry in entries:
+        if key in asked:
+            asked[key][store] = entry and Entry(entry.generation, None, entry.version)

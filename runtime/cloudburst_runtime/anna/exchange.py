@@ -160,7 +160,7 @@ class Exchange:
             elif (entry := self._entry(key, as_plain)) is not None:
                 had[key] = entry
         told, full = Told(self.epoch, batch.number, batch.seq), {key: self._deltas.full(key) for key in bases}
-        origins, doubted = self._deltas.origins(had), self._doubts.among(had)
+        origins, doubted = self._deltas.origins(had), [*self._doubts.among(had)]
         return Send(store, Gossip(told, list(had), list(had.values()), bases, origins, full, doubted))
 
     def told(self, store: PeerName) -> Told:

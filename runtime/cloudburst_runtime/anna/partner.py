@@ -86,7 +86,7 @@ class Partner:
             config.resend_ms, self._entry, lambda: replica.records.seq, self.deltas, self._doubts, is_amid
         )
         self.reconciler = Reconciler(config, replica, self.exchange, self._absorb, is_amid)
-        self.pulls = Pulls(config.resend_ms, replica.records.head, is_amid)
+        self.pulls = Pulls(config.resend_ms, replica.records.head, is_amid, self._doubts.among)
         self.fences = Fences()
         self.usage = Usage(config.stats_ms)
         self.safety = Safety(replica, self.exchange, self.deltas, self._partners, self._owns)
@@ -254,7 +254,7 @@ class Partner:
         entries = [heads.get(key) or self._entry(key, as_plain) for key in message.keys]
         found = {key: each for key, each in zip(message.keys, entries, strict=True) if each is not None}
         told, origins = self.exchange.told(peer), self.deltas.origins(found)
-        doubted = self._doubts.among(message.keys)
+        doubted = [*self._doubts.among(message.keys)]
         return [Send(peer, Pulled(message.req, entries, told, origins, list(heads), doubted))]
 
     def _heads(self, theirs: Mapping[str, Entry]) -> dict[str, Entry]:

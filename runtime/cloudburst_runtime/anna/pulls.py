@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from cloudburst_runtime.anna.doubts import Answers
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Entry, Failed, HistoryReply, KeysReply, Pull, VersionReply
@@ -31,12 +32,13 @@ class _Waiting:
 
 
 class _Asked(Question):
-    """One store was asked something."""
+    """One store was asked something; ``doubts``: of its keys, as they were then."""
 
-    __slots__ = ("waiting",)
+    __slots__ = ("doubts", "waiting")
 
-    def __init__(self, store: PeerName, message: Any, waiting: _Waiting) -> None:
+    def __init__(self, store: PeerName, message: Any, waiting: _Waiting, doubts: dict[str, Answers]) -> None:
         super().__init__(store, message)
+        self.doubts = doubts
         self.waiting = waiting
 
 
@@ -49,6 +51,8 @@ class Pulls:
         As `Unanswered` wants them.
     head
         What is here of a key, without its value. Mostly that is all there is, and nothing need be sent.
+    doubts
+        Which of some keys are in doubt.
 
     Examples
     --------
@@ -67,7 +71,9 @@ class Pulls:
         resend_ms: Millis,
         head: Callable[[str], Entry | None],
         is_amid: Callable[[PeerName], bool] = at_rest,
+        doubts: Callable[[list[str]], dict[str, Answers]] = lambda keys: {},
     ) -> None:
+        self._doubts = doubts
         self._head = head
         self._req = 0
         self._asked: Unanswered[_Asked] = Unanswered(resend_ms, is_amid)
@@ -103,7 +109,8 @@ class Pulls:
         for store, message in asks.items():
             self._req += 1
             message.req = self._req
-            sends.append(self._asked.ask(_Asked(store, message, waiting), now))
+            doubts = self._doubts(message.keys) if type(message) is Pull else {}
+            sends.append(self._asked.ask(_Asked(store, message, waiting, doubts), now))
         return sends
 
     def again(self, req: int, now: Millis) -> list[Send]:
@@ -129,6 +136,11 @@ class Pulls:
         """What was asked for; nothing if the answer is not waited for."""
         asked = self._asked.open.get(req)
         return asked.message.keys if asked is not None and isinstance(asked.message, Pull) else []
+
+    def doubts(self, req: int) -> dict[str, Answers]:
+        """Which of them were in doubt then."""
+        asked = self._asked.open.get(req)
+        return {} if asked is None else asked.doubts
 
     def take(self, req: int) -> Received | None:
         """A store has answered; return the request that waits no more."""

@@ -30,6 +30,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.absent import Absent, reason
+from cloudburst_runtime.anna.doubts import hear
 from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.owners import Owners
 from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
@@ -397,8 +398,9 @@ class StoreCore(Partner):
             return self.pulls.again(message.req, now)
         effects = self._absorb(message.told.epoch, keys, message.entries, now, message.origins)
         self.exchange.promise(peer, message.told)
-        self._doubt(filter(keys.__contains__, message.doubted), now)
-        self._doubts.hear(peer, keys, message.entries)
+        if (asked := self.pulls.doubts(message.req)) or message.doubted:
+            hear(asked, peer, zip(keys, message.entries, strict=False))
+            self._doubt([key for key in message.doubted if key in keys and key not in asked], now)
         event = self.pulls.take(message.req)
         return effects if event is None else effects + self._serve_pulled(event, now)
 
@@ -406,7 +408,7 @@ class StoreCore(Partner):
         """All have answered that a request waited for; it waits on if a key is still in doubt."""
         message: Any = event.message
         lacking: dict[PeerName, list[str]] = {}
-        for key in dict.fromkeys(self._doubts.among(_keys(message))):
+        for key in self._doubts.among(_keys(message)):
             for store in self._doubts.settle(key, self._holders(key)):
                 lacking.setdefault(store, []).append(key)
         return self.pulls.begin(event, lacking, now) if lacking else self._serve(event.peer, message, now)
