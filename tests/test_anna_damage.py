@@ -53,8 +53,8 @@ def one_key_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
 class Two:
     """Two stores, or more, that keep every key; what they say is lost while they are ``apart``."""
 
-    def __init__(self, history_max: int = 1, members: Members = BOTH) -> None:
-        config = Config(state_dir="somewhere", history_max=history_max)
+    def __init__(self, history_max: int = 1, members: Members = BOTH, **more: Any) -> None:
+        config = Config(state_dir="somewhere", history_max=history_max, **more)
         self.disks = {name: Disk() for name in members.names}
         self.replicas = {name: ReplicaCore(config, name) for name in members.names}
         self.journals = {
@@ -344,3 +344,15 @@ def test_requests_that_overlap_do_not_keep_each_other_pulling() -> None:
     for answer in [*answers_for(three, Get(3, [KEY])), *answers_for(three, Get(4, [KEY]))]:
         three.take("node", answer)
     assert [each.req for each in three.answers] == [1, 3, 4]
+
+
+def test_a_read_ends_though_its_keys_push_each_other_to_a_disk_that_gives_nothing_back(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    three = Two(members=THREE, memory_bytes_max=1_500, cold_bytes_min=100)
+    monkeypatch.setattr(three.disks["node"], "read", lambda place: None)
+    three.ask("s2", *(Put(req, key, element({key * 1_000})) for req, key in enumerate("abc", 1)))
+    three.ask("node", Get(4, ["a"]), Get(5, ["a", "b", "c"]))
+    alone, together = three.answers[-2:]
+    assert reveal(alone.entries[0].lattice) == {"a" * 1_000}
+    assert together.failure.kind == "StorageError"

@@ -10,6 +10,8 @@ earlier one may be from before a change that was made, told, and lost since.
 
 A store that is told of a key by one that doubts it, doubts it too: it counts as informed of changes that it
 may not have been sent.
+
+The keys of one read may push each other out of memory, to a disk that loses them each time: the read fails.
 """
 
 from __future__ import annotations
@@ -23,6 +25,12 @@ from cloudburst_runtime.messages import Entry
 
 Answers = dict[PeerName, Entry | None]
 """The stores that have answered, and what each has of a key, without the value."""
+
+ROUNDS_MAX = 16
+"""So often one read may be pulled for while keys of it are in doubt."""
+
+READS_MAX = 4_096
+"""Of so many reads that is counted, the latest."""
 
 
 class Doubts:
@@ -49,6 +57,7 @@ class Doubts:
     def __init__(self, records: Records) -> None:
         self.of: dict[str, Answers] = {}
         self._records = records
+        self._rounds: dict[tuple[PeerName, int], int] = {}
 
     def lose(self, key: str) -> None:
         """The value of the key cannot be read, here or where it was told from."""
@@ -69,6 +78,16 @@ class Doubts:
                 return [store]
         del self.of[key]
         return []
+
+    def is_in_vain(self, peer: PeerName, req: int) -> bool:
+        """Count that all have answered for a read of keys in doubt; whether that was once too often."""
+        rounds = self._rounds.pop((peer, req), 0) + 1
+        if rounds > ROUNDS_MAX:
+            return True
+        self._rounds[peer, req] = rounds
+        if len(self._rounds) > READS_MAX:
+            del self._rounds[next(iter(self._rounds))]
+        return False
 
 
 def hear(asked: dict[str, Answers], store: PeerName, entries: Iterable[tuple[str, Entry | None]]) -> None:

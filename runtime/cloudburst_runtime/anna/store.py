@@ -407,8 +407,12 @@ class StoreCore(Partner):
     def _serve_pulled(self, event: Received, now: Millis) -> Effects:
         """All have answered that a request waited for; it waits on if a key is still in doubt."""
         message: Any = event.message
+        doubted = [*self._doubts.among(_keys(message))]
+        if doubted and type(message) is Get and self._doubts.is_in_vain(event.peer, message.req):
+            text = f"store {self.name} loses key {doubted[0]!r} again and again: its disk cannot be read"
+            return [Send(event.peer, Failed(message.req, Failure("StorageError", text)))]
         lacking: dict[PeerName, list[str]] = {}
-        for key in self._doubts.among(_keys(message)):
+        for key in doubted:
             for store in self._doubts.settle(key, self._holders(key)):
                 lacking.setdefault(store, []).append(key)
         return self.pulls.begin(event, lacking, now) if lacking else self._serve(event.peer, message, now)
