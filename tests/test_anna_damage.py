@@ -356,3 +356,19 @@ def test_a_read_ends_though_its_keys_push_each_other_to_a_disk_that_gives_nothin
     alone, together = three.answers[-2:]
     assert reveal(alone.entries[0].lattice) == {"a" * 1_000}
     assert together.failure.kind == "StorageError"
+
+
+def test_a_store_doubts_a_key_no_longer_than_it_keeps_it() -> None:
+    two, one = Two(), Members(["node"])
+    two.ask("node", Put(1, KEY, element({"a"})))
+    two.damage("s2")
+    two.hand_over()
+
+    def doubted() -> list[str]:
+        [answer] = two.journals["s2"].handle(Received("node", Pull(1, [KEY])), two.now)
+        return list(answer.message.doubted)
+
+    two.ask("node", Put(2, KEY, element({"b"})))
+    assert doubted() == [KEY]
+    two.take("s2", Received("node", Ring(3, one, 2, live=BOTH.names, born=2)))
+    assert doubted() == []

@@ -16,7 +16,7 @@ The keys of one read may push each other out of memory, to a disk that loses the
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.shelf import includes
@@ -62,6 +62,10 @@ class Doubts:
     def lose(self, key: str) -> None:
         """The value of the key cannot be read, here or where it was told from."""
         self.of.setdefault(key, {})
+
+    def retain(self, matters: Callable[[str], bool]) -> None:
+        """Forget the other keys: only a request ends a doubt, and none will come for them."""
+        self.of = {key: heard for key, heard in self.of.items() if matters(key)}
 
     def among(self, keys: Iterable[str]) -> dict[str, Answers]:
         """Those of these keys that are in doubt, with where answers go to what is asked of them now."""

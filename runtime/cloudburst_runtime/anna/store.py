@@ -264,6 +264,7 @@ class StoreCore(Partner):
         effects = self.safety.tell_anew()
         if owners.is_settled:
             effects += self.reconciler.find_strays()
+            self._doubts.retain(lambda key: self._owns(key) or self.exchange.is_wanted(key))
         effects += [Send(name, ring) for name in self.replica.watches.peers if not self._is_store(name)]
         effects += self._send_away()
         effects += self._again(now)
