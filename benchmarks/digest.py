@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from benchmarks.cases import chains
 from benchmarks.chosen import ours, row
 from benchmarks.table import figure_text
 
@@ -16,8 +17,8 @@ BEGIN, END = "<!-- figures of `make bench`: begin -->", "<!-- figures of `make b
 
 LIMIT = "limit"
 PROCESSES, RAY, REDIS = "ProcessPoolExecutor", "Ray", "Redis"
-COMPILED = {"Ray's compiled graph": "Ray, compiled graph"}
-APART = {"this project on two executors": "cloudburst-nb, on two executors in turn"}
+COMPILED = {"Ray's compiled graph": chains.COMPILED}
+APART = {"this project on two executors": chains.ON_TWO}
 LINES: tuple[tuple[str, tuple[str, ...], dict[str, str]], ...] = (
     (
         "one call, `.get()`",

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from benchmarks.cases.arrays import AROUND
 from benchmarks.cases.calls import BESIDE_ZMQ
-from benchmarks.cases.chains import HOP
+from benchmarks.cases.chains import HOP, ON_TWO
 from benchmarks.cases.levels import LATENCY, label
 from benchmarks.chosen import OURS, by_name, ours, row
 from benchmarks.table import figure_text
@@ -19,7 +19,6 @@ from benchmarks.table import figure_text
 Result = dict[str, Any]
 RATIO = "×"
 AWAITED = "cloudburst-nb, await"
-IN_TURN = "cloudburst-nb, on two executors in turn"
 
 
 class Goal(NamedTuple):
@@ -151,14 +150,14 @@ GOALS = (
     Goal("ahead of Dask", ahead(NOOP, "Dask distributed"), 100.0, least=True),
     Goal(
         "square(increment(x)) on two executors, to a ring of three",
-        to_limit("square(increment(x))", IN_TURN),
+        to_limit("square(increment(x))", ON_TWO),
         2.0,
     ),
     Goal(HOP, median(HOP), 45e-6, "s"),
     Goal(
         "10-way fan-out and fan-in, to ten messages in two pieces", to_limit("10 at once and their sum"), 2.5
     ),
-    Goal("the same spread over two executors", to_limit("10 at once and their sum", IN_TURN), 2.5),
+    Goal("the same spread over two executors", to_limit("10 at once and their sum", ON_TWO), 2.5),
     *(Goal(f"{name}", rate(name), 30_000.0, "/s", least=True) for name in BURST),
     Goal("durable puts, 100 writers", rate("put, 100 writers at once, on disk"), 20_000.0, "/s", least=True),
     *(Goal(f"{name}, ahead of the best peer", ahead(name), 5.0, least=True) for name in BURST),
@@ -215,7 +214,7 @@ def _as_if_ours(rows: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:
     """The rows of a case with plain Python in this project's place, also in that of two executors in turn."""
     for each in rows:
         if each["role"] == "bare":
-            yield from ({**each, "role": "ours", "label": label} for label in (OURS, IN_TURN))
+            yield from ({**each, "role": "ours", "label": label} for label in (OURS, ON_TWO))
         elif each["role"] != "ours":
             yield each
 

@@ -14,6 +14,7 @@ from benchmarks import digest, goals, large_put, latency_page, report, run
 from benchmarks.__main__ import chosen
 from benchmarks.case import FULL, QUICK, Case
 from benchmarks.cases import spins
+from benchmarks.cases.chains import ON_TWO
 from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, put_title, title
 from benchmarks.contender import PEERS
 from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
@@ -83,7 +84,7 @@ def test_every_goal_is_of_a_case_that_is_measured(effort: Any) -> None:
 
 
 def test_goals_are_also_judged_where_the_usual_case_cannot_miss_them() -> None:
-    fan = case("10 at once and their sum", **{"limit": US, "ours": 2 * US, goals.IN_TURN: 9 * US})
+    fan = case("10 at once and their sum", **{"limit": US, "ours": 2 * US, ON_TWO: 9 * US})
     series = "calls in flight, per call"
     flight = [{**case(f"{us}", limit=US, ours=us * US), "series": series} for us in (80, 10, 40)]
     met = {text: met for text, *_, met in goals.verdicts(result_of(fan, *flight))}
