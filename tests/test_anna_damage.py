@@ -50,7 +50,7 @@ def one_key_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(arcs, "ANSWER_BYTES_MAX", 1)
 
 
-class Two:
+class Copies:
     """Two stores, or more, that keep every key; what they say is lost while they are ``apart``."""
 
     def __init__(self, history_max: int = 1, members: Members = BOTH, **more: Any) -> None:
@@ -116,7 +116,7 @@ class Two:
 
 @pytest.mark.parametrize("late", [Entry(0, element({"old"}), {"s2": 9}), Entry(5, None, {"s2": 9})])
 def test_what_was_before_a_value_does_not_take_its_place(late: Entry) -> None:
-    two = Two()
+    two = Copies()
     two.apart = True
     two.ask("node", Delete(1, KEY, 5), Put(2, KEY, element({"new"}), 5))
     two.damage("node")
@@ -126,7 +126,7 @@ def test_what_was_before_a_value_does_not_take_its_place(late: Entry) -> None:
 
 
 def test_nor_is_it_asked_for_again_and_again() -> None:
-    two = Two()
+    two = Copies()
     two.apart = True
     two.ask("s2", Put(1, KEY, element({"old"})), Put(2, NEIGHBOUR, element({"other"})))
     two.ask("node", Delete(3, KEY, 5), Put(4, KEY, element({"new"}), 5))
@@ -137,7 +137,7 @@ def test_nor_is_it_asked_for_again_and_again() -> None:
 
 
 def test_a_store_does_not_claim_to_have_what_it_cannot_read() -> None:
-    two = Two()
+    two = Copies()
     two.ask("s2", Put(1, KEY, element({"a"})))
     two.damage("node")
     two.take("node", Received("s2", Gossip(Told(1, 2, 1), [KEY], [Entry(0, element({"b"}), {"s3": 1})])))
@@ -147,7 +147,7 @@ def test_a_store_does_not_claim_to_have_what_it_cannot_read() -> None:
 
 @pytest.mark.parametrize("history_max", [1, 8])
 def test_all_else_is_handed_over_and_so_is_the_deletion_before_it(history_max: int) -> None:
-    two = Two(history_max)
+    two = Copies(history_max)
     two.apart = True
     two.ask("node", Put(1, KEY, element({"old"})))
     two.ask("s2", Delete(2, KEY, 5), Put(3, KEY, element({"new"}), 5), Put(4, NEIGHBOUR, element({"other"})))
@@ -158,34 +158,34 @@ def test_all_else_is_handed_over_and_so_is_the_deletion_before_it(history_max: i
 
 
 @pytest.fixture(params=[1, 8], ids=["the only version", "one before it"])
-def damaged(request: pytest.FixtureRequest) -> Two:
+def damaged(request: pytest.FixtureRequest) -> Copies:
     """Both had a set of two, and the node's is damaged."""
-    two = Two(request.param)
+    two = Copies(request.param)
     two.ask("node", Put(1, KEY, element({"a"})), Put(2, KEY, element({"b"})))
     two.rest()
     two.damage("node")
     return two
 
 
-def test_a_reader_is_given_what_another_store_has(damaged: Two) -> None:
+def test_a_reader_is_given_what_another_store_has(damaged: Copies) -> None:
     damaged.ask("node", Get(3, [KEY]))
     assert reveal(damaged.answers[-1].entries[0].lattice) == {"a", "b"}
 
 
-def test_a_writer_adds_to_that(damaged: Two) -> None:
+def test_a_writer_adds_to_that(damaged: Copies) -> None:
     damaged.ask("node", Put(3, KEY, element({"c"})))
     damaged.rest()
     assert damaged.kept("node") == damaged.kept("s2") == (0, {"a", "b", "c"})
 
 
-def test_it_comes_back_though_nobody_asks_for_it(damaged: Two) -> None:
+def test_it_comes_back_though_nobody_asks_for_it(damaged: Copies) -> None:
     damaged.take("node", Received("s2", Gossip(Told(1, 0, 0), [KEY], [Entry(0, None)])))
     damaged.rest()
     assert damaged.kept("node") == (0, {"a", "b"})
 
 
 def test_what_no_store_can_read_is_said_to_be_damaged_and_may_be_written_anew() -> None:
-    two = Two()
+    two = Copies()
     two.ask("node", Put(1, KEY, element({"a"})))
     two.damage("node")
     two.damage("s2")
@@ -196,7 +196,7 @@ def test_what_no_store_can_read_is_said_to_be_damaged_and_may_be_written_anew() 
 
 
 def test_a_write_that_was_lost_before_another_store_had_it_is_acknowledged_when_it_is_repeated() -> None:
-    two, put = Two(), Put(1, KEY, element({"a"}))
+    two, put = Copies(), Put(1, KEY, element({"a"}))
     two.apart = True
     two.ask("node", put)
     two.damage("node")
@@ -208,7 +208,7 @@ def test_a_write_that_was_lost_before_another_store_had_it_is_acknowledged_when_
 
 
 def test_a_version_that_is_asked_for_by_its_number_is_said_to_be_damaged() -> None:
-    two = Two()
+    two = Copies()
     two.ask("node", Put(1, KEY, element("a", "lww", 7)))
     two.damage("node")
     two.damage("s2")
@@ -217,7 +217,7 @@ def test_a_version_that_is_asked_for_by_its_number_is_said_to_be_damaged() -> No
 
 
 def test_unless_another_store_has_it() -> None:
-    two = Two()
+    two = Copies()
     two.ask("node", Put(1, KEY, element("a", "lww", 7)))
     two.damage("node")
     two.ask("node", GetVersion(2, KEY, 7))
@@ -226,7 +226,7 @@ def test_unless_another_store_has_it() -> None:
 
 @pytest.mark.parametrize("history_max", [1, 8], ids=["none is kept", "it has the name of the current one"])
 def test_an_earlier_version_that_is_not_kept_is_not_asked_for_again_and_again(history_max: int) -> None:
-    two = Two(history_max)
+    two = Copies(history_max)
     two.apart = True
     two.ask("s2", Put(1, KEY, element({"a"}), stamp=7), Put(2, NEIGHBOUR, element({"other"})))
     merged = Entry(0, element({"a", "b"}), {"s2": 1, "s3": 1})
@@ -237,7 +237,7 @@ def test_an_earlier_version_that_is_not_kept_is_not_asked_for_again_and_again(hi
 
 
 def test_a_write_waits_for_its_stores_earlier_ones_though_they_are_lost_again_meanwhile() -> None:
-    two, three = Two(), Members([*BOTH.names, "s3"])
+    two, three = Copies(), Members([*BOTH.names, "s3"])
     two.ask("node", Put(1, KEY, element({"a"})))
     for name in BOTH.names:
         two.take(name, Received("node", Ring(2, three, 3, live=three.names, born=3)))
@@ -249,9 +249,9 @@ def test_a_write_waits_for_its_stores_earlier_ones_though_they_are_lost_again_me
     assert two.kept("node") == two.kept("s2") == (0, {"a", "b"})
 
 
-def missing(history_max: int) -> Two:
+def missing(history_max: int) -> Copies:
     """The third store has missed a write, and the node's value is damaged."""
-    three = Two(history_max, THREE)
+    three = Copies(history_max, THREE)
     three.ask("node", Put(1, KEY, element({"a"})))
     three.rest()
     deaf = three.journals.pop("s3")
@@ -263,7 +263,7 @@ def missing(history_max: int) -> Two:
 
 
 @pytest.fixture(params=[1, 8], ids=["the only version", "one before it"])
-def missed(request: pytest.FixtureRequest) -> Two:
+def missed(request: pytest.FixtureRequest) -> Copies:
     """The node has told it again."""
     three = missing(request.param)
     three.now += 2_000.0
@@ -271,12 +271,12 @@ def missed(request: pytest.FixtureRequest) -> Two:
     return three
 
 
-def test_a_store_that_is_told_less_than_was_written_asks_before_it_answers(missed: Two) -> None:
+def test_a_store_that_is_told_less_than_was_written_asks_before_it_answers(missed: Copies) -> None:
     missed.ask("s3", Get(3, [KEY], floor={"node": 2}))
     assert reveal(missed.answers[-1].entries[0].lattice) == {"a", "b"}
 
 
-def test_and_gets_the_rest_though_nobody_asks_for_it(missed: Two) -> None:
+def test_and_gets_the_rest_though_nobody_asks_for_it(missed: Copies) -> None:
     missed.rest()
     assert missed.kept("s3") == (0, {"a", "b"})
 
@@ -289,7 +289,7 @@ def test_a_store_that_pulls_less_than_was_written_asks_the_others_too(history_ma
 
 
 def test_a_read_waits_on_if_its_key_is_lost_while_another_store_is_asked() -> None:
-    three = Two(members=THREE)
+    three = Copies(members=THREE)
     deaf = three.journals.pop("s3")
     three.ask("s2", Put(1, KEY, element({"a"})))
     three.ask("node", Get(2, [KEY], floor={"s3": 1}))
@@ -301,7 +301,7 @@ def test_a_read_waits_on_if_its_key_is_lost_while_another_store_is_asked() -> No
 
 
 def test_or_lost_again_before_the_last_store_has_answered() -> None:
-    three = Two(members=THREE)
+    three = Copies(members=THREE)
     del three.journals["s3"]
     three.ask("s2", Put(1, KEY, element({"a"})))
     three.damage("node")
@@ -312,7 +312,7 @@ def test_or_lost_again_before_the_last_store_has_answered() -> None:
     assert reveal(three.answers[-1].entries[0].lattice) == {"a"}
 
 
-def answers_for(two: Two, request: Any) -> list[Received]:
+def answers_for(two: Copies, request: Any) -> list[Received]:
     """What the others say when the node pulls for a request, and the node has not heard yet."""
     pulls = [
         each for each in two.journals["node"].handle(Received("c1", request), two.now) if type(each) is Send
@@ -324,7 +324,7 @@ def answers_for(two: Two, request: Any) -> list[Received]:
     ]
 
 
-def test_an_answer_from_before_a_write_does_not_say_that_nobody_has_it(damaged: Two) -> None:
+def test_an_answer_from_before_a_write_does_not_say_that_nobody_has_it(damaged: Copies) -> None:
     [early] = answers_for(damaged, Put(3, KEY, element({"c"})))
     damaged.ask("node", Put(4, KEY, element({"d"})))
     damaged.damage("node")
@@ -335,7 +335,7 @@ def test_an_answer_from_before_a_write_does_not_say_that_nobody_has_it(damaged: 
 
 
 def test_requests_that_overlap_do_not_keep_each_other_pulling() -> None:
-    three = Two(members=THREE)
+    three = Copies(members=THREE)
     three.ask("node", Put(1, KEY, element({"a"})))
     three.apart = True
     three.damage("s3")
@@ -349,7 +349,7 @@ def test_requests_that_overlap_do_not_keep_each_other_pulling() -> None:
 def test_a_read_ends_though_its_keys_push_each_other_to_a_disk_that_gives_nothing_back(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    three = Two(members=THREE, memory_bytes_max=1_500, cold_bytes_min=100)
+    three = Copies(members=THREE, memory_bytes_max=1_500, cold_bytes_min=100)
     monkeypatch.setattr(three.disks["node"], "read", lambda place: None)
     three.ask("s2", *(Put(req, key, element({key * 1_000})) for req, key in enumerate("abc", 1)))
     three.ask("node", Get(4, ["a"]), Get(5, ["a", "b", "c"]))
@@ -359,7 +359,7 @@ def test_a_read_ends_though_its_keys_push_each_other_to_a_disk_that_gives_nothin
 
 
 def test_a_store_doubts_a_key_no_longer_than_it_keeps_it() -> None:
-    two, one = Two(), Members(["node"])
+    two, one = Copies(), Members(["node"])
     two.ask("node", Put(1, KEY, element({"a"})))
     two.damage("s2")
     two.hand_over()
