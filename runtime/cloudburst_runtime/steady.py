@@ -1,7 +1,7 @@
 """The host's monotonic clock, where user code cannot set it.
 
 Law: users' tests freeze `time.monotonic`, or set it decades ahead, in every module that has it under any
-name. Whatever shares a process with user code reads this one. Cores read none.
+name. So the runtime reads this one where it shares a process with user code. Cores read none.
 """
 
 from __future__ import annotations

@@ -26,6 +26,7 @@ from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
+from cloudburst_runtime.steady import monotonic
 
 START_SECONDS_MAX = 30.0
 LOOK_SECONDS = 1.0
@@ -186,10 +187,10 @@ def _await_state(process: subprocess.Popen[bytes], state_dir: str) -> None:
     those that it has forked may hold.
     """
     assert process.stdout is not None
-    since = time.monotonic()
+    since = monotonic()
     told = False
     while process.poll() is None and not select.select([process.stdout], [], [], LOOK_SECONDS)[0]:
-        if not told and time.monotonic() - since >= START_SECONDS_MAX:
+        if not told and monotonic() - since >= START_SECONDS_MAX:
             told = True
             warnings.warn(
                 f"the runtime still reads what is kept in {state_dir}, which takes minutes with millions of "

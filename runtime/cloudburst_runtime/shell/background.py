@@ -13,11 +13,11 @@ from __future__ import annotations
 import contextlib
 import sys
 import threading
-import time
 from collections import deque
 from collections.abc import Callable
 
 from cloudburst_runtime.shell import threads
+from cloudburst_runtime.steady import monotonic
 
 AWAY_MS = 25.0
 """How long the foreground is away before the background thread reads in its place."""
@@ -107,7 +107,7 @@ class Background:
         ``end_reading``: returns when no other thread can leave a callback any more.
         """
         self._stopped = True
-        deadline = time.monotonic() + STOP_SECONDS_MAX
+        deadline = monotonic() + STOP_SECONDS_MAX
         self.bell.ring()
         _join(self._thread, deadline)
         end_reading()
@@ -166,7 +166,7 @@ class Background:
 
 def _join(thread: threading.Thread | None, deadline: float) -> None:
     if thread is not None and thread is not threading.current_thread():
-        thread.join(max(0.0, deadline - time.monotonic()))
+        thread.join(max(0.0, deadline - monotonic()))
 
 
 def _call(callback: Callable[[], None]) -> None:

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import itertools
 import socket
-import time
 from typing import Any
 
 import msgspec
@@ -51,6 +50,7 @@ from cloudburst_runtime.shell.relay import (
 )
 from cloudburst_runtime.shell.ticket import Ticket, split_address
 from cloudburst_runtime.shell.transport import READABLE, Hub
+from cloudburst_runtime.steady import monotonic
 
 CONNECT_SECONDS_MAX = 5.0
 HEARTBEAT_MS = 5_000
@@ -172,7 +172,7 @@ class RemoteHub(Hub):
         """Introduce this client; wait for the configuration, or for the reason why there is none."""
         asked = uptime_us()
         zeromq.send(self._socket, [relay.HELLO, PROTOCOL, PYTHON.encode()])  # or the monitor says why not
-        deadline = time.monotonic() + CONNECT_SECONDS_MAX
+        deadline = monotonic() + CONNECT_SECONDS_MAX
         while True:
             why = self._monitored()
             frames = zeromq.receive(self._socket)
@@ -181,7 +181,7 @@ class RemoteHub(Hub):
                 return msgspec.json.decode(frames[1], type=Config)
             if frames is not None and frames[0] == REFUSED:
                 raise RuntimeUnavailable(f"{self._there()} refuses: {frames[1].decode()}")
-            left = deadline - time.monotonic()
+            left = deadline - monotonic()
             if why or left <= 0:
                 why = why or (
                     f"it gave no answer within {CONNECT_SECONDS_MAX:g} s; its host may be off, "
