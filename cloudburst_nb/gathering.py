@@ -6,7 +6,6 @@ Law: an interrupt of the wait gives up all calls that were waited for, a time-ou
 from __future__ import annotations
 
 import contextlib
-import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any, NamedTuple, overload
@@ -17,6 +16,7 @@ from cloudburst_nb.future import CloudburstFuture, cancel_all, give_up
 from cloudburst_nb.part import Part
 from cloudburst_nb.typed import R
 from cloudburst_runtime.seconds import to_wait
+from cloudburst_runtime.steady import monotonic
 
 
 class DoneAndNotDone(NamedTuple):
@@ -289,8 +289,8 @@ def _flat(futures: Iterable[Any], kinds: tuple[type, ...] = (CloudburstFuture,))
 
 def _deadline(timeout: float | None) -> float | None:
     seconds = to_wait(timeout)
-    return None if seconds is None else time.monotonic() + seconds
+    return None if seconds is None else monotonic() + seconds
 
 
 def _left(deadline: float | None) -> float | None:
-    return None if deadline is None else max(0.0, deadline - time.monotonic())
+    return None if deadline is None else max(0.0, deadline - monotonic())

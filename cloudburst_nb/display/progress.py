@@ -11,7 +11,6 @@ from __future__ import annotations
 import os
 import shutil
 import sys
-import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TextIO
 
@@ -20,6 +19,7 @@ from cloudburst_nb.errors import CallTimeout
 from cloudburst_nb.widgets.cards import TallyCard
 from cloudburst_nb.widgets.showing import HEADLESS, Display, displays, kernel_shell
 from cloudburst_runtime.seconds import to_wait
+from cloudburst_runtime.steady import monotonic
 
 if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
@@ -154,12 +154,12 @@ def watch(
 ) -> list[CloudburstFuture]:
     """Wait until all are done, and show it meanwhile; see `Client.progress`."""
     timeout = to_wait(timeout)
-    start = time.monotonic()
+    start = monotonic()
     watched = _Watched(futures)
     where = view(futures) if where is None else where
     try:
         while not watched.wait(start, timeout):
-            where.show(watched.tally, time.monotonic() - start)
+            where.show(watched.tally, monotonic() - start)
     except KeyboardInterrupt:
         from cloudburst_nb.future import give_up
 
@@ -168,7 +168,7 @@ def watch(
     finally:
         watched.count()
         if watched.futures:
-            where.end(watched.tally, time.monotonic() - start)
+            where.end(watched.tally, monotonic() - start)
     return Shown(futures) if watched.futures else []
 
 
@@ -190,7 +190,7 @@ class _Watched:
 
     def wait(self, start: float, timeout: float | None) -> bool:
         """Wait for a moment; True once all have ended."""
-        left = PERIOD_S if timeout is None else min(PERIOD_S, start + timeout - time.monotonic())
+        left = PERIOD_S if timeout is None else min(PERIOD_S, start + timeout - monotonic())
         while self._first < len(self.futures) and self.futures[self._first]._is_done():
             self._first += 1
         if self._first < len(self.futures):
@@ -198,7 +198,7 @@ class _Watched:
         self.count()
         if self._all_ended():
             return True
-        if timeout is not None and time.monotonic() >= start + timeout:
+        if timeout is not None and monotonic() >= start + timeout:
             unfinished = len(self.futures) - self.tally.over
             raise CallTimeout(
                 f"{unfinished:,} of {len(self.futures):,} calls are not done within {timeout:g} s; they go on"
