@@ -54,6 +54,8 @@ SETTINGS: dict[str, dict[str, Any]] = {
         "checkForUpdates": False,
         "doNotDisturbMode": True,
     },
+    # Else text is painted in later frames, an output in each, and nothing tells when the last one has been.
+    "apputils-extension/sanitizer": {"incrementalAutolink": False},
     "apputils-extension/themes": {"theme": LIGHT},
     "notebook-extension/tracker": {"windowingMode": "none"},
     "docmanager-extension/plugin": {"autosave": False},

@@ -17,6 +17,10 @@ def load(n):
 
 def total(numbers):
     return sum(numbers)"""
+LATE_FRAMES = """() => {
+    const frame = window.requestAnimationFrame.bind(window);
+    window.requestAnimationFrame = then => setTimeout(() => frame(then), 50);
+}"""
 
 
 def test_register_by_cell_and_call(notebook: Opener) -> None:
@@ -27,6 +31,14 @@ def test_register_by_cell_and_call(notebook: Opener) -> None:
     assert "square" in opened.outputs(1).inner_text()
     assert "49" in opened.outputs(2).inner_text()
     assert opened.run("square('no').get()").count("TypeError") >= 1
+
+
+def test_what_a_cell_has_put_out_can_be_read_once_it_has_ended(notebook: Opener) -> None:
+    """The other tests rely on it, also where the machine is busy and frames are late."""
+    opened = notebook(["1"])
+    opened.page.evaluate(LATE_FRAMES)
+    shown = opened.run("for number in range(40): display(number)\n'end'")
+    assert shown.split() == [*map(str, range(40)), "[1]:", "'end'"]
 
 
 def test_a_dag_is_shown_and_run_in_notebook_7(notebook: Opener) -> None:
