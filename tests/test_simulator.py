@@ -34,6 +34,7 @@ from cloudburst_runtime.sim.run import (
     PARTS,
     REFERRING,
     RELIEF,
+    SIBLINGS,
     SILENT,
     SWAPS,
     URGENT,
@@ -58,6 +59,7 @@ KEYED_SEEDS = 6
 SILENT_SEEDS = 16
 BEHIND_SEEDS = 8
 SWAPS_SEEDS = 16
+SIBLINGS_SEEDS = 8
 URGENT_SEEDS = 12
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
@@ -390,6 +392,12 @@ def test_whole_dags_read_their_references_and_put_their_results_under_every_kind
 @pytest.mark.parametrize("seed", range(32, 40))
 def test_steps_that_go_along_are_right_under_every_kind_of_fault(seed):
     check(seed, BACKLOGS)
+
+
+def test_steps_that_run_in_rows_are_right_under_every_kind_of_fault():
+    for seed in range(SIBLINGS_SEEDS):
+        check(seed, SIBLINGS)
+    assert sum(ran(seed, SIBLINGS).met["siblings"] for seed in range(SIBLINGS_SEEDS)) > 50
 
 
 @pytest.mark.parametrize("first", range(0, SILENT_SEEDS, 8))

@@ -19,7 +19,7 @@ finished task has its outcome sent again. A task in the queue can be handed over
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import takewhile
 from operator import attrgetter
 from typing import Any
@@ -497,6 +497,8 @@ class ExecutorCore:
             effects = self.endings.after_giving(tasks[0], outcomes[0], now)
         elif all(map(_is_plain, tasks)):
             effects = self.endings.plain(tasks, outcomes)
+        elif len(tasks) > 1 and not tasks[0].batching and self.endings.are_simple(tasks, outcomes):
+            effects = self.endings.siblings(tasks, outcomes, now)
         else:
             for task, outcome in zip(tasks, outcomes, strict=True):
                 effects += self._on_outcome(task, outcome, tasks, now)
@@ -538,8 +540,15 @@ class ExecutorCore:
         if self._delivers:
             return effects
         self._delivers = True
+        if len(self._own) > 1:  # the steps that one feeds may make a row
+            effects += self.runner.together(self._take_own(now), now)
         while self._own:
             message = self._own.popleft()
             effects += self._handlers[type(message)](message, now)
         self._delivers = False
         return effects
+
+    def _take_own(self, now: Millis) -> Iterator[Effects]:
+        for _ in range(len(self._own)):
+            message = self._own.popleft()
+            yield self._handlers[type(message)](message, now)

@@ -71,7 +71,7 @@ class Departures:
     def release(self) -> Effects:
         """Let all go that waits."""
         inputs, self._inputs = self._inputs, []
-        return [Send(self._inputs_for, _in_one(inputs))] if inputs else []
+        return [Send(self._inputs_for, in_one(inputs))] if inputs else []
 
     def validate(self, running: bool) -> None:
         """Assert what must hold between events; ``running``: whether something does."""
@@ -138,7 +138,8 @@ def _goes_with(first: Trigger, trigger: Trigger) -> bool:
     )
 
 
-def _in_one(inputs: list[Trigger]) -> Trigger | Triggers:
+def in_one(inputs: list[Trigger]) -> Trigger | Triggers:
+    """Small inputs of one task, as one message."""
     first = inputs[0]
     if len(inputs) == 1:
         return first

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
-from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX
+from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX, in_one
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import (
     Outputs,
@@ -171,6 +171,27 @@ class Endings:
             kept[task_id] = result if common or self._is_kept(value, outcome.given) else DROPPED
         self._past.give(kept)
         return effects
+
+    def are_simple(self, tasks: list[Task], outcomes: list[Outcome]) -> bool:
+        """Whether all have given something small, are wanted, and have seen nothing that makes a session."""
+        bytes_max = min(self._output_kept_bytes_max, OUTCOME_BYTES_MAX)
+        for task, outcome in zip(tasks, outcomes, strict=True):
+            value = outcome.value
+            if value is None or not _is_bare(value, bytes_max) or task.cancelled or task.session is not None:
+                return False
+        return True
+
+    def siblings(self, tasks: list[Task], outcomes: list[Outcome], now: Millis) -> Effects:
+        """A row of steps that `are_simple` feeds one task: as each would, but in one message."""
+        name, clock, seen = self._name, self._clock.last, self._operations.cache.floor
+        peer, inputs, legs = tasks[0].recipients[0], [], []
+        for task, outcome in zip(tasks, outcomes, strict=True):
+            del self._tasks[task.id]
+            trigger = link_trigger(task, outcome, name, clock, joined(task.floor, seen))
+            inputs.append(trigger)
+            legs += self._cut_trail(task, [trigger])
+            self._past.finish(task.id, None if peer == name else [(peer, trigger)])  # see `_is_with_others`
+        return self._deliver([(peer, in_one(inputs))], now) + legs
 
     def succeed(self, task: Task, value: Value, now: Millis) -> Effects:
         """A task gave a value: store what is to be stored first, and send it."""

@@ -161,7 +161,7 @@ def returns(
 
 
 def link_trigger(task: Task, outcome: Outcome, executor: PeerName, clock: Micros, floor: Vector) -> Trigger:
-    """What a task gives that is `Task.prompt_for` another executor: as of others, without detours."""
+    """What a task gives that feeds one other, and is not watched: as of others, without detours."""
     known, header, inputs = task.known, task.header, task.inputs
     assert known is not None
     step = step_of(task, outcome, executor, None)

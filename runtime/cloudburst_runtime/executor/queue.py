@@ -95,15 +95,15 @@ class Queue:
         self.count += 1
 
     def extend(self, tasks: list[Task]) -> None:
-        """These of one client are ready, begin a call each, and are no sequels."""
+        """These of one client are ready, have no inputs, and are no sequels."""
         if tasks:
             self._lanes_of(tasks[0].id.client)[FRESH].extend(tasks)
             self.count += len(tasks)
 
     def restore(self, tasks: list[Task]) -> None:
-        """These were next, and have not run; they begin a call each."""
+        """These were next, and have not run; none is urgent or a sequel."""
         for task in reversed(tasks):
-            self._lanes_of(task.id.client)[FRESH].appendleft(task)
+            self._lanes_of(task.id.client)[BEGUN if task.inputs else FRESH].appendleft(task)
             self.count += 1
 
     def note_long_run(self, client: PeerName, took_ms: Millis) -> None:

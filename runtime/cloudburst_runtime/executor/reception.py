@@ -7,6 +7,7 @@ told what became of it (`past`), once to each question.
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import attrgetter
 from typing import Any
 
 from msgspec.structs import replace
@@ -45,6 +46,8 @@ Effects = list[Any]
 TIMER = "arrival"
 ARRIVAL_MS = 100.0
 """How long a task that was handed over may take to be read after a question about it."""
+
+_value = attrgetter("value")
 
 
 class Reception:
@@ -105,7 +108,7 @@ class Reception:
         return self._begin(header, message.node, args, now)
 
     def on_calls(self, message: Calls, now: Millis) -> Effects:
-        """Calls whose headers differ in the number alone, and perhaps in the plan."""
+        """Calls whose headers differ in the number alone, and perhaps in the plan; or nodes of one call."""
         header, numbers, begun = message.header, message.numbers, []
         plans, are_prompt = message.plans or [header.plan] * len(numbers), is_prompt(header)
         ready = self._catalog.ready(header.plan) if are_prompt else None
@@ -113,7 +116,12 @@ class Reception:
         for number, plan, node, args in zip(numbers, plans, message.nodes, message.args, strict=True):
             if plan != header.plan:
                 header, ready = replace(header, plan=plan), self._catalog.ready(plan) if are_prompt else None
-            task = None if ready is None else self._begin_plain(header, number, args, ready, now)
+            if ready is not None:
+                task = self._begin_plain(header, number, args, ready, now)
+            else:
+                task = (
+                    None if header.urgent else self._begin_step(header.numbered(number), node, args, [], now)
+                )
             if task is not None and not (args.inline and task.is_sequel):
                 begun.append(task)
                 continue
@@ -260,10 +268,17 @@ class Reception:
     def on_triggers(self, message: Triggers, now: Millis) -> Effects:
         """Several inputs of one task, which one executor sends at once."""
         header, target = message.header, message.target
-        effects: Effects = []
-        for each in message.inputs:
-            effects += self.on_trigger(Trigger(header, each.source, target, each.value, each.trail), now)
-        return effects
+        first, *rest = [
+            Trigger(header, each.source, target, each.value, each.trail) for each in message.inputs
+        ]
+        effects = self.on_trigger(first, now)
+        task = self._tasks.get(header.task(target))
+        if task is None or task.is_race or has_writes(header) or any(map(is_lost, map(_value, rest))):
+            return effects + [effect for trigger in rest for effect in self.on_trigger(trigger, now)]
+        new = [trigger for trigger in rest if trigger.source not in task.triggers]
+        for trigger in new:
+            self._take_input(task, trigger, now)
+        return effects + self._waiting.advance(task, now) if new else effects
 
     def on_handover(self, message: Handover, now: Millis) -> Effects:
         """Another executor hands over a task that had waited there."""

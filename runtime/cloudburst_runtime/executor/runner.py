@@ -7,12 +7,14 @@ To ask the core after each call what to run next costs more than a tiny call its
 each result. So calls of functions whose last several runs were all short are run as a *row*, in their order:
 as many as should take no longer than results may wait. For one that turns out to take long there is a timer,
 which the shell fires even while user code runs: then the row ends with that one, and the others wait again.
+
+So it is with quick steps of one call that feed the same one (`Known.joins`), which needs them all anyway.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
-from itertools import islice, pairwise
+from itertools import islice, pairwise, takewhile
 from math import inf
 from operator import attrgetter
 from typing import Any
@@ -26,7 +28,7 @@ from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
-from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task
+from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task, is_prompt
 from cloudburst_runtime.ids import Millis, PeerName
 
 Effects = list[Any]
@@ -106,14 +108,14 @@ class Runner:
 
     def together(self, steps: Iterator[Effects], now: Millis) -> Effects:
         """Go through a generator whose steps may each `add` a task: none begins before all are there."""
-        self._gathers = True
+        gathered, self._gathers = self._gathers, True
         effects = [effect for step in steps for effect in step]
-        self._gathers = False
-        return effects + self._go_on(now) if self.queue.count else effects
+        self._gathers = gathered
+        return effects + self._go_on(now) if self.queue.count and not gathered else effects
 
     def start(self, task: Task, now: Millis) -> Effects:
         """The same of one that is no MULTIEXEC task: mostly it runs at once."""
-        if self.running or self.queue.count:
+        if self.running or self.queue.count or self._gathers:
             return self.add(task, now)
         task.state = "running"
         self.since = now
@@ -145,11 +147,12 @@ class Runner:
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.begin_run(now)
         self.since = now
-        if self.queue.count + 1 >= self._row_queued_min and task.header.plan in self._short.each_ms:
-            row = self._row(task)
-            if len(row) > 1:
-                self.running = row
-                return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
+        if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
+            self.queue.drop(len(row) - 1)
+            for member in row:
+                member.state = "running"
+            self.running = row
+            return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
         batch = [task]
         if task.batching:
             batch += self._companions(task)
@@ -170,7 +173,9 @@ class Runner:
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""
         row = [first]
-        if first.batching or not first.plain or first.is_sequel or self.queue.has_preferred:
+        if self.queue.count + 1 < self._row_queued_min or first.header.plan not in self._short.each_ms:
+            return row
+        if first.batching or first.is_sequel or self.queue.has_preferred:
             return row
         plan, self._is_mixed = first.header.plan, False
         each_ms, is_guarded = self._short.each_ms[plan], first.header.one_chance
@@ -186,10 +191,30 @@ class Runner:
                 break
             row.append(task)
             is_guarded = is_guarded or task.header.one_chance
-        self.queue.drop(len(row) - 1)
-        for task in row:
-            task.state = "running"
         return row
+
+    def _siblings(self, first: Task) -> list[Task]:
+        """The same of a step of a DAG: those of its call that feed the same one, and are quick. Only at
+        ``lww``, where none has a session of its own to end with."""
+        assert first.known is not None
+        joins, attempt, quick = first.known.joins, first.id[:3], self.pace.quick
+        join = joins[first.id.node]
+
+        def fits(task: Task) -> bool:
+            function = task.function
+            assert function is not None
+            return (
+                task.id[:3] == attempt
+                and joins[task.id.node] == join
+                and function.name in quick
+                and self.versions.get(function.name) == function.version  # another may take long to load
+                and not (task.batching or task.session is not None or function.timeout is not None)
+            )
+
+        if join is None or not (is_prompt(first.header) and fits(first)) or self.queue.has_preferred:
+            return [first]
+        most = min(self._row_max, int(self._row_ms / max(self.mean_run_ms, ROUNDING_MS)))
+        return [first, *takewhile(fits, islice(self.queue, max(0, most - 1)))]
 
     def _companions(self, first: Task) -> list[Task]:
         """Take the other waiting requests that make a batch with this one, up to its limit."""
@@ -207,6 +232,11 @@ class Runner:
         self.since = now
         self.ran_count += count
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
+        if count > 1 and not (task.batching or task.plain):
+            if took_ms >= QUICK_MS:  # else each is still known to be quick
+                for one, busy_ms in zip(tasks, _spans(outcomes), strict=True):
+                    self._note(one, 1, busy_ms, busy_ms)
+            return
         if count > 1 and not task.batching and self._is_mixed:
             for one, runs, busy_ms in _by_plan(tasks, outcomes):
                 self._note(one, runs, busy_ms, busy_ms)
@@ -303,11 +333,16 @@ def _has_one_chance(task: Task) -> bool:
     return not task.known.plan.retries or task.known.plan.timeout is not None
 
 
+def _spans(outcomes: list[Outcome]) -> list[Millis]:
+    """How long each task of a row took, up to the next."""
+    times = [*(outcome.started - outcome.decode_ms for outcome in outcomes), outcomes[-1].ended]
+    return [ended - began for began, ended in pairwise(times)]
+
+
 def _by_plan(tasks: list[Task], outcomes: list[Outcome]) -> list[tuple[Task, int, Millis]]:
     """Of each plan in a row: one of its tasks, how many there are, and how long they took together."""
     plans = list(map(_plan, tasks))
-    times = [*(outcome.started - outcome.decode_ms for outcome in outcomes), outcomes[-1].ended]
     spent_ms = dict.fromkeys(plans, 0.0)
-    for plan, (began, ended) in zip(plans, pairwise(times), strict=True):
-        spent_ms[plan] += ended - began
+    for plan, took_ms in zip(plans, _spans(outcomes), strict=True):
+        spent_ms[plan] += took_ms
     return [(tasks[plans.index(plan)], plans.count(plan), took_ms) for plan, took_ms in spent_ms.items()]

@@ -53,6 +53,9 @@ class Known(Record, frozen=True):
         that gets no other.
     races
         The MULTIEXEC nodes.
+    joins
+        For each node, the only one that it feeds, if that needs others too and both are ordinary; else None.
+        Nodes with the same are *siblings*.
     """
 
     plan: Plan
@@ -60,6 +63,7 @@ class Known(Record, frozen=True):
     single: bool
     links: tuple[bool, ...]
     races: frozenset[int]
+    joins: tuple[int | None, ...]
 
     @classmethod
     def of(cls, plan: Plan) -> Known:
@@ -72,7 +76,11 @@ class Known(Record, frozen=True):
             for node, after in zip(nodes, topology.succs, strict=True)
         )
         races = frozenset(index for index, node in enumerate(nodes) if node.invalid is not None)
-        return cls(plan, topology, len(nodes) == 1 and not races, links, races)
+        joins = tuple(
+            after[0] if len(after) == 1 and not links[index] and races.isdisjoint((index, *after)) else None
+            for index, after in enumerate(topology.succs)
+        )
+        return cls(plan, topology, len(nodes) == 1 and not races, links, races, joins)
 
 
 class Task(msgspec.Struct, eq=False, gc=False):
@@ -369,7 +377,7 @@ class StillRunning(Record, frozen=True):
 
 
 class Execute(Record, frozen=True):
-    """Run these tasks in the sandbox: one call, one batched call, or a *row* of short calls, one by one."""
+    """Run these tasks in the sandbox: one call, one batched call, or a *row* of short ones, one by one."""
 
     tasks: list[Task]
 

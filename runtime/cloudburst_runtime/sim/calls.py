@@ -72,6 +72,11 @@ def drive_backlogs(world: World) -> list[str]:
     return _drive(world, sessions.fill_backlogs)
 
 
+def drive_siblings(world: World) -> list[str]:
+    """Run it with DAGs whose steps run in rows."""
+    return _drive(world, sessions.fill_siblings, [partial(Session.define, name=WIDE, variant=0)])
+
+
 def drive_urgent(world: World) -> list[str]:
     """Run it with volleys and backlogs, which calls of all kinds pass."""
 

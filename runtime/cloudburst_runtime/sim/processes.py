@@ -417,6 +417,7 @@ class ExecutorProcess(Process):
             self._begin(effect.tasks)
         else:
             self._row = Row(effect.tasks)
+            self.world.met["siblings"] += len(effect.tasks) > 1 and not effect.tasks[0].plain
             self._rest = iter(self._row)
             self._begin([next(self._rest)])
 

@@ -90,6 +90,9 @@ KEYED = "keyed"
 BACKLOGS = "backlogs"
 """The scenario of many calls of one DAG, whose steps go along with their sources."""
 
+SIBLINGS = "siblings"
+"""The scenario of DAGs whose quick steps run in rows."""
+
 SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
@@ -131,6 +134,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     PARTS: shuffles.drive,
     KEYED: calls.drive_keyed,
     BACKLOGS: calls.drive_backlogs,
+    SIBLINGS: calls.drive_siblings,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
     REFERRING: calls.drive_referring,
@@ -198,7 +202,9 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.dying(seed, plan)
     if scenario in BEGUN_ONCE:
         plan = faults.plan(seed, "calm")
-    if scenario in (SILENT, *BEGUN_ONCE) or (scenario.startswith((NESTED, PARTS, URGENT)) and seed % 3 == 2):
+    if scenario in (SILENT, *BEGUN_ONCE) or (
+        scenario.startswith((NESTED, PARTS, URGENT, SIBLINGS)) and seed % 3 == 2
+    ):
         plan = faults.silencing(seed, plan)
     if scenario == BEHIND:
         plan = faults.falling_behind(seed, plan)
@@ -219,7 +225,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, WEBS, PARTS, SILENT, URGENT, *BEGUN_ONCE) or scenario.endswith(VOLLEYS):
+    if scenario in (MANY, WEBS, PARTS, SIBLINGS, SILENT, URGENT, *BEGUN_ONCE) or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)

@@ -183,6 +183,22 @@ def _backlog(session: Session) -> None:
         session.call(name, {None: [session.unique()]}, dag=True, cancel_after=cancel)
 
 
+def fill_siblings(session: Session) -> None:
+    """Give a session runs of calls of DAGs with quick branches, which come to make rows."""
+    _fill_around(session, [_siblings] * 3)
+
+
+def _siblings(session: Session) -> None:
+    random = session.random
+
+    def diamond() -> None:
+        cancel = random.uniform(0.1, 3.0) if random.random() < 0.2 else None
+        session.call("diamond", {None: [session.unique()]}, dag=True, cancel_after=cancel)
+
+    for _ in range(random.randint(6, 12)):
+        session.to_do[:0] = [random.choice((partial(_wide, session), diamond)), session.wait]
+
+
 def fill_swaps(session: Session) -> None:
     """Give a session calls that wait while their functions are replaced again and again."""
     _fill_around(session, [_swaps] * 3)
