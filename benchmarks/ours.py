@@ -154,6 +154,14 @@ class Cloudburst(Programs, State, Growth):
         call = self._scaling()
         return timed(lambda: call(1).get(), expect=6)
 
+    def stateful_diamond(self) -> Probe:
+        self.cb.put("factor", 3)
+        first, add = self._function("increment", work.increment).name, self._function("add", work.add).name
+        sides = [self._function(name, work.scale).name for name in ("left", "right")]
+        edges = [edge for side in sides for edge in ((first, side), (side, add))]
+        dag = self.cb.dag("diamond", functions=[first, *sides, add], edges=edges)
+        return timed(lambda: dag(1).get(), expect=12)
+
     def referring_chain(self) -> Probe:
         self.cb.put("factor", 3)
         times = self._function("times", lambda factor, x: factor * x)
@@ -171,7 +179,7 @@ class Cloudburst(Programs, State, Growth):
     def _scaling(self) -> Any:
         """A chain of two whose second function reads a key."""
         self.cb.put("factor", 3)
-        scale = self._function("scale", lambda cloudburst, x: x * cloudburst.get("factor"))
+        scale = self._function("scale", work.scale)
         return self.cb.dag("scaling", self._function("increment", work.increment) >> scale)
 
     def _square(self) -> Any:

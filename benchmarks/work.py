@@ -25,6 +25,12 @@ def increment(x: int) -> int:
     return x + 1
 
 
+def scale(cloudburst: Any, x: int) -> int:
+    """Times what the store has under ``factor``."""
+    factor: int = cloudburst.get("factor")
+    return x * factor
+
+
 def square(x: int) -> int:
     """A little work."""
     return x * x

@@ -533,7 +533,7 @@ class Plan(Wire):
     """A DAG with its function versions fixed: what a call runs. Immutable, named by its number.
 
     ``fusible``: its functions may run as one task, for none waits for another, and they have no time-outs
-    of their own (`scheduler.dag.fused`).
+    of their own (`scheduler.dag.fused`). ``colocatable``: they might, but that its branches use the store.
     """
 
     number: int
@@ -544,6 +544,7 @@ class Plan(Wire):
     retries: int = 1
     timeout: float | None = None
     fusible: bool = False
+    colocatable: bool = False
 
 
 class Lease(Wire):

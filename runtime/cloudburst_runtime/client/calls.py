@@ -36,6 +36,7 @@ from cloudburst_runtime.scheduler.dag import Topology
 from cloudburst_runtime.values import Numbers, Value, encode_numbers
 
 if TYPE_CHECKING:
+    from cloudburst_runtime.client.colocating import Colocating
     from cloudburst_runtime.client.fusing import Fusing
 
 _NOTHING: Any = MappingProxyType({})
@@ -65,6 +66,8 @@ class Held(msgspec.Struct, eq=False):
     """The nodes that may run beside others; None: nobody has asked yet."""
     fusing: Fusing | None = None
     """Decides which calls are sent as one task, if some may be."""
+    colocating: Colocating | None = None
+    """Decides which calls have all their steps on one executor, if some may."""
     nearest: list[PeerName] | None = None
     """Of one node under the policy ``locality``: where it may run."""
     last: list[Step] = []
@@ -93,10 +96,18 @@ class Held(msgspec.Struct, eq=False):
         nearest = lease.placement[0] if simple and lease.policy == "locality" else None
         return cls(lease, Topology.of(lease.plan), simple, multiexec, names, executors, nearest=nearest)
 
+    def for_all(self) -> list[PeerName]:
+        """The executors that may run every node, by the references of the first source that they hold."""
+        placement = self.lease.placement
+        return [
+            name for name in placement[self.topology.sources[0]] if all(name in some for some in placement)
+        ]
+
     def put_last(self, executor: PeerName) -> None:
         """Wherever this one is the first choice, let it be the last."""
         fused = [] if self.fusing is None else self.fusing.fused.lease.placement
-        for places in (*self.lease.placement, *fused):
+        together = [] if self.colocating is None else [self.colocating.places]
+        for places in (*self.lease.placement, *fused, *together):
             if places[0] == executor:
                 places[:] = [*places[1:], executor]
         self.differences = []

@@ -45,6 +45,7 @@ from cloudburst_runtime.client.calls import (
     SubmitAll,
     failed,
 )
+from cloudburst_runtime.client.colocating import Colocating
 from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
@@ -376,6 +377,7 @@ class ClientCore:
         if held is None:
             return self._ask_placement(key, now)
         held.fusing = Fusing.of(held, self.config, self.leases.streaks)
+        held.colocating = Colocating.of(held, self.config, self.leases.streaks)
         effects: Effects = []
         for call in self.leases.placing.pop(key, {}).values():
             if call.number in self.calls:
@@ -421,6 +423,8 @@ class ClientCore:
             held.fusing.note(message)
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
+        elif held.colocating is not None:
+            held.colocating.note(message)
         held.last = message.steps
         if held.alike:
             note_unasked(held)

@@ -237,9 +237,11 @@ class Dispatcher:
 
     def _schedule(self, held: Held) -> list[PeerName]:
         """The executor of each node. Under locality that depends on how the loads differ; but where all are
-        busy, branches that do not wait for each other stay together."""
+        busy, branches that do not wait for each other stay together, as short ones do anyway."""
         if held.simple or held.lease.policy != "locality":
             return assign(held.lease, held.topology, self.load, self._uniform, self._turn)
+        if held.colocating is not None and held.colocating.is_on:
+            return [least(held.colocating.places, self.load)] * len(held.lease.placement)
         loads = [self.load.get(name, 0) for name in held.executors]
         lowest = min(loads)
         if lowest >= BUSY_CALLS * len(held.lease.placement) and held.fusing is not None:

@@ -81,8 +81,7 @@ class Fusing:
         lease = held.lease
         if not lease.plan.fusible or lease.policy != "locality" or not config.fuse_ms:
             return None
-        ranked = lease.placement[held.topology.sources[0]]  # by the references that they hold
-        places = [name for name in ranked if all(name in some for some in lease.placement)]
+        places = held.for_all()
         streak = streaks.setdefault(lease.plan.number, Streak(config.fuse_after))
         return cls(held, places, config, streak) if places else None
 

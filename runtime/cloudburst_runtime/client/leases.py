@@ -81,7 +81,7 @@ class Leases:
     drains
         Revocations to acknowledge once no unfinished call needs the executors that are leaving.
     streaks
-        By plan, of those that may be fused: calls with other references each may have a lease each.
+        By plan, of those that may be fused or colocated: calls with other references may have a lease each.
     within
         The executor whose functions make this client's calls, if they do: see `apart_from`.
 

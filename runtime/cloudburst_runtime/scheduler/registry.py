@@ -360,9 +360,9 @@ class Registry:
         topology = Topology.of(plan)
         plan.retries = min(self.latest(node.function).retries for node in nodes)
         plan.timeout = self._timeout(plan, topology)
-        plan.fusible = (
-            len(nodes) > 1 and all(map(self._is_fusible, nodes)) and self._take_turns(plan, topology)
-        )
+        if len(nodes) > 1 and all(map(self._is_fusible, nodes)):
+            plan.fusible = self._take_turns(plan, topology)
+            plan.colocatable = not plan.fusible
         self.plans[self._number] = Planned(
             plan,
             topology,
