@@ -36,7 +36,7 @@ from cloudburst_runtime.messages import (
     Told,
 )
 from tests.test_logs import element
-from tests.test_records import Disk
+from tests.test_records import Disk, Store
 
 BOTH, THREE = Members(["node", "s2"]), Members(["node", "s2", "s3"])
 KEY, NEIGHBOUR = islice((key for n in count() if partition_of(key := f"k{n}") == partition_of("k0")), 2)
@@ -92,10 +92,10 @@ class Copies:
             for name in names or self.journals:
                 self.take(name, Timer(TIMER))
 
-    def damage(self, name: str) -> None:
-        """The current value of the key leaves memory, and is not on disk."""
+    def damage(self, name: str, back: int = 0) -> None:
+        """The current value of the key, or one so far before it, leaves memory, and is not on disk."""
         records = self.replicas[name].records
-        record = records.live[KEY]
+        record = records.versions(KEY)[back]
         assert record.lattice is not None
         records.swap(KEY, record, Cold(type_of(record.lattice)))
         del self.disks[name].data[version_place(KEY, record.seq)]
@@ -372,3 +372,57 @@ def test_a_store_doubts_a_key_no_longer_than_it_keeps_it() -> None:
     assert doubted() == [KEY]
     two.take("s2", Received("node", Ring(3, one, 2, live=BOTH.names, born=2)))
     assert doubted() == []
+
+
+def test_nor_does_it_begin_to_when_it_is_told_late_of_a_key_that_it_keeps_no_more() -> None:
+    two = Copies()
+    two.hand_over()
+    two.take("s2", Received("node", Ring(3, Members(["node"]), 2, live=BOTH.names, born=2)))
+    late = Gossip(Told(1, 1, 1), [KEY], [Entry(0, None)], doubted=[KEY])
+    [heard] = two.journals["s2"].handle(Received("node", late), two.now)
+    [pulled] = two.journals["s2"].handle(Received("node", Pull(1, [KEY])), two.now)
+    assert (heard.message.number, pulled.message.doubted) == (1, [])
+
+
+@pytest.mark.parametrize("history_max", [1, 8], ids=["the only version", "one before it"])
+def test_but_a_former_owner_that_has_yet_to_tell_of_a_key_says_that_it_doubts_it(history_max: int) -> None:
+    three = missing(history_max)
+    three.apart = True
+    three.ask("node", Get(3, [KEY]))  # the damage is found
+    for name in THREE.names:
+        three.take(name, Received("node", Ring(2, Members(["s2", "s3"]), 3, live=THREE.names, born=3)))
+    three.apart, three.now = False, 2_000.0
+    three.take("node", Timer(TIMER))
+    three.ask("s3", Get(4, [KEY], floor={"node": 2}))
+    assert reveal(three.answers[-1].entries[0].lattice) == {"a", "b"}
+
+
+def test_an_earlier_version_that_is_lost_comes_back_when_its_part_is_compared_next() -> None:
+    two = Copies(history_max=8)
+    two.ask("node", Put(1, KEY, element("a", "lww", 7)), Put(2, KEY, element("b", "lww", 8)))
+    two.rest()  # the key is hashed with both
+    two.damage("node", back=1)
+    two.ask("node", GetVersion(3, KEY, 7))
+    records = two.replicas["node"].records
+    assert [each.stamp for each in records.versions(KEY)] == [8]
+    two.ask("node", Put(4, NEIGHBOUR, element({"other"})))
+    two.rest()
+    assert [each.stamp for each in records.versions(KEY)] == [8, 7]
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["found by a read", "found at the start"])
+def test_a_damaged_key_that_was_deleted_stays_so_when_the_deletion_is_forgotten(restarts: bool) -> None:
+    disk, config = (
+        Disk(),
+        Config(state_dir="somewhere", tombstones_max=1, memory_bytes_max=1, cold_bytes_min=1),
+    )
+    store = Store(disk, config)
+    store.put(KEY, 1, "a")
+    disk.data[version_place(KEY, 1)] = b"damaged"
+    store = Store(disk, config) if restarts else store
+    assert store.get(KEY).failure.kind == "StorageError"
+    store.ask(Delete, KEY, 5)
+    store.ask(Delete, NEIGHBOUR, 6)
+    for each in (store, Store(disk, config)):
+        assert each.replica.records.find(KEY) is None
+        assert each.ask(Get, [KEY]).entries == [Entry(5, None)]
