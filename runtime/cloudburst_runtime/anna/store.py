@@ -2,7 +2,7 @@
 
 Law: nothing is acknowledged that one crash could lose, and nothing is read that is older than what the
 reader has seen. With one store this file hands on, and does nothing else. What stores tell each other is in
-`partner`.
+`partner`, what several of them answer together in `surveyor`.
 
 *Who serves.* The current owners of a key serve it (`owners`); others answer `Elsewhere`, with the ring.
 
@@ -29,15 +29,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from cloudburst_runtime.anna.absent import Absent, reason
 from cloudburst_runtime.anna.doubts import hear
 from cloudburst_runtime.anna.durable import key_of
 from cloudburst_runtime.anna.owners import Owners
-from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects, Partner
-from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
+from cloudburst_runtime.anna.partner import BETWEEN_STORES, TIMER, Effects
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.shelf import includes
 from cloudburst_runtime.anna.stored import Stored, changes_in
+from cloudburst_runtime.anna.surveyor import Surveyor
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, Loaded, PeerLost, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import NODE, Millis, PeerName
@@ -51,14 +50,9 @@ from cloudburst_runtime.messages import (
     Failure,
     Forget,
     Get,
-    GetVersion,
     Gossip,
     Heard,
-    History,
-    HistoryReply,
     Inquire,
-    Keys,
-    KeysReply,
     Pull,
     Pulled,
     Put,
@@ -66,7 +60,6 @@ from cloudburst_runtime.messages import (
     Resync,
     Ring,
     StoreStats,
-    VersionReply,
 )
 from cloudburst_runtime.unanswered import at_rest
 from cloudburst_runtime.vectors import Vector
@@ -77,7 +70,7 @@ ROUTINE = frozenset((Put, Delete, Get, Gossip, Heard, Pull, Pulled))
 """Messages that make nothing due sooner than the shortest of a store's intervals from now."""
 
 
-class StoreCore(Partner):
+class StoreCore(Surveyor):
     """A store as a core.
 
     Parameters
@@ -106,9 +99,7 @@ class StoreCore(Partner):
         self, config: Config, replica: ReplicaCore, is_amid: Callable[[PeerName], bool] = at_rest
     ) -> None:
         super().__init__(config, replica, is_amid)
-        self.absent = Absent(config.away_ms)
         self._elastic = config.stores_max > 1
-        self._history_max = config.history_max
         self._counted = ((0, 0, 0), 0)
         """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
         self._armed: Millis | None = None
@@ -117,19 +108,12 @@ class StoreCore(Partner):
         self._handlers |= {
             Ring: self._on_ring,
             Pulled: self._on_pulled,
-            Keys: self._on_keys,
-            KeysReply: self._on_keys_reply,
             Put: self._on_request,
             Delete: self._on_request,
             Get: self._on_request,
             Forget: self._on_forget,
             Resync: self._on_resync,
             Inquire: self._on_inquire,
-            History: self._on_past,
-            GetVersion: self._on_past,
-            HistoryReply: self._on_asked,
-            VersionReply: self._on_asked,
-            Failed: self._on_asked,
         }
 
     # ------------------------------------------------------------ the core's face
@@ -309,16 +293,6 @@ class StoreCore(Partner):
             return self.pulls.begin(Received(peer, message), lacking, now, epoch, attempt)
         return self._serve(peer, message, now)
 
-    def _is_absent(self, event: Received, keys: Iterable[str], now: Millis) -> bool:
-        """Whether a request has to wait for a store that is away."""
-        owners = self._ring()
-        for key in keys:
-            names = owners.awaited(key)
-            if names:
-                self.absent.wait(event, reason(key, names, owners.ring.estates), now)
-                return True
-        return False
-
     def _lacking(self, keys: Iterable[str], floor: Vector) -> dict[PeerName, list[str]]:
         """Whom to ask about which of the keys before they may be served."""
         lacking: dict[PeerName, list[str]] = {}
@@ -391,6 +365,11 @@ class StoreCore(Partner):
         """A client answers reads from what it holds as long as it knows of one store only."""
         return [*self.replica.handle(Received(peer, message), now), Send(peer, self._ring().ring)]
 
+    def _on_inquire(self, peer: PeerName, message: Inquire, now: Millis) -> Effects:
+        stats = StoreStats(self.name, self.key_count, self.nbytes, 0, 0.0, {}, message.req)
+        stats.first = self.first_count()
+        return [Send(peer, stats)]
+
     def _on_pulled(self, peer: PeerName, message: Pulled, now: Millis) -> Effects:
         keys = self.pulls.keys(message.req)
         if any(entry is not None and is_lost(entry.lattice) for entry in message.entries):
@@ -422,57 +401,6 @@ class StoreCore(Partner):
         """Whether what was said to be here still is: a version that cannot be read falls back to another."""
         mine = self.replica.records.head
         return all(includes(mine(key), head) for key in heads if (head := entries.get(key)) is not None)
-
-    # ------------------------------------------------------------ all keys
-
-    def _on_keys(self, peer: PeerName, message: Keys, now: Millis) -> Effects:
-        """A list of all keys: those of all stores, unless a store asks."""
-        others = [name for name in self._ring().ring.live if self._is_store(name)]
-        if self._is_store(peer) or not others:
-            return list(self.replica.handle(Received(peer, message), now))
-        return self.pulls.ask_all(Received(peer, message), others, now)
-
-    def _on_keys_reply(self, peer: PeerName, message: KeysReply, now: Millis) -> Effects:
-        event, replies = self.pulls.take_reply(message)
-        if event is None:
-            return []
-        asked: Any = event.message
-        mine, *more = self.replica.handle(event, now)
-        replies = [mine.message, *replies]  # type: ignore[union-attr]
-        merge = merged_names if asked.bare else merged_keys
-        return [Send(event.peer, merge(asked.req, replies, asked.limit)), *more]
-
-    def _on_past(self, peer: PeerName, message: History | GetVersion, now: Millis) -> Effects:
-        """Each owner may know versions that another does not know yet: what all have is shown."""
-        event = Received(peer, message)
-        absent = self._ring().has_absent and not self._is_store(peer)
-        if absent and self._is_absent(event, [message.key], now):
-            return []
-        here = isinstance(message, GetVersion) and self.replica.records.asked(message)
-        others = self._holders(message.key)
-        if (here and message.key not in self.replica.keeper.unreadable) or not others or self._is_store(peer):
-            return list(self.replica.handle(event, now))
-        return self.pulls.ask_all(event, others, now)
-
-    def _on_asked(
-        self, peer: PeerName, message: HistoryReply | VersionReply | Failed, now: Millis
-    ) -> Effects:
-        event, replies = self.pulls.take_reply(message)
-        if event is None:
-            return []
-        asked: Any = event.message
-        mine, *more = self.replica.handle(event, now)
-        if type(mine) is not Send:  # the version has come here meanwhile, and is to be loaded
-            return [mine]
-        replies = [mine.message, *replies]
-        if isinstance(asked, GetVersion):
-            return [Send(event.peer, merged_version(asked.req, replies)), *more]
-        return [Send(event.peer, merged_history(asked.req, replies, self._history_max)), *more]
-
-    def _on_inquire(self, peer: PeerName, message: Inquire, now: Millis) -> Effects:
-        stats = StoreStats(self.name, self.key_count, self.nbytes, 0, 0.0, {}, message.req)
-        stats.first = self.first_count()
-        return [Send(peer, stats)]
 
     # ------------------------------------------------------------ time
 

@@ -1,0 +1,106 @@
+"""Questions that no store can answer alone: which keys there are, and which versions of one.
+
+Law: nothing is written here, and nothing that other stores answer is kept. A store that asks is told only
+what is here.
+
+The store that is asked asks the others (`pulls`), and makes one answer of theirs and its own. What a store
+that is away may have alone is waited for (`absent`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from cloudburst_runtime.anna.absent import Absent, reason
+from cloudburst_runtime.anna.partner import Effects, Partner
+from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Received, Send
+from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.messages import (
+    Failed,
+    GetVersion,
+    History,
+    HistoryReply,
+    Keys,
+    KeysReply,
+    VersionReply,
+)
+
+
+class Surveyor(Partner):
+    """A store that answers for all; its parameters are those of `Partner`."""
+
+    def __init__(self, config: Config, replica: ReplicaCore, is_amid: Callable[[PeerName], bool]) -> None:
+        super().__init__(config, replica, is_amid)
+        self.absent = Absent(config.away_ms)
+        self._history_max = config.history_max
+        self._handlers |= {
+            Keys: self._on_keys,
+            KeysReply: self._on_keys_reply,
+            History: self._on_past,
+            GetVersion: self._on_past,
+            HistoryReply: self._on_asked,
+            VersionReply: self._on_asked,
+            Failed: self._on_asked,
+        }
+
+    def _is_absent(self, event: Received, keys: Iterable[str], now: Millis) -> bool:
+        """Whether a request has to wait for a store that is away."""
+        owners = self._ring()
+        for key in keys:
+            names = owners.awaited(key)
+            if names:
+                self.absent.wait(event, reason(key, names, owners.ring.estates), now)
+                return True
+        return False
+
+    # ------------------------------------------------------------ all keys
+
+    def _on_keys(self, peer: PeerName, message: Keys, now: Millis) -> Effects:
+        """A list of all keys: those of all stores, unless a store asks."""
+        others = [name for name in self._ring().ring.live if self._is_store(name)]
+        if self._is_store(peer) or not others:
+            return list(self.replica.handle(Received(peer, message), now))
+        return self.pulls.ask_all(Received(peer, message), others, now)
+
+    def _on_keys_reply(self, peer: PeerName, message: KeysReply, now: Millis) -> Effects:
+        event, replies = self.pulls.take_reply(message)
+        if event is None:
+            return []
+        asked: Any = event.message
+        mine, *more = self.replica.handle(event, now)
+        replies = [mine.message, *replies]  # type: ignore[union-attr]
+        merge = merged_names if asked.bare else merged_keys
+        return [Send(event.peer, merge(asked.req, replies, asked.limit)), *more]
+
+    # ------------------------------------------------------------ the versions of one
+
+    def _on_past(self, peer: PeerName, message: History | GetVersion, now: Millis) -> Effects:
+        """Each owner may know versions that another does not know yet: what all have is shown."""
+        event = Received(peer, message)
+        absent = self._ring().has_absent and not self._is_store(peer)
+        if absent and self._is_absent(event, [message.key], now):
+            return []
+        here = isinstance(message, GetVersion) and self.replica.records.asked(message)
+        others = self._holders(message.key)
+        if (here and message.key not in self.replica.keeper.unreadable) or not others or self._is_store(peer):
+            return list(self.replica.handle(event, now))
+        return self.pulls.ask_all(event, others, now)
+
+    def _on_asked(
+        self, peer: PeerName, message: HistoryReply | VersionReply | Failed, now: Millis
+    ) -> Effects:
+        event, replies = self.pulls.take_reply(message)
+        if event is None:
+            return []
+        asked: Any = event.message
+        mine, *more = self.replica.handle(event, now)
+        if type(mine) is not Send:  # the version has come here meanwhile, and is to be loaded
+            return [mine]
+        replies = [mine.message, *replies]
+        if isinstance(asked, GetVersion):
+            return [Send(event.peer, merged_version(asked.req, replies)), *more]
+        return [Send(event.peer, merged_history(asked.req, replies, self._history_max)), *more]
