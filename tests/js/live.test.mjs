@@ -63,6 +63,18 @@ test("it follows what Python says and keeps what is open", () => {
   assert.equal(el.querySelector("b").hasAttribute("style"), false);
 });
 
+test("what was opened before it took the place over stays open", () => {
+  const folds = (lines) =>
+    `<details data-printed="stdout"><summary>stdout (${lines} lines)</summary></details>` +
+    "<details><summary>source</summary></details><details><summary>carries along</summary></details>";
+  const el = place(folds(2));
+  const [printed, , carried] = el.querySelectorAll("details");
+  printed.open = carried.open = true;
+  live.initialize({ model: model({ html: `<details><summary>new</summary></details>${folds(3)}` }) });
+  const open = el.querySelectorAll("details").filter((details) => details.open);
+  assert.deepEqual(open.map((details) => details.textContent), ["stdout (3 lines)", "carries along"]);
+});
+
 test("a button sends what it is for, once, until Python has answered", () => {
   const el = place();
   const made = model({ actions: [CANCEL] });

@@ -68,6 +68,11 @@ function asking(el, fits) {
   return null;
 }
 
+/** By what a fold is known again: the summary of printed text changes with its length. */
+function foldName(details) {
+  return details.getAttribute("data-printed") ?? details.querySelector("summary")?.textContent;
+}
+
 /** The display in one element. */
 class View {
   constructor(model, el) {
@@ -76,6 +81,8 @@ class View {
     this.shown = document.createElement("div");
     this.bar = document.createElement("div");
     this.bar.className = "cloudburst-bar";
+    // The plain HTML may have been there for seconds, and somebody may have opened a part of it.
+    const open = [...el.querySelectorAll("details")].filter((details) => details.open).map(foldName);
     el.classList.add("cloudburst-live");
     el.replaceChildren(this.shown, this.bar);
     for (const [name, handler] of Object.entries(ASKING)) {
@@ -84,6 +91,7 @@ class View {
     this.shown.addEventListener("toggle", ({ target }) => this.folded(target), true); // it does not bubble
     this.pressed = false;
     this.show();
+    for (const details of this.shown.querySelectorAll("details")) details.open ||= open.includes(foldName(details));
     this.buttons();
   }
 
