@@ -51,7 +51,7 @@ def browser() -> Iterator[Browser]:
     try:
         import jupyterlab  # noqa: F401
         import notebook  # noqa: F401
-        from playwright.sync_api import sync_playwright
+        from playwright.sync_api import expect, sync_playwright
 
         from tests.browser import lab
     except ImportError as error:
@@ -60,6 +60,7 @@ def browser() -> Iterator[Browser]:
     if path is None:
         absent("no Chromium is found")
         return
+    expect.set_options(timeout=lab.WAIT_SECONDS_MAX * 1000)  # a page's limit does not hold for it
     with sync_playwright() as play:
         launched = lab.launch(play, path)
         yield launched
