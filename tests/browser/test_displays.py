@@ -22,6 +22,16 @@ def slow(seconds):
     return np.eye(4)"""
 CANCEL = '[data-testid="cloudburst-cancel"]'
 ROLLBACK = '[data-testid="cloudburst-rollback"]'
+FOLD_HEARD = """from cloudburst_nb.widgets.showing import displays
+while not any(each._open for each in displays._shown):
+    time.sleep(0.01)"""
+"""Waits for the page's word that something was opened: a cell goes another way, and may overtake it."""
+AT_ITS_END = """position => {
+    const cell = document.querySelectorAll('.jp-Notebook-cell')[position];
+    const pre = [...cell.querySelectorAll('.jp-OutputArea pre')].at(-1);
+    return pre.scrollHeight > pre.clientHeight && pre.scrollTop === 0;
+}"""
+"""0 is its end. Found and measured in one step: the output is made anew when its call has ended."""
 UNTRUST = """() => {
     const cells = window.jupyterapp.shell.currentWidget.content.model.cells;
     for (let at = 0; at < cells.length; at++) cells.get(at).trusted = false;
@@ -40,7 +50,7 @@ def test_cancel_a_call_while_a_cell_waits_for_it(notebook: Opener) -> None:
     opened.outputs(3).get_by_text("CallCancelled").first.wait_for()
     opened.outputs(2).get_by_text("cancelled", exact=False).first.wait_for()
     opened.wait_for(lab.IDLE)
-    assert opened.page.locator(CANCEL).count() == 0
+    expect(opened.page.locator(CANCEL)).to_have_count(0)  # the button's answer comes before the last look
     opened.picture("cancelled")
     assert "4.0" in opened.run("float(slow(0.1).get().sum())")
     opened.outputs(0).get_by_text("0 busy").wait_for()
@@ -59,12 +69,12 @@ def printing(cloudburst):
     printed = opened.outputs(2)
     printed.get_by_text("stdout (100 lines)").click()
     expect(printed.get_by_text("line 99")).to_be_visible()
+    opened.run(FOLD_HEARD)
     opened.run('cb.put("go on", True)')
     printed.get_by_text("done").first.wait_for()
     printed.get_by_text("stdout (101 lines)").wait_for()
     expect(printed.get_by_text("the last line")).to_be_visible()
-    seen = "pre => pre.scrollHeight > pre.clientHeight && pre.scrollTop === 0"  # 0 is its end
-    assert printed.locator("pre").last.evaluate(seen)
+    opened.wait_for(AT_ITS_END, 2)
     opened.picture("printed", printed)
 
 

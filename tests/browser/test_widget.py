@@ -26,7 +26,6 @@ def total(numbers):
 
 def scale(x, factor=1):
     return factor * x"""
-SECONDS = 40_000
 
 
 def editor(page: Page) -> Locator:
@@ -34,7 +33,7 @@ def editor(page: Page) -> Locator:
 
 
 def state(page: Page, node: str, wanted: str) -> None:
-    expect(page.get_by_test_id(f"node-{node}")).to_have_attribute("data-state", wanted, timeout=SECONDS)
+    expect(page.get_by_test_id(f"node-{node}")).to_have_attribute("data-state", wanted)
 
 
 def drag(page: Page, start: Locator, x: float, y: float) -> None:
@@ -175,6 +174,7 @@ def test_keys_do_all_that_the_mouse_does(notebook: Opener) -> None:
     page.keyboard.press("ArrowRight")
     page.keyboard.press("d")
     expect(page.get_by_test_id("node-total_2")).to_be_visible()
+    expect(page.get_by_test_id("node-total_2")).to_have_class(re.compile("selected"))  # by a later message
     page.keyboard.press("?")
     expect(page.get_by_test_id("help")).to_be_visible()
     opened.picture("widget_keys_dark", editor(page))

@@ -108,6 +108,7 @@ def measured(page: Page, limit_ms: float) -> dict[str, float]:
 def test_two_hundred_functions_are_fluid(notebook: Opener) -> None:
     small = notebook([START, GROWN.format(count=FEW)])
     small.run_all(seconds=100)
+    expect(small.page.locator(".cbd-node")).to_have_count(FEW)
     few = measured(small.page, OPERATION_MS_MAX)
     opened = notebook([START, GROWN.format(count=200)])
     opened.run_all(seconds=100)
