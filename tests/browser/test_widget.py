@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
 from playwright.sync_api import Locator, Page, expect
@@ -82,6 +84,15 @@ def connect_back(page: Page, source: str, target: str, port: int = 0) -> None:
     expect(page.get_by_test_id(f"edge-{source}-{target}")).to_be_attached()
 
 
+@contextlib.contextmanager
+def clicking(control: Locator) -> Iterator[None]:
+    """A click that takes its time, as a hand's does."""
+    control.hover()
+    control.page.mouse.down()
+    yield
+    control.page.mouse.up()
+
+
 def until(place: Path) -> str:
     """Code that waits for a file, so that a test sees what runs, however slow the page is."""
     return f"while not __import__('os').path.exists({str(place)!r}): time.sleep(0.01)"
@@ -147,6 +158,12 @@ def test_the_drawing_stays_where_it_is_while_functions_are_added(notebook: Opene
     read = "svg => svg.ariaActiveDescendantElement.getAttribute('aria-label')"
     assert page.get_by_test_id("canvas").evaluate(read) == "scale"
     opened.picture("widget_grown", editor(page))
+    # The press ends the typing, and Python's answer makes the panel anew under the pointer.
+    rev = page.get_by_test_id("canvas").get_attribute("data-rev") or ""
+    page.get_by_test_id("arguments-scale").fill("77")
+    with clicking(page.get_by_test_id("tab-code")):
+        expect(page.get_by_test_id("canvas")).not_to_have_attribute("data-rev", rev)
+    expect(page.get_by_test_id("code")).to_contain_text("77")
 
 
 def test_keys_do_all_that_the_mouse_does(notebook: Opener) -> None:
@@ -315,8 +332,10 @@ def test_a_saved_notebook_has_a_picture_and_no_widget_that_is_gone(notebook: Ope
         expect(page.get_by_test_id(f"node-{name}")).to_be_visible()
     page.get_by_test_id("tool-fit").click()
     connect(page, "load", "total")
-    # What is saved follows what is drawn.
-    expect(page.locator('img[alt="<cloud DAG drawn: load→total>"]')).to_have_count(1)
+    # What is saved follows what is drawn, and a click goes on meanwhile.
+    with clicking(page.get_by_test_id("tool-help")):
+        expect(page.locator('img[alt="<cloud DAG drawn: load→total>"]')).to_have_count(1)
+    expect(page.get_by_test_id("help")).to_be_visible()
     expect(editor(page)).to_be_visible()
     opened.save()
     copied = opened.path.with_name("untrusted.ipynb")

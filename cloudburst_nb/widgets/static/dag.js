@@ -345,6 +345,25 @@ function button(label, title, act, more = {}) {
   return element("button", { type: "button", class: "cbd-button", title, onclick: act, ...more }, label);
 }
 
+/** A browser forgets a press of the mouse on what is drawn anew before it is released, or leaves the page for a
+moment: such a click is made up for. What is returned is to be told that all of `root` has left for a moment. */
+function keepClicks(root) {
+  const control = ({ target }) => (root.contains(target) ? target.closest("button, label, summary, input") : null);
+  const name = ({ dataset, textContent }) => dataset.key ?? dataset.testid ?? textContent;
+  let press = null;
+  const release = (event) => {
+    const [ended, now] = [press, control(event)];
+    const lost = ended && now && (ended.left || !ended.on.isConnected) && name(now) === name(ended.on);
+    if (lost) setTimeout(() => press === ended && now.click());
+  };
+  root.addEventListener("pointerdown", (event) => {
+    press = event.pointerType === "mouse" && !event.button && control(event) ? { on: control(event) } : null;
+    if (press) document.addEventListener("pointerup", release, { capture: true, once: true });
+  });
+  root.addEventListener("click", (event) => control(event) && (press = null)); // this browser has not forgotten
+  return () => press && (press.left = true);
+}
+
 // ---------------------------------------------------------------- the page: the editor
 
 class View {
@@ -363,6 +382,7 @@ class View {
     this.linking = null;
     this.mine = false; // whether the last change came from here
     this.root = this.build();
+    this.hasLeft = keepClicks(this.root);
     this.listener = (name) => this.changed(name);
     session.listeners.add(this.listener);
     this.drawAll();
@@ -465,6 +485,7 @@ class View {
   back() {
     if (this.missed) this.drawAll();
     this.missed = false;
+    this.hasLeft();
     for (const [part, [left, top]] of this.scrolled) {
       if (this.root.contains(part)) part.scrollTo(left, top);
       else this.scrolled.delete(part);
