@@ -54,6 +54,9 @@ class Case:
         The same of peers.
     rounds
         How often, if not as often as others.
+    turns
+        Of a point that is measured in turn with the others of its curve: how many blocks this project takes
+        in a round (`benchmarks.curves`).
     crowded
         Whether the other contenders are awake, if with nothing to do, while one is measured.
     """
@@ -74,6 +77,7 @@ class Case:
     options: dict[str, Any] = field(default_factory=dict)
     peer_options: dict[str, Any] = field(default_factory=dict)
     rounds: int = 0
+    turns: int = 0
     crowded: bool = False
 
 

@@ -93,10 +93,8 @@ def growth(series: str) -> Callable[[Result], float | None]:
     """The dearest point of a curve as a multiple of the first, without the machine's drift."""
 
     def figure(result: Result) -> float | None:
-        cases = [case for case in result["cases"] if case["series"] == series]
-        ratios = [_ratio(ours(case), "to_limit") for case in cases]
-        known = [ratio for ratio in ratios if ratio]
-        return max(known) / known[0] if known else None
+        points = _points(result, series)
+        return max((_multiple(point, points[0], "to_first") for point in points), default=None)
 
     return figure
 
@@ -108,13 +106,21 @@ def last_step(beginning: str) -> Callable[[Result], float | None]:
     """
 
     def figure(result: Result) -> float | None:
-        curves: dict[str, list[float]] = {}
-        for case in result["cases"]:
-            if case["series"].startswith(beginning) and (ratio := _ratio(ours(case), "to_limit")):
-                curves.setdefault(case["series"], []).append(ratio)
-        return max((curve[-1] / curve[-2] for curve in curves.values() if len(curve) > 1), default=None)
+        names = {case["series"] for case in result["cases"] if case["series"].startswith(beginning)}
+        curves = [points for name in names if len(points := _points(result, name)) > 1]
+        return max((_multiple(each[-1], each[-2], "to_previous") for each in curves), default=None)
 
     return figure
+
+
+def _points(result: Result, series: str) -> list[dict[str, Any]]:
+    rows = [ours(case) for case in result["cases"] if case["series"] == series]
+    return [each for each in rows if each and _ratio(each, "to_limit")]
+
+
+def _multiple(point: dict[str, Any], other: dict[str, Any], paired: str) -> float:
+    """Turn by turn where the points were measured so; else each is divided by its limit."""
+    return _ratio(point, paired) or float(point["to_limit"]["p50"] / other["to_limit"]["p50"])
 
 
 def per_key(result: Result) -> float | None:
@@ -135,7 +141,7 @@ def at_level(level: str, figure: str) -> Callable[[Result], float | None]:
 
 
 def _ratio(found: dict[str, Any] | None, name: str) -> float | None:
-    return float(found[name]["p50"]) if found and found[name] else None
+    return float(found[name]["p50"]) if found and found.get(name) else None
 
 
 NOOP, COUNTER = "no-op call", "shared counter, one increment"

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.cases.growth import GROUP as GROWTH
+from benchmarks.chosen import ours
 
 OURS_COLOUR, LIMIT_COLOUR = "#c1440e", "#555555"
 PEER_COLOURS = ("#1f77b4", "#2ca02c", "#9467bd", "#17becf", "#8c564b", "#bcbd22", "#e377c2")
@@ -162,16 +163,25 @@ def _lines(
         axis.grid(alpha=0.3)
 
 
+def multiples(result: dict[str, Any], series: str) -> list[tuple[int, float]]:
+    """This project's points of a curve as multiples of the first; turn by turn, if they were measured so."""
+    cases = [case for case in result["cases"] if case["series"] == series]
+    rows = {case["size"]: row for case in cases if (row := ours(case))}
+    first = next((row["p50"] for row in rows.values()), 0.0) or LEAST_SHOWN
+    return [
+        (size, row["to_first"]["p50"] if row.get("to_first") else row["p50"] / first)
+        for size, row in rows.items()
+    ]
+
+
 def _growth(axis: Any, result: dict[str, Any], colours: dict[str, str]) -> None:
     series = dict.fromkeys(case["series"] for case in result["cases"] if case["group"] == GROWTH)
     for number, name in enumerate(series):
-        for points in curves(result, name, ("ours",)).values():
-            first = points[0][1] or LEAST_SHOWN
+        if points := multiples(result, name):
             colour = PEER_COLOURS[number % len(PEER_COLOURS)]
             style = STYLES[number // len(PEER_COLOURS) % len(STYLES)]
             label = textwrap.fill(name, 62)
-            multiples = [value / first for _, value in points]
-            axis.plot([size for size, _ in points], multiples, style, color=colour, marker=".", label=label)
+            axis.plot(*zip(*points, strict=True), style, color=colour, marker=".", label=label)
     if series:
         axis.set_xscale("log")
         axis.axhline(1, color=LIMIT_COLOUR, linewidth=0.8)

@@ -78,16 +78,20 @@ Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, clou
 """
 
 GROWTH_NOTE = """\
-The figures are this project's. **× first** compares with the first line; where a limit was measured at the
-same time, the machine's drift is divided out by it. Peers take part where they have such a thing: none
-registers functions or DAGs, and only Redis has keys. They are asked for {flight:,} calls in flight at most.
+The figures are this project's. Peers take part where they have such a thing: none registers functions or
+DAGs, and only Redis has keys. They are asked for {flight:,} calls in flight at most.
+
+The points of a curve are measured in turn, up and down the curve, each in a runtime of its own; those of
+*calls in flight* share one, and so do those of *DAG nodes* in a quick run. **× first** compares with the
+first line turn by turn, and is the median of those ratios: the machine's drift is not in it, so it need not
+be the ratio of the p50. Only *memory* and *executors* are measured one point after the other. The latter are
+divided by their limits, which have noise of their own: see p50 and the rounds before taking that for growth.
 
 The longer a chain is that goes from one executor to the other at every node, the less likely it is to stay on
 one processor, where a hop takes half as long. By default a chain stays on one executor.
 
-The points of a curve are measured one after the other, and the limit has noise of its own: see p50 and the
-rounds before taking **× first** for growth. The largest points have few samples: where p95 and p99 are the
-same, that is the slowest one. Of the *executors*, all but one are idle: it is one call at a time.
+The largest points have few samples: where p95 and p99 are the same, that is the slowest one. Of the
+*executors*, all but one are idle: it is one call at a time.
 """
 
 GROWTH_HEADINGS = ("size", "p50", "p95", "p99", "rounds", "× limit", "× first", "best peer", "× best peer")
@@ -241,11 +245,12 @@ def _points(cases: list[dict[str, Any]]) -> Iterator[list[str]]:
             continue
         cost = drift_free(row)
         first = cost if first is None else first
+        multiple = row["to_first"]["p50"] if row.get("to_first") else first and cost / first
         yield [
             f"{case['size']:,}",
             *cells(row, case["unit"])[1:5],
             ratio_text(row["to_limit"]),
-            f"{cost / first:.2f}" if first else "",
+            f"{multiple:.2f}" if multiple else "",
             case["best_peer"],
             ratio_text(row["to_best_peer"]),
         ]

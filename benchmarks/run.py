@@ -2,7 +2,7 @@
 
 Law: contenders are asked in turn, a block each, in every round; systems that are not asked are suspended, as
 some wake up hundreds of times a second with nothing to do. One that fails is left out of that case with a
-note. The result is plain data, ready for JSON.
+note. The points of a curve share their rounds (`benchmarks.curves`). The result is plain data, for JSON.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from functools import partial
 from typing import Any, NamedTuple, Protocol
 
 from benchmarks import case as cases
+from benchmarks import curves
 from benchmarks.calm import Calm
 from benchmarks.case import Case, Effort
 from benchmarks.contender import PEERS, contender_class, missing, version_of
@@ -96,13 +97,37 @@ def _limit_label(limit: tuple[str, tuple[Any, ...]]) -> str:
 
 
 class _Taken:
-    """What a row has measured so far; ``over``: it has no such measurement, or failed."""
+    """What a row has measured so far, in ``turns`` blocks a round; ``over``: it has no such measurement, or
+    failed."""
 
-    def __init__(self, entry: Entry) -> None:
+    def __init__(self, entry: Entry, turns: int = 1) -> None:
         self.entry = entry
-        self.rounds: list[list[float]] = []
+        self.turns = turns
+        self.blocks: list[list[float]] = []
+        self.notes: dict[str, str] = {}
         self.seconds = 0.0
         self.over = False
+
+
+def _rows_of(points: list[Case], peers: list[str]) -> list[list[_Taken]]:
+    """The rows of each case; a limit that several have is measured once for all."""
+    limits: dict[tuple[Any, ...], _Taken] = {}
+
+    def row(entry: Entry, case: Case) -> _Taken:
+        if entry.contender == MACHINE:
+            return limits.setdefault((entry.role, entry.probe, entry.args), _Taken(entry))
+        return _Taken(entry, max(1, case.turns) if entry.role == "ours" else 1)
+
+    return [[row(entry, case) for entry in entries(case, peers)] for case in points]
+
+
+def _round(rows: list[_Taken], turns: int, number: int) -> list[_Taken]:
+    """Who takes a block after whom; nobody comes between this project's points of a curve."""
+    if not turns:
+        return rows
+    mine = [row for row in rows if row.entry.role == "ours"]
+    before = [row for row in rows if row.entry.contender in (MACHINE, BARE)]
+    return [*before, *curves.visits(mine, turns, number), *(row for row in rows if row.entry.role == "peer")]
 
 
 class Bench:
@@ -137,48 +162,46 @@ class Bench:
         """Measure all cases; the whole result."""
         started = time.time()
         result = {"machine": about_machine(), "quick": self._effort.quick, "peers": self.peers}
-        done = []
+        done: list[dict[str, Any]] = []
         listed = list(chosen)
         try:
-            for index, case in enumerate(listed):
+            for points in curves.together(listed):
                 begun = time.perf_counter()
-                done.append(self.measure(case))
-                self._close_unused(listed[index + 1 :])
-                took = time.perf_counter() - begun
-                self._say(f"  {index + 1}/{len(listed)}  {took:5.1f} s  {case.group}: {case.name}")
+                done += self.measure(*points)
+                self._close_unused(listed[len(done) :])
+                took, name = time.perf_counter() - begun, points[0].series if points[1:] else points[0].name
+                self._say(f"  {len(done)}/{len(listed)}  {took:5.1f} s  {points[0].group}: {name}")
         finally:
             self.close()
         return {**result, "seconds": time.time() - started, "cases": done}
 
-    def measure(self, case: Case) -> dict[str, Any]:
-        """One case: rounds of blocks in turn."""
+    def measure(self, *points: Case) -> list[dict[str, Any]]:
+        """One case, or the points of a curve: rounds of blocks in turn."""
         present = [name for name, peer in self.peers.items() if not peer["skipped"]]
-        notes: dict[str, str] = {}
-        taken = [_Taken(entry) for entry in entries(case, present)]
-        self._start([row.entry for row in taken])
-        with self._awake([row.entry for row in taken] if case.crowded else []):
-            for _ in range(case.rounds or self._effort.rounds):
-                for row in taken:
+        case, taken = points[0], _rows_of(list(points), present)
+        rows = list(dict.fromkeys(row for some in taken for row in some))
+        self._start([row.entry for row in rows])
+        with self._awake([row.entry for row in rows] if case.crowded else []):
+            for number in range(case.rounds or self._effort.rounds):
+                for row in _round(rows, case.turns, number):
                     if not row.over and self._has_time_for(row):
-                        self._take(row, notes, case.crowded)
-        return describe(case, [(row.entry, row.rounds) for row in taken if not row.over], notes)
+                        self._take(row, case.crowded)
+        return [_described(point, taken[index], taken[:index]) for index, point in enumerate(points)]
 
     def _has_time_for(self, row: _Taken) -> bool:
-        effort = self._effort
-        return (
-            row.seconds < effort.row_seconds or len(row.rounds) < effort.rounds_min or row.entry.probe == LIFE
-        )
+        seconds, least = self._effort.row_seconds * row.turns, self._effort.rounds_min * row.turns
+        return row.seconds < seconds or len(row.blocks) < least or row.entry.probe == LIFE
 
-    def _take(self, row: _Taken, notes: dict[str, str], crowded: bool) -> None:
+    def _take(self, row: _Taken, crowded: bool) -> None:
         if crowded:
-            block = self._block(row.entry, notes)
+            block = self._block(row.entry, row.notes)
         else:
             with self._calm.block(), self._awake([row.entry]):
-                block = self._block(row.entry, notes)
+                block = self._block(row.entry, row.notes)
         source = self._sources.get(_key(row.entry))
         row.seconds += 0.0 if source is None else source.took
         row.over = block is None
-        row.rounds.append(block or [])
+        row.blocks.append(block or [])
 
     def _try_machine(self) -> None:
         """A ping-pong that nobody keeps."""
@@ -261,6 +284,19 @@ def _key(entry: Entry) -> str:
 
 
 # ---------------------------------------------------------------- what comes out
+
+
+def _described(case: Case, rows: list[_Taken], earlier: list[list[_Taken]]) -> dict[str, Any]:
+    """A case as plain data; if it has turns, with each row's ratios to the same of the ``earlier`` points."""
+    kept = [row for row in rows if not row.over]
+    notes = {label: note for row in rows for label, note in row.notes.items()}
+    result = describe(case, [(row.entry, curves.by_round(row.blocks, row.turns)) for row in kept], notes)
+    others = [other for some in earlier for other in some if not other.over]
+    for row, shown in zip(kept, result["rows"], strict=True):
+        if case.turns and row.entry.contender != MACHINE:
+            same = [other.blocks for other in others if other.entry.label == row.entry.label]
+            shown.update(curves.compared(row.blocks, same))
+    return result
 
 
 def describe(

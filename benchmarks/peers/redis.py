@@ -37,7 +37,7 @@ class Redis(Contender):
         if binary is None:
             raise FileNotFoundError("there is no redis-server on this machine")
         self.directory = tempfile.mkdtemp(prefix="cbr")
-        path = os.path.join(self.directory, "socket")
+        path = self._path = os.path.join(self.directory, "socket")
         options = [
             "--port",
             "0",
@@ -58,6 +58,7 @@ class Redis(Contender):
                 raise RuntimeError("redis-server did not open its socket")
             time.sleep(0.01)
         self.client.ping()
+        self._databases = itertools.count(1)
 
     def stop(self) -> None:
         if hasattr(self, "client"):
@@ -77,10 +78,13 @@ class Redis(Contender):
         return timed(lambda: self.client.set(f"value{size}", sent))
 
     def get_among_keys(self, count: int) -> Probe:
-        names = [f"filled{index}" for index in range(count)]
-        self.client.mset(dict.fromkeys(names, b"12345678"))
+        """In a database of its own, as the sizes are asked for in turn."""
+        import redis
+
+        client = redis.Redis(unix_socket_path=self._path, db=next(self._databases))
+        client.mset({f"filled{index}": b"12345678" for index in range(count)})
         keys = itertools.cycle(work.keys_read(count))
-        return timed(lambda: self.client.get(next(keys)))
+        return timed(lambda: client.get(next(keys)))
 
     def put_new(self) -> Probe:
         names = (f"new{number}" for number in itertools.count())
