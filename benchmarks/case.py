@@ -54,6 +54,8 @@ class Case:
         The same of peers.
     rounds
         How often, if not as often as others.
+    all_rounds
+        Whether no row has fewer for being slow: where the first one takes the samples of all.
     turns
         Of a point that is measured in turn with the others of its curve: how many blocks this project takes
         in a round (`benchmarks.curves`).
@@ -77,6 +79,7 @@ class Case:
     options: dict[str, Any] = field(default_factory=dict)
     peer_options: dict[str, Any] = field(default_factory=dict)
     rounds: int = 0
+    all_rounds: bool = False
     turns: int = 0
     crowded: bool = False
 

@@ -131,11 +131,13 @@ def per_key(result: Result) -> float | None:
 
 
 def at_level(level: str, figure: str) -> Callable[[Result], float | None]:
-    """A percentile of random DAGs at a level, as a multiple of the same at ``lww``."""
+    """A percentile of random DAGs at a level, as a multiple of the same at ``lww``: the median round by
+    round, and the p99, for which a round has too few, over all."""
 
     def ratio(result: Result) -> float | None:
         plain, other = row(result, LATENCY), row(result, LATENCY, label(level))
-        return other[figure] / plain[figure] if plain and other else None
+        paired = _ratio(other, "to_ours") if figure == "p50" else None
+        return paired or (other[figure] / plain[figure] if plain and other else None)
 
     return ratio
 

@@ -11,9 +11,10 @@ ratio; the range over the rounds says how noisy the run was.
 from __future__ import annotations
 
 import math
+import random
 import statistics
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 Probe = Callable[[int, float], list[float]]
@@ -165,6 +166,30 @@ def in_turn(probes: Sequence[Probe]) -> Probe:
         enough = time.perf_counter() + seconds
         while (len(samples) < count and time.perf_counter() < enough) or not samples:
             samples.append(sum(probe(1, seconds)[0] for probe in probes))
+        return samples
+
+    return block
+
+
+def abreast(probes: Mapping[str, Probe]) -> Callable[[int, float], list[dict[str, float]]]:
+    """A block of several probes at once, in the time of all: a sample of each, then the next of each.
+
+    All have as many samples, of the same moments. The order is another each time, so that none is always the
+    one that finds the machine asleep, or has to wait for what a certain other one has left to do.
+
+    Examples
+    --------
+    >>> abreast({"a": lambda count, seconds: [1.0], "b": lambda count, seconds: [7.0]})(1, 60.0)
+    [{'a': 1.0, 'b': 7.0}]
+    """
+    luck = random.Random(0)
+
+    def block(count: int, seconds: float) -> list[dict[str, float]]:
+        samples: list[dict[str, float]] = []
+        enough = time.perf_counter() + seconds * len(probes)
+        while (len(samples) < count and time.perf_counter() < enough) or not samples:
+            took = {name: probes[name](1, seconds)[0] for name in luck.sample(list(probes), len(probes))}
+            samples.append({name: took[name] for name in probes})
         return samples
 
     return block

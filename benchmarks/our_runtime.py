@@ -14,11 +14,12 @@ from typing import Any, ClassVar
 from benchmarks import stores, work
 from benchmarks.clients import close_all
 from benchmarks.contender import Contender
+from benchmarks.measure import Probe
 
 Call = Callable[[], Any]
 """Makes a call, and returns its future."""
 Staged = Callable[[int, float], list[dict[str, float]]]
-"""Takes a block of samples, as a probe does, each of which is the time of all stages."""
+"""Takes a block of samples, as a probe does, each of which is the time of all parts: stages, or levels."""
 
 
 class Runtime(Contender):
@@ -117,3 +118,18 @@ cb.down()
         if name not in self._made:
             self._made[name] = self.cb.function(raw, name=name)
         return self._made[name]
+
+    def _part(self, name: str, of: tuple[Any, ...], make: Callable[[], Staged]) -> Probe:
+        """The part that is asked for first has the samples taken, and the others are read off the same."""
+        if of not in self._traced:
+            self._traced[of] = make(), []
+        staged, blocks = self._traced[of]
+        rounds = itertools.count()
+
+        def block(count: int, seconds: float) -> list[float]:
+            index = next(rounds)
+            if index == len(blocks):
+                blocks.append(staged(count, seconds))
+            return [took.get(name, 0.0) for took in blocks[index]]  # a single function has no hop
+
+        return block

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from benchmarks import dags, stores, work
-from benchmarks.measure import Probe, all_but, timed
+from benchmarks.measure import Probe, abreast, all_but, timed
 from benchmarks.our_runtime import Call, Runtime
 from benchmarks.writers import Writers
 
@@ -100,10 +100,14 @@ class State(Runtime):
 
     # ------------------------------------------------------------ consistency levels
 
-    def random_dag(self, level: str) -> Probe:
-        """A random DAG, from the call to its result."""
-        call = self.drawing(level)
-        return timed(lambda: call().get())
+    def random_dag(self, level: str, *levels: str) -> Probe:
+        """A random DAG, from the call to its result; each is run at all ``levels`` before the next one."""
+
+        def one(level: str) -> Probe:
+            call = self.drawing(level)
+            return timed(lambda: call().get())
+
+        return self._part(level, levels, lambda: abreast({each: one(each) for each in levels}))
 
     def drawing(self, level: str) -> Call:
         pipes, draws = self._random_dags(level), dags.draw(1, level)

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import itertools
 import time
-from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -17,7 +16,7 @@ from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
 from benchmarks.our_growth import Growth
 from benchmarks.our_programs import Programs
-from benchmarks.our_runtime import Call, Staged
+from benchmarks.our_runtime import Call
 from benchmarks.our_state import State
 
 
@@ -96,30 +95,15 @@ class Cloudburst(Programs, State, Growth):
 
     def stage(self, name: str, making: str, *args: Any) -> Probe:
         """What one stage takes of the calls that a method makes; the runtime must be traced."""
-        return self._stage(name, (making, args), lambda: partial(_stages_of, getattr(self, making)(*args)))
+        return self._part(name, (making, args), lambda: partial(_stages_of, getattr(self, making)(*args)))
 
     def put_stage(self, name: str, size: int) -> Probe:
         """What one stage takes of the put of an array."""
-        return self._stage(
+        return self._part(
             name,
             ("put", size),
             lambda: partial(large_put.stages_of, partial(self.cb.put, "staged", work.value_of(size))),
         )
-
-    def _stage(self, name: str, of: tuple[Any, ...], make: Callable[[], Staged]) -> Probe:
-        """The stage that is asked for first has the samples taken, and the others are read off the same."""
-        if of not in self._traced:
-            self._traced[of] = make(), []
-        staged, blocks = self._traced[of]
-        rounds = itertools.count()
-
-        def block(count: int, seconds: float) -> list[float]:
-            index = next(rounds)
-            if index == len(blocks):
-                blocks.append(staged(count, seconds))
-            return [took.get(name, 0.0) for took in blocks[index]]  # a single function has no hop
-
-        return block
 
     def calling(self) -> Call:
         return lambda: self.same(1)

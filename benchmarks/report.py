@@ -103,6 +103,9 @@ so that a DAG hops between caches. Not as there: the functions do nothing else, 
 is all that there is to see; there are 1,000 keys, far fewer, so that DAGs often read what was just written;
 the DAGs have five shapes; and one client makes one call after the other. With several clients, keys change
 while a DAG runs, and more versions have to be fetched.
+
+Each DAG is timed at all levels, in a random order, before the next one is drawn. The goals compare the
+levels' medians round by round, which is not quite the ratio of the p50.
 """
 
 PROGRAMS_NOTE = """\

@@ -184,7 +184,7 @@ class Bench:
         with self._awake([row.entry for row in rows] if case.crowded else []):
             for number in range(case.rounds or self._effort.rounds):
                 for row in _round(rows, case.turns, number):
-                    if not row.over and self._has_time_for(row):
+                    if not row.over and (case.all_rounds or self._has_time_for(row)):
                         self._take(row, case.crowded)
         return [_described(point, taken[index], taken[:index]) for index, point in enumerate(points)]
 
@@ -305,12 +305,14 @@ def describe(
     """A case's figures and ratios as plain data."""
     by_role = {entry.role: rounds for entry, rounds in measured if entry.role in ("limit", "beside")}
     best = best_peer(measured)
+    first = next((rounds for entry, rounds in measured if entry.role == "ours"), None)
     rows = []
     for entry, rounds in measured:
         row = {"label": entry.label, "role": entry.role, **figures(rounds)._asdict()}
         for name, other in (("to_limit", by_role.get("limit")), ("to_beside", by_role.get("beside"))):
             row[name] = _ratio(rounds, other)
         row["to_best_peer"] = _ratio(rounds, best[1] if best else None)
+        row["to_ours"] = _ratio(rounds, first) if case.all_rounds else None
         rows.append(row)
     kept = ("group", "name", "unit", "each", "series", "size")
     result = {name: getattr(case, name) for name in kept}

@@ -5,16 +5,20 @@ from __future__ import annotations
 import dataclasses
 import itertools
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from benchmarks import curves, goals, picture, report, run
+from benchmarks import curves, goals, measure, picture, report, run
 from benchmarks.__main__ import chosen
 from benchmarks.case import FULL, QUICK, Case, Effort
+from benchmarks.cases.levels import LATENCY, LEVELS
 from benchmarks.contender import Contender
+from benchmarks.ours import Cloudburst
+from benchmarks.station import answer
 from benchmarks.stations import StationError
-from tests.test_benchmarks import TINY
+from tests.test_benchmarks import TINY, FakeClock
 
 SERIES = "registered functions"
 Cost = Callable[[int], float]
@@ -100,3 +104,50 @@ def test_every_curve_is_measured_at_one_time_and_what_fills_a_runtime_has_its_ow
     for points in groups:
         if points[0].probe.endswith(("among_functions", "among_keys", "among_waiting")):
             assert all(one.options != other.options for one, other in itertools.combinations(points, 2))
+
+
+# ---------------------------------------------------------------- levels
+
+
+def test_probes_abreast_have_the_same_moments_and_each_is_sometimes_first(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    clock, order = FakeClock(), []
+    monkeypatch.setattr(measure.time, "perf_counter", clock)
+
+    def probe(name: str, seconds: float) -> measure.Probe:
+        return measure.timed(lambda: order.append(name) or clock.pass_(seconds))
+
+    samples = measure.abreast({"a": probe("a", 1.0), "b": probe("b", 3.0)})(1_000, 40.0)
+    assert samples == [{"a": 1.0, "b": 3.0}] * 20
+    assert {"".join(order[at : at + 2]) for at in range(0, len(order), 2)} == {"ab", "ba"}
+
+
+def test_each_dag_is_run_at_all_levels_and_all_have_all_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock, ran, ours, probes = FakeClock(), [], Cloudburst(), {}
+
+    def drawing(level: str) -> Callable[[], Any]:
+        def get() -> None:
+            ran.append(level)
+            clock.pass_((1 + (level == "dsrr") / 8) * (1 + (len(ran) - 1) // len(LEVELS) % 7))
+
+        return lambda: SimpleNamespace(get=get)
+
+    def block(probe: str, args: tuple[Any, ...], count: int, seconds: float) -> Any:
+        return answer(ours, probes, {"probe": probe, "args": args, "count": count, "seconds": 1e6})["samples"]
+
+    host = Host(float)
+    monkeypatch.setattr(measure.time, "perf_counter", clock)
+    monkeypatch.setattr(ours, "drawing", drawing)
+    monkeypatch.setattr(host, "block", block)
+    result = measured(host, chosen(QUICK, LATENCY), dataclasses.replace(TINY, row_seconds=0.0))
+    assert all(set(ran[at : at + len(LEVELS)]) == set(LEVELS) for at in range(0, len(ran), len(LEVELS)))
+    assert {row["samples"] for row in result["cases"][0]["rows"]} == {TINY.rounds * TINY.count}
+    assert [goals.at_level(level, "p50")(result) for level in ("dsrr", "dsc")] == [1.125, 1.0]
+
+
+def test_levels_are_compared_round_by_round() -> None:
+    [case] = chosen(QUICK, LATENCY)
+    plain, dsrr, *_ = run.entries(case, [])
+    rounds = [(plain, [[1.0], [2.0], [4.0]]), (dsrr, [[1.125], [1.5], [4.5]])]
+    assert goals.at_level("dsrr", "p50")({"cases": [run.describe(case, rounds, {})]}) == 1.125

@@ -19,22 +19,23 @@ def label(level: str) -> str:
 
 @cases_of
 def levels(effort: Effort) -> list[Case]:
-    """The same DAGs at each level, in turn; ``lww`` is the first row."""
+    """The same DAGs at each level, each DAG at all before the next is timed; ``lww`` is the first row."""
     first, *others = LEVELS
     return [
         Case(
             GROUP,
             name,
             probe,
-            (first,),
-            rows=tuple(Row("cloudburst", probe, (level,), label(level), RANDOM) for level in others),
+            (first, *among),
+            rows=tuple(Row("cloudburst", probe, (level, *among), label(level), RANDOM) for level in others),
             peers=False,
             unit=unit,
             options=RANDOM,
             rounds=0 if effort.quick else rounds,
+            all_rounds=bool(among),
         )
-        for name, probe, unit, rounds in (
-            (LATENCY, "random_dag", "s", ROUNDS),
-            (METADATA, "session_bytes", "B", 0),
+        for name, probe, among, unit, rounds in (
+            (LATENCY, "random_dag", LEVELS, "s", ROUNDS),
+            (METADATA, "session_bytes", (), "B", 0),
         )
     ]
