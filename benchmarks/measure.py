@@ -195,8 +195,9 @@ def abreast(probes: Mapping[str, Probe]) -> Callable[[int, float], list[dict[str
     return block
 
 
-def rehearsed(probe: Probe) -> Probe:
+def rehearsed(probe: Probe, lead_seconds: float = 0.0) -> Probe:
     """Each block begins with a sample that nobody keeps: for systems that end idle processes between blocks.
+    With ``lead_seconds``, with as many as take that long.
 
     Examples
     --------
@@ -206,7 +207,7 @@ def rehearsed(probe: Probe) -> Probe:
     """
 
     def block(count: int, seconds: float) -> list[float]:
-        probe(1, 0.0)
+        probe(count if lead_seconds else 1, lead_seconds)
         return probe(count, seconds)
 
     return block

@@ -10,10 +10,13 @@ import time
 from typing import Any
 
 from benchmarks import work
-from benchmarks.measure import Probe, timed
+from benchmarks.measure import Probe, rehearsed, timed
 from benchmarks.our_runtime import Runtime
 
 ASKING_SECONDS, ASKING_SECONDS_PER_KEY = 5e-3, 50e-6
+SPREAD_SECONDS = 0.05
+"""After a rest, executors that wake each other share a processor for up to 40 ms, where a hop takes half as
+long. That would be half of a block of short chains, and a quarter of one long chain."""
 
 
 class Growth(Runtime):
@@ -123,6 +126,11 @@ class Growth(Runtime):
         for index in range(getattr(self, "_filled", 0), count):
             self.cb.put(f"filled{index}", b"12345678")
         self._filled = max(count, getattr(self, "_filled", 0))
+
+    def spread_chain(self, length: int) -> Probe | None:
+        """`long_chain`, once the kernel has spread the executors."""
+        chain = self.long_chain(length)
+        return chain and rehearsed(chain, SPREAD_SECONDS)
 
     def define(self, length: int) -> Probe:
         """Registering a chain of so many nodes; the time for one node."""

@@ -23,6 +23,7 @@ from benchmarks.cases.programs import GROUP as PROGRAMS
 from benchmarks.cases.stages import GROUP as STAGES
 from benchmarks.chosen import ours
 from benchmarks.clients import PAUSE_SECONDS
+from benchmarks.our_growth import SPREAD_SECONDS
 from benchmarks.table import HEADINGS, cells, ratio_text, title
 
 PICTURE = "images/benchmarks.png"
@@ -86,9 +87,11 @@ The points of a curve are measured in turn, up and down the curve, each in a run
 first line turn by turn, and is the median of those ratios: the machine's drift is not in it, so it need not
 be the ratio of the p50. Only *memory* and *executors* are measured one point after the other. The latter are
 divided by their limits, which have noise of their own: see p50 and the rounds before taking that for growth.
+Where points are measured in turn, they have one limit, and a peer is started once for all of them.
 
-The longer a chain is that goes from one executor to the other at every node, the less likely it is to stay on
-one processor, where a hop takes half as long. By default a chain stays on one executor.
+After a rest, two executors that a chain goes back and forth between stay on one processor for a while, where
+a hop takes half as long. So the first {lead:g} ms of each block *on two executors in turn* are not timed.
+By default a chain stays on one executor.
 
 The largest points have few samples: where p95 and p99 are the same, that is the slowest one. Of the
 *executors*, all but one are idle: it is one call at a time.
@@ -228,7 +231,7 @@ def tables(group: str, cases: list[dict[str, Any]]) -> Iterator[str]:
 def growth(cases: list[dict[str, Any]]) -> Iterator[str]:
     """A table for each curve, each point as a multiple of the first one."""
     yield f"## {GROWTH}\n"
-    yield GROWTH_NOTE.format(flight=PEERS_FLIGHT_MAX)
+    yield GROWTH_NOTE.format(flight=PEERS_FLIGHT_MAX, lead=SPREAD_SECONDS * 1e3)
     for series in dict.fromkeys(case["series"] for case in cases):
         yield f"### {series}\n"
         points = [case for case in cases if case["series"] == series]

@@ -106,6 +106,13 @@ def test_every_curve_is_measured_at_one_time_and_what_fills_a_runtime_has_its_ow
             assert all(one.options != other.options for one, other in itertools.combinations(points, 2))
 
 
+def test_what_comes_right_after_a_rest_is_not_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = FakeClock()
+    monkeypatch.setattr(measure.time, "perf_counter", clock)
+    probe = measure.timed(lambda: clock.pass_(1.0 if clock.now < 4 else 2.0))
+    assert measure.rehearsed(probe, 5.0)(100, 5.0) == [2.0] * 3
+
+
 # ---------------------------------------------------------------- levels
 
 

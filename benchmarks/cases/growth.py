@@ -26,7 +26,7 @@ REFERRED = (10, 1_000, 100_000)
 PEERS_FLIGHT_MAX = 1_000
 """With all of them, some peers would take minutes for one sample."""
 TURNS = 3
-"""In a round of a curve that may come close to its goal; others have fewer."""
+"""In a round of the curves of single calls; those with longer samples, or without a goal, have fewer."""
 
 
 @cases_of
@@ -62,9 +62,9 @@ def nodes(effort: Effort) -> list[Case]:
     if effort.quick:
         return [_alone(point, {"only_for": "nodes"}) for point in points]
     apart = [
-        _point(f"DAG nodes: {name}, per node", probe, size, each="node", **_often(effort))
+        _point(f"DAG nodes: {name}, per node", probe, size, each="node", rounds=effort.more_rounds, turns=2)
         for name, probe in (
-            ("on two executors in turn", "long_chain"),
+            ("on two executors in turn", "spread_chain"),
             ("forks and joins with arguments, on two executors", "ladder"),
         )
         for size in sizes
