@@ -2,14 +2,16 @@
 
 import pytest
 
-from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.effects import SetTimer, Timer
+from cloudburst_runtime.executor import stealing
 from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX
 from cloudburst_runtime.executor.pace import RUNS_AT_FIRST
 from cloudburst_runtime.executor.rows import Row
-from cloudburst_runtime.executor.runner import TIMER
+from cloudburst_runtime.executor.runner import REMINDER_MS, TIMER
 from cloudburst_runtime.executor.tasks import Known, Ran, TakeBack
 from cloudburst_runtime.messages import (
     Args,
+    Backlog,
     Call,
     Calls,
     Cancel,
@@ -194,6 +196,32 @@ def test_one_that_takes_long_after_all_ends_the_row_and_is_in_none_the_next_time
     assert [task.id[1:] for task in executor.core.running] == [(executor.number - 1, 0, 2)]
     executor.ran()
     assert executor.nodes() == [0]
+
+
+def _held_up_by_the_second():
+    """An executor whose row was taken back, and the effects of that."""
+    executor = Warm(executors_max=2)
+    executor.take(Timer(stealing.TIMER))  # of the first runs
+    executor.start()
+    row = Row(executor.core.running)
+    tasks = iter(row)
+    row.done((next(tasks), executor.outcome("x", run_ms=0.01)))
+    next(tasks)
+    executor.now += REMINDER_MS - 0.01
+    return executor, executor.take(row.take_back())
+
+
+def test_those_behind_it_are_offered_to_others_though_it_was_not_the_first():
+    executor, effects = _held_up_by_the_second()
+    [executor.now] = [each.due for each in effects if type(each) is SetTimer and each.key == stealing.TIMER]
+    [(_, backlog)] = sent(executor.take(Timer(stealing.TIMER)), Backlog)
+    assert backlog.functions == ["c"]
+
+
+def test_its_time_is_not_put_down_to_the_one_before_it():
+    executor, _ = _held_up_by_the_second()
+    executor.ran(run_ms=0.5)
+    assert [name in executor.core.runner.pace.quick for name in "ab"] == [True, False]
 
 
 def test_so_it_is_if_the_row_was_over_before_that_was_seen():

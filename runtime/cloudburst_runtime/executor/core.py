@@ -481,7 +481,9 @@ class ExecutorCore:
             if task.cancelled:
                 del self.tasks[task.id]
         if event.tasks:
-            return effects + self._on_ran(Ran(event.tasks, event.outcomes), now)
+            effects += self._on_ran(Ran(event.tasks, event.outcomes), now)
+        if event.left and not event.left[0].plain:
+            effects += self.stealing.waits(self.runner, now, is_late=True)
         return effects if self.runner.running else effects + self.runner.run_next(now)
 
     def _on_ran(self, event: Ran, now: Millis) -> Effects:

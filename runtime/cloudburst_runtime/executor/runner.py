@@ -227,9 +227,11 @@ class Runner:
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome], now: Millis) -> None:
         """What ran has ended; of a row, perhaps only some."""
-        count, took_ms, task, first = len(tasks), now - self.since, tasks[0], outcomes[0]
+        count, task, first = len(tasks), tasks[0], outcomes[0]
         self.running = self.running[count:]
-        self.since = now
+        if self.running and not task.plain:  # the time since is that of the sibling that runs on
+            now = outcomes[-1].ended
+        took_ms, self.since = now - self.since, now
         self.ran_count += count
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if count > 1 and not (task.batching or task.plain):

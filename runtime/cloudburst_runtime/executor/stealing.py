@@ -78,9 +78,11 @@ class Stealing:
 
     # ------------------------------------------------------------ with too much to do
 
-    def waits(self, runner: Runner, now: Millis) -> Effects:
-        """Tasks wait behind what runs."""
-        if self._armed or now < self._holds_until or not (self._is_on and self._is_slow(runner, now)):
+    def waits(self, runner: Runner, now: Millis, is_late: bool = False) -> Effects:
+        """Tasks wait behind what runs; ``is_late``: that may be slow, though it has been quick."""
+        if self._armed or now < self._holds_until or not self._is_on:
+            return []
+        if not (is_late or self._is_slow(runner, now)):
             return []
         self._armed = True
         return [SetTimer(TIMER, max(now, runner.since + self._after_ms))]
