@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.client import colocating
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.messages import Call, Calls, Crowded, Failure, Result, Step
+from cloudburst_runtime.messages import Call, Calls, Crowded, Failure, Intake, Result, Step
 from cloudburst_runtime.values import encode
 from tests import test_client_core as clients
 from tests.scheduling import World, dag, fn
@@ -38,10 +38,12 @@ class Caller:
         assert header is not None
         return set(header.schedule)
 
-    def call(self, took_ms: float = 0.1, failure: Failure | None = None) -> set[str]:
+    def call(
+        self, took_ms: float = 0.1, failure: Failure | None = None, intake: Intake | None = None
+    ) -> set[str]:
         """The same of one whose steps take so long together."""
         places = self.begin()
-        steps = [Step(node, "e1", 0.0, 0.0, took_ms / 5) for node in range(5)]
+        steps = [Step(node, "e1", 0.0, 0.0, took_ms / 5, intake=intake) for node in range(5)]
         self.bench.tell("e1", Result(self.number, 0, None if failure else encode("v"), steps, failure))
         return places
 
@@ -74,6 +76,11 @@ def test_it_has_after_some_short_calls() -> None:
 def test_not_after_long_ones_or_failures(call: dict[str, Any]) -> None:
     caller = Caller()
     assert [len(caller.call(**call)) for _ in range(2 * AFTER)] == [2] * 2 * AFTER
+
+
+def test_nor_if_arguments_take_long_to_decode() -> None:
+    caller = Caller()
+    assert [len(caller.call(intake=Intake(decode_ms=1.0))) for _ in range(2 * AFTER)] == [2] * 2 * AFTER
 
 
 def test_nor_if_fusing_is_off() -> None:

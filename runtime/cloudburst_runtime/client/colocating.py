@@ -13,7 +13,6 @@ from cloudburst_runtime.client.calls import Held
 from cloudburst_runtime.client.fusing import Streak
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import PeerName
-from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.messages import Result
 
 NODES_MAX = 32
@@ -59,8 +58,10 @@ class Colocating:
         return self._streak.short >= self._streak.needed
 
     def note(self, result: Result) -> None:
-        """A call has ended."""
-        streak, took_ms = self._streak, sum(times_of(result.steps))
+        """A call has ended. To decode counts too: a quick function may be given, or give, a long list."""
+        streak, took_ms = self._streak, 0.0
+        for step in result.steps:
+            took_ms += step.ended - step.started + (0.0 if step.intake is None else step.intake.decode_ms)
         if took_ms <= self._short_ms:
             streak.short += result.failure is None
         elif self.is_on and took_ms >= self._long_ms:  # branches that wait for each other would each time
