@@ -124,3 +124,9 @@ def test_a_call_that_was_long_apart_is_no_mistake_and_forgives_none() -> None:
     caller.call(10.0)
     caller.call(1.0)
     assert caller.calls_until_together() == 10 * colocating.OWED_PER_MS + AFTER
+
+
+def test_a_function_that_took_long_to_load_is_not_soon_loaded_by_another_executor() -> None:
+    caller = Caller()
+    caller.call(intake=Intake(load_ms=1_000.0))
+    assert caller.calls_until_together() == colocating.OWED_MAX + AFTER

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from cloudburst_runtime.client.calls import Held
 from cloudburst_runtime.client.fusing import Streak
+from cloudburst_runtime.client.warmth import is_slow_to_load
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Result
@@ -62,7 +63,9 @@ class Colocating:
         streak, took_ms = self._streak, 0.0
         for step in result.steps:
             took_ms += step.ended - step.started + (0.0 if step.intake is None else step.intake.decode_ms)
-        if took_ms <= self._short_ms:
+        if any(map(is_slow_to_load, result.steps)):  # the one executor might have to load it, too
+            streak.short = -OWED_MAX
+        elif took_ms <= self._short_ms:
             streak.short += result.failure is None
         elif self.is_on and took_ms >= self._long_ms:  # branches that wait for each other would each time
             streak.short = -min(int(took_ms * OWED_PER_MS), OWED_MAX)
