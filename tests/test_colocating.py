@@ -8,8 +8,9 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.client import colocating
+from cloudburst_runtime.client.calls import Held
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.messages import Call, Calls, Crowded, Failure, Intake, Result, Step
+from cloudburst_runtime.messages import Call, Calls, Crowded, Failure, Intake, Lease, Result, Step
 from cloudburst_runtime.values import encode
 from tests import test_client_core as clients
 from tests.scheduling import World, dag, fn
@@ -130,3 +131,9 @@ def test_a_function_that_took_long_to_load_is_not_soon_loaded_by_another_executo
     caller = Caller()
     caller.call(intake=Intake(load_ms=1_000.0))
     assert caller.calls_until_together() == colocating.OWED_MAX + AFTER
+
+
+@pytest.mark.parametrize("policy", ["locality", "random", "round-robin"])
+def test_other_policies_place_each_step_themselves(policy: str) -> None:
+    held = Held.of(Lease(clients.PLANS["wide"], [["e1", "e2"]] * 5, policy))
+    assert (colocating.Colocating.of(held, Config(), {}) is not None) == (policy == "locality")

@@ -1,6 +1,7 @@
 """Quick steps of one call that feed the same one run as a row, and are to all others what each would be."""
 
 import pytest
+from msgspec.structs import replace
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import stealing
@@ -9,6 +10,7 @@ from cloudburst_runtime.executor.pace import RUNS_AT_FIRST
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.runner import REMINDER_MS, TIMER
 from cloudburst_runtime.executor.tasks import Known, Ran, TakeBack
+from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import (
     Args,
     Backlog,
@@ -28,9 +30,11 @@ from cloudburst_runtime.messages import (
     Session,
     Trigger,
     Triggers,
+    Unknown,
 )
 from cloudburst_runtime.trails import legs_of, steps_of
 from cloudburst_runtime.values import decode, encode
+from tests.test_executor_core import SHARED
 from tests.test_together import EDGES, JOIN, PLANS, RACE, Executor, sent
 
 NO_ARGS = Args(encode(((), {})))
@@ -299,3 +303,58 @@ def test_inputs_that_come_together_count_once_if_some_have_come_before(before):
     assert [decode(each.value) for each in join.inputs] == [
         "first" if n in before else "later" for n in range(3)
     ]
+
+
+@pytest.mark.parametrize("is_write", [False, True])
+def test_none_counts_whose_memory_is_lost(is_write):
+    executor = Executor("e2")
+    header = Header("c1", 1, 0, JOIN, ["e1", "e1", "e1", "e2"])
+    executor.tell(Trigger(header, 0, 3, encode("x"), {}), "e1")
+    if is_write:
+        header = replace(header, session=Session("atomic", writes={"k": LWW(1, "e1", SHARED)}))
+    given = [Input(1, encode("y"), {}), Input(2, encode("z") if is_write else SHARED, {})]
+    assert sent(executor.tell(Triggers(header, 3, given), "e1"), Unknown)
+    [join] = executor.core.tasks.values()
+    assert 2 not in join.triggers
+
+
+def test_steps_of_an_urgent_call_that_come_together_pass_others():
+    executor = Warm()
+    executor.calls(91, 92)
+    executor.start(urgent=True)
+    executor.ran()
+    assert executor.row() == [executor.number]
+
+
+def test_a_function_that_batches_is_in_no_row():
+    executor = Warm()
+    nodes = [DagNode("a"), DagNode("b"), DagNode("c", batching=True), DagNode("join")]
+    executor.tell(Pin([], [Plan(OTHER, "other", nodes, [1] * 4, EDGES)]), "node")
+    executor.start(plan=OTHER)
+    assert executor.nodes() == [0, 1]
+
+
+def test_steps_that_are_taken_back_stay_before_those_that_became_ready_later():
+    executor = Warm()
+    executor.start(nodes=[4], plan=SCATTER)
+    executor.ran()
+    row = Row(executor.core.running)
+    next(iter(row))
+    later = Header("c1", 99, 0, SCATTER, ["e1"] * 5)
+    executor.tell(Trigger(later, 4, 0, encode("x"), {}), "e2")
+    executor.take(row.take_back())
+    assert executor.queue() == [executor.number, executor.number, 99]
+
+
+def test_nothing_begins_before_all_is_there_though_gathering_is_nested():
+    executor = Warm()
+    runner, begin = executor.core.runner, executor.core.reception.on_call
+
+    def steps():
+        yield runner.together((begin(call, 0.0) for call in calls[:2]), 0.0)
+        yield begin(calls[2], 0.0)
+
+    executor.number += 1
+    calls = [Call(executor.header(), node, NO_ARGS) for node in range(3)]
+    runner.together(steps(), 0.0)
+    assert executor.nodes() == [0, 1, 2]

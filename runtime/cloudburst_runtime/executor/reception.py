@@ -273,7 +273,7 @@ class Reception:
         ]
         effects = self.on_trigger(first, now)
         task = self._tasks.get(header.task(target))
-        if task is None or task.is_race or has_writes(header) or any(map(is_lost, map(_value, rest))):
+        if task is None or has_writes(header) or any(map(is_lost, map(_value, rest))):
             return effects + [effect for trigger in rest for effect in self.on_trigger(trigger, now)]
         new = [trigger for trigger in rest if trigger.source not in task.triggers]
         for trigger in new:
