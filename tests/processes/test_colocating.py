@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.processes.watching import PATIENCE, runtime
+from tests.processes.watching import PATIENCE, eventually, runtime
 
 CALLS_MAX = 20_000
 
@@ -45,6 +45,7 @@ def _until_together(dag):
 @pytest.mark.usefixtures("alone")
 def test_they_fail_and_meet_as_they_would_apart():
     with runtime(executors_min=2, executors_max=2) as client:
+        eventually(lambda: len(client.status().executors) == 2)
         dag = _diamond(client)
         assert len(_executors(dag("quick"))) == 2
         _until_together(dag)
