@@ -127,12 +127,6 @@ def test_a_call_that_was_long_apart_is_no_mistake_and_forgives_none() -> None:
     assert caller.calls_until_together() == 10 * colocating.OWED_PER_MS + AFTER
 
 
-def test_a_function_that_took_long_to_load_is_not_soon_loaded_by_another_executor() -> None:
-    caller = Caller()
-    caller.call(intake=Intake(load_ms=1_000.0))
-    assert caller.calls_until_together() == colocating.OWED_MAX + AFTER
-
-
 @pytest.mark.parametrize("policy", ["locality", "random", "round-robin"])
 def test_other_policies_place_each_step_themselves(policy: str) -> None:
     held = Held.of(Lease(clients.PLANS["wide"], [["e1", "e2"]] * 5, policy))

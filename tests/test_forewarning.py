@@ -79,9 +79,10 @@ def test_nobody_is_woken_where_chance_decides() -> None:
     assert with_lease("f", "random").core.to_wake("function", "f") is None
 
 
-def test_nobody_is_woken_for_a_function_that_goes_where_it_is_loaded() -> None:
-    bench = with_lease("f")
-    bench.submit(2)
+@pytest.mark.parametrize(("kind", "target"), [("function", "f"), ("dag", "p")])
+def test_who_has_loaded_a_slow_function_is_woken_for_it(kind: str, target: str) -> None:
+    bench = with_lease(target)
+    bench.submit(2, target)
     step = Step(0, "e1", 0.0, 5000.0, 5000.1, intake=Intake(load_ms=5000.0))
     bench.tell("e1", Result(2, 0, encode(1), [step]))
-    assert bench.core.to_wake("function", "f") is None
+    assert bench.core.to_wake(kind, target) == one(bench.submit(3, target, plain=True), Call)[0] == "e1"

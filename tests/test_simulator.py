@@ -29,6 +29,7 @@ from cloudburst_runtime.sim.run import (
     BLOCKS,
     FILLING,
     KEYED,
+    LOADS,
     MANY,
     NESTED,
     PARTS,
@@ -60,6 +61,7 @@ SILENT_SEEDS = 16
 BEHIND_SEEDS = 8
 SWAPS_SEEDS = 16
 SIBLINGS_SEEDS = 8
+LOADS_SEEDS = 6
 URGENT_SEEDS = 12
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
@@ -398,6 +400,12 @@ def test_steps_that_run_in_rows_are_right_under_every_kind_of_fault():
     for seed in range(SIBLINGS_SEEDS):
         check(seed, SIBLINGS)
     assert sum(ran(seed, SIBLINGS).met["siblings"] for seed in range(SIBLINGS_SEEDS)) > 50
+
+
+def test_calls_that_go_where_their_functions_are_loaded_are_right_under_every_kind_of_fault():
+    for seed in range(LOADS_SEEDS):
+        check(seed, LOADS)
+    assert sum(ran(seed, LOADS).met["slow to load"] for seed in range(LOADS_SEEDS)) > 20
 
 
 @pytest.mark.parametrize("first", range(0, SILENT_SEEDS, 8))

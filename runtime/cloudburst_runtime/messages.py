@@ -546,6 +546,10 @@ class Plan(Wire):
     fusible: bool = False
     colocatable: bool = False
 
+    def functions(self) -> list[tuple[str, int]]:
+        """The name and the version of each node's function."""
+        return list(zip((node.function for node in self.nodes), self.versions, strict=True))
+
 
 class Lease(Wire):
     """A placement that a client may use until it is revoked: for each node the executors it may run on.

@@ -13,7 +13,7 @@ from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.client.pasts import NO_PAST, Past
 from cloudburst_runtime.client.session import ClientSession
-from cloudburst_runtime.client.warmth import Warmth
+from cloudburst_runtime.client.warmth import Warmth, Warmths
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.levels import CAUSAL
@@ -76,8 +76,10 @@ class Held(msgspec.Struct, eq=False):
     """How many calls in a row were over in a moment; not counted any further than it matters."""
     short: int = 0
     """How many were so short that an executor may run more than one before it tells of them; as far."""
+    warmths: Warmths | None = None
+    """If some of its functions take long to load: who has which."""
     warmth: Warmth | None = None
-    """Of a function that takes long to load: who has it."""
+    """And who has them all."""
     granted: list[list[PeerName]] = []
     """The placement as the scheduler gave it: a client may have an order of its own."""
     alike: int = 0
@@ -102,6 +104,12 @@ class Held(msgspec.Struct, eq=False):
         return [
             name for name in placement[self.topology.sources[0]] if all(name in some for some in placement)
         ]
+
+    def mind(self, warmths: Warmths | None) -> None:
+        """Go by what is known of who has loaded its functions."""
+        self.warmths, self.warmth = warmths, None if warmths is None else warmths.whole
+        if self.fusing is not None and self.fusing.fused is not self:
+            self.fusing.fused.mind(warmths)
 
     def put_last(self, executor: PeerName) -> None:
         """Wherever this one is the first choice, let it be the last."""

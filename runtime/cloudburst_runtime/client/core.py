@@ -424,14 +424,14 @@ class ClientCore:
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
         elif held.colocating is not None:
-            held.colocating.note(message)
+            held.colocating.note(message, held.warmth)
         held.last = message.steps
         if held.alike:
             note_unasked(held)
         if held.brief < BRIEF_MIN or held.warmth is not None:
             count_run(held, self.config.short_run_ms)
-            if held.nearest is not None and held.last:
-                self.leases.note_run(held, held.last[0])
+            if held.last and held.lease.policy == "locality":
+                self.leases.note_run(held, held.last)
         self.dispatcher.release(header.schedule)
         del self.calls[call.number]
         if message.published is not None:

@@ -173,7 +173,10 @@ class Dispatcher:
             near = lease.placement[source]
             if self._callers is not None and held.simple:
                 near = self._callers.for_one(held, near)
-            return near[0] if held.warmth is None else None
+            if held.warmths is not None:
+                warmth = held.warmth if held.simple else held.warmths.nodes.get(source)
+                near = near if warmth is None else warmth.among(near) or near
+            return near[0]
         if lease.policy == "random":
             return None
         return pick(lease.placement[source], self.load, lease.policy, self._uniform, self._turn + 1 + source)
@@ -185,7 +188,7 @@ class Dispatcher:
         if near is None:
             peer = assign(lease, held.topology, load, self._uniform, self._turn)[0]
         elif held.warmth is not None:
-            peer = least(near, held.warmth.loads_for_one(near, load))
+            peer = held.warmth.choose(near, load)
         else:
             if self._callers is not None:
                 near = self._callers.for_one(held, near)
@@ -238,21 +241,34 @@ class Dispatcher:
     def _schedule(self, held: Held) -> list[PeerName]:
         """The executor of each node. Under locality that depends on how the loads differ; but where all are
         busy, branches that do not wait for each other stay together, as short ones do anyway."""
-        if held.simple or held.lease.policy != "locality":
-            return assign(held.lease, held.topology, self.load, self._uniform, self._turn)
-        if held.colocating is not None and held.colocating.is_on:
-            return [least(held.colocating.places, self.load)] * len(held.lease.placement)
+        lease, warmth = held.lease, held.warmth
+        if held.simple or lease.policy != "locality":
+            return self._assign(held, self.load)
+        if held.colocating is not None and held.colocating.is_on(warmth):
+            places, tasks = held.colocating.places, len(lease.placement)
+            peer = least(places, self.load) if warmth is None else warmth.choose(places, self.load, tasks)
+            return [peer] * tasks
+        if held.warmths is not None and not held.warmths.are_everywhere(lease):
+            return self._assign(held, self.load)
         loads = [self.load.get(name, 0) for name in held.executors]
         lowest = min(loads)
-        if lowest >= BUSY_CALLS * len(held.lease.placement) and held.fusing is not None:
+        if lowest >= BUSY_CALLS * len(lease.placement) and held.fusing is not None:
             places = held.fusing.fused.executors
             if len(places) == len(loads):
-                return [least(places, self.load)] * len(held.lease.placement)
+                return [least(places, self.load)] * len(lease.placement)
         differences = [load - lowest for load in loads] if lowest else loads
         if held.differences != differences:
             held.differences = differences
-            held.schedule = assign(held.lease, held.topology, self.load, self._uniform, self._turn)
+            held.schedule = assign(lease, held.topology, self.load, self._uniform, self._turn)
         return held.schedule
+
+    def _assign(self, held: Held, load: dict[PeerName, int]) -> list[PeerName]:
+        """Each node by itself, where its function is loaded if that takes long."""
+        if held.warmths is None:
+            return assign(held.lease, held.topology, load, self._uniform, self._turn)
+        if held.nearest is not None:
+            return [held.warmths.whole.choose(held.nearest, load)]
+        return held.warmths.schedule(held.lease, held.topology, load)
 
     def _soonest(self, held: Held, now: Millis) -> list[PeerName]:
         """The same for a call that waits only for what runs: that is likely to take the longer the longer it
@@ -266,7 +282,8 @@ class Dispatcher:
         busy = sorted((peer for peer, tasks in self.load.items() if tasks), key=silence)
         steps = len(held.lease.placement)  # its own branches do not outweigh that
         ranks = {peer: rank * steps for rank, peer in enumerate(busy, 1)}
-        return assign(held.lease, held.topology, ranks, self._uniform, self._turn)
+        ranks.update((peer, SILENT_LOAD + ranks[peer]) for peer in busy if self.load[peer] >= SILENT_LOAD)
+        return self._assign(held, ranks)
 
     def _let_wait(self, header: Header, args: Args, now: Millis) -> Effects:
         """A call goes where others of this client wait already: it may go with those that follow."""

@@ -15,7 +15,9 @@ from __future__ import annotations
 import pickle
 
 from cloudburst_runtime.client.calls import Held, OwnedCall
+from cloudburst_runtime.client.warmth import Warmth
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.laps import times_of
 from cloudburst_runtime.messages import Args, Inline, Lease, Result, Step
 from cloudburst_runtime.scheduler.dag import fused
@@ -29,12 +31,19 @@ NO_ARGS, NO_NUMBERS = encode(((), {})), encode({})
 
 
 class Streak:
-    """How many calls of a plan in a row were short, and after how many it is fused."""
+    """How many calls of a plan in a row were short, and after how many it is fused, or colocated.
+
+    Below zero, so many are owed for a mistake before they count.
+    """
 
     __slots__ = ("_at_first", "needed", "short")
 
     def __init__(self, needed: int) -> None:
         self.short, self.needed, self._at_first = 0, needed, needed
+
+    def is_long_enough(self, places: list[PeerName], warmth: Warmth | None) -> bool:
+        """Whether calls stay on one of these executors, which none has to load a slow function for."""
+        return self.short >= self.needed and (warmth is None or bool(warmth.among(places)))
 
     def end(self, was_mistake: bool) -> None:
         """A call took long. If it was a mistake to fuse it, that is less likely from now on."""
@@ -68,6 +77,7 @@ class Fusing:
         lease = whole.lease
         self.fused = Held.of(Lease(fused(lease.plan), [places], lease.policy, lease.serial))
         self.fused.fusing = self
+        self.fused.mind(whole.warmths)
         self.names = [node.function for node in lease.plan.nodes]
         sources = whole.topology.sources
         self._source = (None, self.names[sources[0]]) if len(sources) == 1 else ()
@@ -107,7 +117,7 @@ class Fusing:
     @property
     def is_on(self) -> bool:
         """Whether the calls that may be are sent as one task now."""
-        return self._streak.short >= self._streak.needed
+        return self._streak.is_long_enough(self.fused.executors, self.fused.warmth)
 
     def takes(self, call: OwnedCall) -> bool:
         """Whether to send this call as one task."""

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import Held, LeaseKey, OwnedCall, plan_key
 from cloudburst_runtime.client.fusing import Streak
-from cloudburst_runtime.client.warmth import Warmth, is_slow_to_load
+from cloudburst_runtime.client.warmth import SlowFunctions
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import NODE, Millis, PeerName
 from cloudburst_runtime.messages import (
@@ -103,8 +103,7 @@ class Leases:
         self.streaks: dict[int, Streak] = {}
         self.within: PeerName = ""
         self.revoked_until: dict[int, int] = {}
-        self._warmth: dict[int, Warmth] = {}
-        """By plan, of those whose function takes long to load."""
+        self._slow = SlowFunctions()
         self._narrowed: dict[int, None] = {}
         """The serial numbers of leases that are held with only some of their executors."""
         self._referring: OrderedDict[LeaseKey, None] = OrderedDict()
@@ -171,7 +170,7 @@ class Leases:
         own = replace(lease, placement=self._arranged(key, lease.placement))
         held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(own)
         held.granted = lease.placement
-        held.warmth = self._warmth.get(lease.plan.number)
+        held.mind(self._slow.of(lease.plan))
         if key[3]:
             _compare(lease, self.held.setdefault(_without_references(key), held))
             self._referring[key] = None
@@ -187,12 +186,14 @@ class Leases:
             granted = plain.lease.placement
         return [apart_from(self.within, places, bool(key[3])) for places in granted]
 
-    def note_run(self, held: Held, step: Step) -> None:
-        """A function has run: if it takes long to load, remember where, also for later leases."""
-        if held.warmth is None and is_slow_to_load(step):
-            held.warmth = self._warmth.setdefault(held.lease.plan.number, Warmth())
-        if held.warmth is not None:
-            held.warmth.note(step)
+    def note_run(self, held: Held, steps: list[Step]) -> None:
+        """Functions have run: of those that take long to load, remember where, for all leases."""
+        plan = held.lease.plan
+        if plan.number > 0 and self._slow.learn(plan, steps):  # a fused one does not tell
+            for each in (held, *self.held.values()):
+                each.mind(self._slow.of(each.lease.plan))
+        if held.warmths is not None:
+            held.warmths.note(steps)
 
     def on_crowded(self, message: Crowded, now: Millis) -> Effects:
         """Other clients use an executor: the next one goes first for this plan."""
@@ -235,7 +236,7 @@ class Leases:
         done = [number for number in message.plans if number not in needed]
         self._give_back(done, message.through)
         for number in done:
-            self._warmth.pop(number, None)
+            self._slow.forget(number)
             self.streaks.pop(number, None)
         return [Send(NODE, PlansDone(done))] if done else []
 

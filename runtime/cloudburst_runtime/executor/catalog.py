@@ -16,7 +16,7 @@ from cloudburst_runtime.effects import Record, Send, SetTimer
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.tasks import Known, Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.messages import DagNode, Failure, Fetch, FunctionSpec, Pin, Plan, Unpin
+from cloudburst_runtime.messages import DagNode, Failure, Fetch, FunctionSpec, Pin, Unpin
 from cloudburst_runtime.scheduler.dag import fused
 
 FunctionKey: TypeAlias = tuple[str, int]
@@ -118,14 +118,14 @@ class Catalog:
 
     def _fuse(self, number: int) -> Known | None:
         whole = self.plans.get(-number)
-        members = [] if whole is None else [self.use(key) for key in _keys(whole.plan)]
+        members = [] if whole is None else [self.use(key) for key in whole.plan.functions()]
         found = [function for function in members if function is not None]
         if whole is None or len(found) < len(members):
             return None
         plan = fused(whole.plan)
         apart_ms = APART_SHARE * self._fuse_ms_of(len(found))
         self.functions[(plan.target, number)] = Fused.of(whole, found, self._name, apart_ms)
-        self._fused[number] = _keys(whole.plan)
+        self._fused[number] = whole.plan.functions()
         known = self.plans[number] = Known.of(plan)
         return known
 
@@ -135,7 +135,7 @@ class Catalog:
             whole = self.plans.get(-what)
             missing: list[int | FunctionKey] = [-what]
             if whole is not None:
-                missing = [key for key in _keys(whole.plan) if key not in self.functions]
+                missing = [key for key in whole.plan.functions() if key not in self.functions]
             return [effect for each in missing for effect in self.fetch(each, now)]
         if what in self._asked:
             return []
@@ -189,7 +189,7 @@ class Catalog:
         if not self._dropped:
             return []
         known = [self.plans.get(number) for number in {abs(number) for number in plans}]
-        needed = {key for each in known if each is not None for key in _keys(each.plan)}
+        needed = {key for each in known if each is not None for key in each.plan.functions()}
         dropped = [key for key in self._dropped if key not in needed]
         for key in dropped:
             del self._dropped[key], self._used[key]
@@ -203,13 +203,8 @@ class Catalog:
         known = self.plans.get(number, task.known)  # a task may outlive its call, and so the plan
         if known is None:
             return None
-        needed = _keys(known.plan) if task.header.plan < 0 else [_keys(known.plan)[task.id.node]]
+        needed = known.plan.functions() if task.header.plan < 0 else [known.plan.functions()[task.id.node]]
         for name, version in needed:
             if f"{name}@{version}" in missing:
                 return Failure("FunctionNotFound", f"version {version} of {name!r} is no longer known")
         return None
-
-
-def _keys(plan: Plan) -> list[FunctionKey]:
-    """The functions of its nodes."""
-    return [(node.function, version) for node, version in zip(plan.nodes, plan.versions, strict=True)]

@@ -510,6 +510,8 @@ class ExecutorCore:
             effects += self.runner.run_next(now)
         effects = self.departures.after_run(effects)
         run_ms = outcomes[0].ended - outcomes[0].started
+        if self.load.has_loaded:
+            self.load.ran(tasks[0], run_ms)
         if run_ms >= HOLDS_UP_MS or self.crowding.holder:
             effects += self.crowding.ran(tasks[0], run_ms, self.load.is_quick_to_load(tasks[0]), now)
         return effects

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -137,6 +137,10 @@ class LoadWatch:
         """How much later than usual the next one is due."""
         self._load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
         """How long it took to load functions for which that is long: another version may be there at once."""
+        self.has_loaded = False
+        """Whether there is any."""
+        self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
+        """From then on: how long the user code of each function ran the last time."""
         self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
         """When each function last ran here, other than as a quick one."""
 
@@ -163,12 +167,11 @@ class LoadWatch:
 
         Whether new ones are worth it is told when that has been measured.
         """
-        functions = _waiting(runner)
         is_over = now - runner.since < self._config.pressure_after_ms
-        if is_over or not functions or self._is_done_sooner(functions, runner, now):
+        if is_over or self._is_done_sooner(runner, now):
             return []
         self._is_held_up = True
-        return [Send(NODE, self._press(runner, functions))]
+        return [Send(NODE, self._press(runner, _waiting(runner)))]
 
     def on_measure(self, now: Millis) -> Effects:
         """Tasks may soon have waited for long: what counts is what is used meanwhile, not what was before.
@@ -224,10 +227,9 @@ class LoadWatch:
 
     def _report_round(self, runner: Runner, now: Millis) -> Effects:
         """One more is asked for at a time: how many the next round has is not known."""
-        functions, running = _waiting(runner), _running_name(runner)
-        if running not in self.rounds.blocked or self._is_done_sooner(functions, runner, now):
+        if _running_name(runner) not in self.rounds.blocked or self._is_done_sooner(runner, now):
             return []
-        load = self._press(runner, functions)
+        load = self._press(runner, _waiting(runner))
         load.worth, load.places = 1, self.rounds.places
         return [Send(NODE, load)]
 
@@ -237,14 +239,14 @@ class LoadWatch:
         counts = by_name(functions)
         load = Load(len(runner.queue), _running_name(runner), list(counts), along=self._along(runner))
         load.counts = list(counts.values()) if len(counts) > 1 else []
-        load.load_ms = min(self._load_ms.get(each, 0.0) for each in functions)
+        load.load_ms = self._least_load_ms(runner)
         return load
 
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
         functions = _waiting(runner)
         if event.calling and set(event.called).isdisjoint(by_name(functions)):
             functions = _waiting(runner, None)  # its calls may be the last ones
-        if not (event.calling or event.looking) and self._is_done_sooner(functions, runner, now):
+        if not (event.calling or event.looking) and self._is_done_sooner(runner, now):
             return self._calm(runner, now)
         was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, functions)
@@ -305,19 +307,39 @@ class LoadWatch:
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
         self._load_ms.update(dict.fromkeys(versions_of(task), load_ms))
+        self.has_loaded = True
+
+    def ran(self, task: Task, run_ms: Millis) -> None:
+        """Its user code has run for so long; that matters once this executor `has_loaded` a slow function."""
+        self._run_ms[name_of(task)] = run_ms
 
     def is_quick_to_load(self, task: Task) -> bool:
         """Whether none of its functions has taken long to load."""
-        return not self._load_ms or self._load_ms.keys().isdisjoint(versions_of(task))
+        return not self.has_loaded or self._load_ms.keys().isdisjoint(versions_of(task))
 
     def was_slow_to_load(self, function: str, version: int) -> bool:
         """Whether this one has taken long to load."""
         return (function, version) in self._load_ms
 
-    def _is_done_sooner(self, functions: Iterable[tuple[str, int]], runner: Runner, now: Millis) -> bool:
-        """Whether all that waits is done here before another executor has loaded these functions."""
+    def _is_done_sooner(self, runner: Runner, now: Millis) -> bool:
+        """Whether all that waits is done here before another executor has loaded what it needs."""
         done_ms = now - runner.since + len(runner.queue) * runner.mean_run_ms
-        return all(self._load_ms.get(each, 0.0) > done_ms for each in functions)
+        return not runner.queue or self._least_load_ms(runner) > done_ms
+
+    def _least_load_ms(self, runner: Runner) -> Millis:
+        """How long another executor would have to load before it is of help with any of the next tasks."""
+        if not self.has_loaded:
+            return 0.0
+        kinds = {(task.header.plan, task.id.node): task for task in islice(runner.queue, AHEAD_MAX)}
+        return min(self._load_ms_for(task) for task in kinds.values())
+
+    def _load_ms_for(self, task: Task) -> Millis:
+        """The step of a DAG counts as any other that runs as long: to move only the lesser helps little."""
+        functions = versions_of(task)
+        if task.known is not None:
+            own_ms, others = self._run_ms.get(name_of(task), 0.0), task.known.plan.functions()
+            functions += [each for each in others if own_ms <= max(QUICK_MS, self._run_ms.get(each[0], 0.0))]
+        return max(self._load_ms.get(each, 0.0) for each in functions)
 
     def _runs(self, runner: Runner) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""

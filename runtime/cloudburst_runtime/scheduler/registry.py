@@ -307,10 +307,7 @@ class Registry:
         return [
             plan
             for plan in recent
-            if all(
-                self.latest(node.function).version == version
-                for node, version in zip(plan.nodes, plan.versions, strict=True)
-            )
+            if all(self.latest(name).version == version for name, version in plan.functions())
         ]
 
     def _parts(self, kind: str, target: str, continuation: str | None) -> list[_Part]:
@@ -407,8 +404,7 @@ class Registry:
 
 def _made_of(planned: Planned) -> list[str | tuple[str, int]]:
     """The names of a plan's functions and DAGs, and each function with its version."""
-    versions = zip([node.function for node in planned.plan.nodes], planned.plan.versions, strict=True)
-    return [*(planned.functions | planned.dags), *dict.fromkeys(versions)]
+    return [*(planned.functions | planned.dags), *dict.fromkeys(planned.plan.functions())]
 
 
 def _kept_max(size: int) -> float:

@@ -15,6 +15,7 @@ from cloudburst_runtime.sim.workload import WIDE, Session
 from cloudburst_runtime.sim.world import World
 
 CLIENTS = 3
+LOAD_MS_MAX = 400.0
 SET_UP_MS = 60_000.0
 SESSIONS_MS = 120_000.0
 REST_MS = 90_000.0
@@ -75,6 +76,18 @@ def drive_backlogs(world: World) -> list[str]:
 def drive_siblings(world: World) -> list[str]:
     """Run it with DAGs whose steps run in rows."""
     return _drive(world, sessions.fill_siblings, [partial(Session.define, name=WIDE, variant=0)])
+
+
+def drive_loads(world: World) -> list[str]:
+    """Run it with calls of all kinds, of functions of which some take long to load."""
+
+    def fill(session: Session) -> None:
+        session.urgent_share = 0.1
+        kinds = (sessions.fill, sessions.fill_many, sessions.fill_backlogs, sessions.fill_siblings)
+        session.random.choice(kinds)(session)
+
+    world.load_ms_max = LOAD_MS_MAX
+    return _drive(world, fill, [partial(Session.define, name=WIDE, variant=0)])
 
 
 def drive_urgent(world: World) -> list[str]:

@@ -347,6 +347,7 @@ class ExecutorProcess(Process):
         self.code: UserCode | None = None
         self._run: list[Task] = []
         """What the core said last to execute."""
+        self.loaded: set[tuple[str, int]] = set()
         self._slate: deque[tuple[Millis, list[TaskId]]] = deque(maxlen=world.faults.slate_runs)
         self._row = Row(())
         self._rest: Iterator[Task] = iter(())

@@ -93,6 +93,9 @@ BACKLOGS = "backlogs"
 SIBLINGS = "siblings"
 """The scenario of DAGs whose quick steps run in rows."""
 
+LOADS = "loads"
+"""The scenario of functions that take long to load."""
+
 SILENT = "silent"
 """The same with executors that read nothing for a while."""
 
@@ -125,6 +128,9 @@ PARTS = "parts"
 NESTED = "nested"
 """How the names of those begin in which functions wait for calls of their own."""
 
+IN_COMPANY = (MANY, WEBS, PARTS, SIBLINGS, LOADS, SILENT, URGENT, *BEGUN_ONCE)
+"""Those in which calls travel together."""
+
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls": calls.drive,
     "calls" + STORES: calls.drive_several,
@@ -135,6 +141,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     KEYED: calls.drive_keyed,
     BACKLOGS: calls.drive_backlogs,
     SIBLINGS: calls.drive_siblings,
+    LOADS: calls.drive_loads,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
     REFERRING: calls.drive_referring,
@@ -203,7 +210,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
     if scenario in BEGUN_ONCE:
         plan = faults.plan(seed, "calm")
     if scenario in (SILENT, *BEGUN_ONCE) or (
-        scenario.startswith((NESTED, PARTS, URGENT, SIBLINGS)) and seed % 3 == 2
+        scenario.startswith((NESTED, PARTS, URGENT, SIBLINGS, LOADS)) and seed % 3 == 2
     ):
         plan = faults.silencing(seed, plan)
     if scenario == BEHIND:
@@ -225,7 +232,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_estates(seed, config)
     if ABROAD in scenario:
         config = faults.with_hosts(seed, config)
-    if scenario in (MANY, WEBS, PARTS, SIBLINGS, SILENT, URGENT, *BEGUN_ONCE) or scenario.endswith(VOLLEYS):
+    if scenario in IN_COMPANY or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from cloudburst_runtime.executor.functions import versions_of
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Op, Outcome, Task, wanted_of
 from cloudburst_runtime.ids import Millis
@@ -40,6 +41,7 @@ class UserCode:
         """Where its tasks are among the executions."""
         self.level = process.core.operations.levels.level(asker)
         self.started = self.world.now
+        self._load_ms = 0.0
         self._steps: programs.Steps | None = None
         self._turn = 0
         self._asked = (0, "")
@@ -62,7 +64,20 @@ class UserCode:
         self.world.begun += [(task.id.client, task.id.number, task.id.node) for task in self._served]
         address = self.process.core.mail_id(self.tasks[0])
         self._steps = programs.begin(self._served, address)
-        self._resume(self._turn, None)
+        self._load_ms = self._time_to_load()
+        if self._load_ms:
+            self._continue(self._load_ms, lambda: None)
+        else:
+            self._resume(self._turn, None)
+
+    def _time_to_load(self) -> Millis:
+        """Where functions may take long to load, every other one does: once in each process."""
+        if not self.world.load_ms_max or (function := versions_of(self.tasks[0])[0]) in self.process.loaded:
+            return 0.0
+        self.process.loaded.add(function)
+        load_ms = max(0.0, self.world.random(f"load/{function}").uniform(-1.0, 1.0) * self.world.load_ms_max)
+        self.world.met["slow to load"] += bool(load_ms)
+        return load_ms
 
     def look(self) -> None:
         """There may be a message now."""
@@ -202,13 +217,15 @@ class UserCode:
         now = self.world.now
         if self.tasks[0].is_race:
             self.world.history.tried(now, self.spot, results[0][1] is not None)
+        load_ms = min(self._load_ms, now - self.started)
         outcomes = [
             Outcome(
                 None if failure is not None else encode(value),
                 failure,
-                self.started,
+                self.started + load_ms,
                 now,
                 invalid=failure is None and value in invalid,
+                load_ms=load_ms,
             )
             for value, failure in results
         ]

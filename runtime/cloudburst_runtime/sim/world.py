@@ -85,6 +85,8 @@ class World:
         self.processes: dict[PeerName, Process] = {}
         self.met: Counter[str] = Counter()
         """What went wrong, and how often: the words of `faults`."""
+        self.load_ms_max: Millis = 0.0
+        """How long a function may take to load."""
         self.network = Network(faults, self.random("net"), self.met)
         self._queue: list[tuple[Millis, int, Callable[..., None], tuple[Any, ...]]] = []
         self._entries = 0

@@ -1,0 +1,214 @@
+"""The steps of DAGs go where their functions are loaded, if those take long to load."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from cloudburst_runtime.client import warmth
+from cloudburst_runtime.client.silence import SILENT_LOAD
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.effects import Send
+from cloudburst_runtime.messages import DagNode, Intake, Place, Plan, Result, Revoke, Step
+from cloudburst_runtime.values import encode
+from tests import test_client_core as clients
+
+LOAD_MS = 1_000.0
+AFTER = Config().fuse_after
+BOTH = ("e1", "e2")
+
+
+class Serving:
+    """A client whose calls run as they were placed. The ``models`` take long where they are first run."""
+
+    def __init__(self, models: str, run_ms: float = 50.0, places: tuple[str, ...] = BOTH) -> None:
+        self.bench, self.models, self.run_ms, self.places = clients.Bench(), models, run_ms, places
+        self.built: list[tuple[str, str]] = []
+        self.number = 0
+
+    def begin(self, target: str, **options: Any) -> int:
+        self.number += 1
+        effects = self.bench.submit(self.number, target, **options)
+        if any(type(effect) is Send and type(effect.message) is Place for effect in effects):
+            self.bench.place(effects, self.places)
+        return self.number
+
+    def where(self, number: int) -> dict[str, str]:
+        """The executor of each function."""
+        call = self.bench.core.calls[number]
+        assert call.header is not None
+        nodes, schedule = clients.PLANS[call.target].nodes, call.header.schedule
+        schedule = schedule * len(nodes) if self.is_fused(number) else schedule
+        return {node.function: name for node, name in zip(nodes, schedule, strict=True)}
+
+    def is_fused(self, number: int) -> bool:
+        header = self.bench.core.calls[number].header
+        return header is not None and header.plan < 0
+
+    def end(self, number: int) -> dict[str, str]:
+        where, steps = self.where(number), []
+        for node, step in enumerate(where.items()):
+            is_model = step[0] in self.models
+            is_built = is_model and step not in self.built
+            self.built += [step] if is_built else []
+            intake = Intake(load_ms=LOAD_MS) if is_built else None
+            steps.append(Step(node, step[1], 0.0, 0.0, self.run_ms if is_model else 0.01, intake=intake))
+        self.bench.tell("e1", Result(number, 0, encode("v"), steps))
+        return where
+
+    def call(self, target: str, **options: Any) -> dict[str, str]:
+        return self.end(self.begin(target, **options))
+
+    def calls_until_another_is_built(self, target: str, at_once: int) -> int:
+        before, first = len(self.built), self.number
+        while len(self.built) == before:
+            assert self.number - first < 20_000
+            for number in [self.begin(target) for _ in range(at_once)]:
+                self.end(number)
+        return self.number - first
+
+
+@pytest.fixture(autouse=True)
+def _functions(monkeypatch: pytest.MonkeyPatch) -> None:
+    for number, name in enumerate("bc", 10):
+        monkeypatch.setitem(clients.PLANS, name, Plan(number, name, [DagNode(name)], [1], []))
+
+
+@pytest.fixture(params=["fusible", "colocatable"])
+def kept_together(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(clients.PLANS, "wide", replace(clients.PLANS["wide"], **{request.param: True}))
+
+
+def test_calls_at_once_have_only_their_other_steps_elsewhere() -> None:
+    serving = Serving("b")
+    serving.call("p")
+    places = [serving.where(serving.begin("p")) for _ in range(4)]
+    assert {where["b"] for where in places} == {"e1"}
+    assert "e2" in {where["a"] for where in places}
+
+
+@pytest.mark.parametrize("options", [{"timeout": 60.0}, {"urgent": True}], ids=str)
+@pytest.mark.parametrize("target", ["b", "p"])
+def test_so_have_calls_with_options(target: str, options: dict[str, Any]) -> None:
+    serving = Serving("b")
+    serving.call(target)
+    assert {serving.where(serving.begin(target, **options))["b"] for _ in range(4)} == {"e1"}
+
+
+@pytest.mark.parametrize("options", [{}, {"urgent": True}], ids=str)
+@pytest.mark.parametrize("target", ["b", "p"])
+def test_but_none_waits_for_an_executor_that_is_silent(target: str, options: dict[str, Any]) -> None:
+    serving = Serving("b")
+    serving.call(target)
+    serving.bench.core.load["e1"] = SILENT_LOAD
+    assert serving.where(serving.begin(target, **options))["b"] == "e2"
+
+
+@pytest.mark.parametrize(("first", "then"), [("b", "p"), ("p", "b"), ("p", "wide")])
+@pytest.mark.parametrize("is_leased", [False, True])
+def test_what_one_call_has_loaded_is_known_to_all_with_that_function(
+    first: str, then: str, is_leased: bool
+) -> None:
+    serving = Serving("b")
+    if is_leased:
+        serving.bench.result(serving.begin(then))
+    serving.places = ("e2", "e1")
+    assert serving.call(first)["b"] == "e2"
+    serving.places = BOTH
+    assert serving.call(then)["b"] == "e2"
+
+
+def test_another_version_is_not_taken_for_loaded(monkeypatch: pytest.MonkeyPatch) -> None:
+    serving = Serving("b", places=("e2", "e1"))
+    serving.call("b")
+    monkeypatch.setitem(clients.PLANS, "p", replace(clients.PLANS["p"], versions=[1, 2]))
+    serving.places = BOTH
+    assert serving.call("p")["b"] == "e1"
+
+
+def test_where_no_executor_of_a_lease_has_it_any_will_do() -> None:
+    serving = Serving("b")
+    serving.call("p")
+    serving.bench.tell("node", Revoke(1, [clients.PLANS["p"].number], 1))
+    serving.places = ("e2", "e3")
+    assert [serving.where(serving.begin("p"))["b"] for _ in range(2)] == ["e2", "e3"]
+
+
+def test_one_call_after_the_other_never_has_it_loaded_again() -> None:
+    serving = Serving("b")
+    serving.call("b")
+    places = [serving.call("two", args={}) for _ in range(100)]
+    assert serving.built == [("b", "e1")]
+    assert {where["a"] for where in places} == {"e2"}, "the other branch makes way, though it comes first"
+
+
+@pytest.mark.parametrize("run_ms", [5.0, 50.0])
+def test_once_calls_have_waited_for_as_long_as_that_takes_another_executor_loads_it(run_ms: float) -> None:
+    serving = Serving("b", run_ms)
+    serving.call("p")
+    worth = LOAD_MS / run_ms
+    assert worth <= serving.calls_until_another_is_built("p", at_once=4) <= 2 * worth
+    assert {serving.where(serving.begin("p"))["b"] for _ in range(2)} == set(BOTH)
+
+
+def test_only_one_call_goes_there_for_that() -> None:
+    serving = Serving("b")
+    serving.call("p")
+    serving.bench.core.load["e1"] = 10
+    places = []
+    for _ in range(30):
+        places.append(serving.where(number := serving.begin("p"))["b"])
+        serving.bench.result(number)
+    assert places.count("e2") == 1
+
+
+@pytest.mark.parametrize(("tasks", "expected"), [(30, "e1"), (50, "e2")])
+def test_a_step_goes_there_at_once_if_it_is_done_sooner(tasks: int, expected: str) -> None:
+    serving = Serving("b")
+    serving.call("p")
+    serving.bench.core.load["e1"] = tasks
+    assert serving.call("p")["b"] == expected
+
+
+def test_branches_that_wait_for_each_other_on_one_executor_go_apart_in_the_end() -> None:
+    serving = Serving("bc")
+    assert serving.call("b")["b"] == serving.call("c")["c"]
+    assert serving.calls_until_another_is_built("wide", at_once=1) == LOAD_MS / serving.run_ms + 1
+    assert all(where["b"] != where["c"] for where in [serving.call("wide") for _ in range(100)])
+    assert len(serving.built) == 3
+
+
+@pytest.mark.usefixtures("kept_together")
+def test_a_short_dag_is_not_kept_together_while_no_executor_has_all_its_functions() -> None:
+    serving = Serving("bc", run_ms=0.01)
+    assert all(len(set(serving.call("wide").values())) == 2 for _ in range(100))
+    assert serving.built == [("b", "e1"), ("c", "e2")]
+
+
+@pytest.mark.usefixtures("kept_together")
+def test_but_it_is_where_one_has() -> None:
+    serving = Serving("c", run_ms=0.01)
+    places = [set(serving.call("wide").values()) for _ in range(AFTER + 5)]
+    assert places[AFTER:] == [{"e2"}] * 5
+    assert serving.built == [("c", "e2")]
+
+
+@pytest.mark.usefixtures("kept_together")
+def test_and_on_another_one_too_once_many_calls_have_waited() -> None:
+    serving = Serving("c", run_ms=0.4)
+    for _ in range(AFTER):
+        serving.call("wide")
+    assert 2_000 <= serving.calls_until_another_is_built("wide", at_once=4) <= 4_000
+    places = [set(serving.where(serving.begin("wide")).values()) for _ in range(2)]
+    assert places == [{"e1"}, {"e2"}]
+
+
+def test_only_the_latest_functions_are_remembered(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(warmth, "FUNCTIONS_MAX", 2)
+    slow = warmth.SlowFunctions()
+    plans = [Plan(version, "f", [DagNode("f")], [version], []) for version in (1, 2, 3)]
+    for plan in plans:
+        assert slow.learn(plan, [Step(0, "e1", 0.0, 0.0, 1.0, intake=Intake(load_ms=LOAD_MS))])
+    assert [slow.of(plan) is not None for plan in plans] == [False, True, True]
