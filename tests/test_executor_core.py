@@ -1104,8 +1104,8 @@ def test_what_takes_long_to_load_waits_where_it_is_done_sooner(bench):
     assert messages(bench.take(Measured(1.0)), Load), "another one would have loaded it by now"
 
 
-def behind_a_model(bench, first_ms, waiting=CHAIN):
-    """A call waits while ``g`` runs, which was slow to load, takes 50 ms, and is fed by ``f``."""
+def behind_a_model(bench, first_ms, waiting=(CHAIN,), model_ms=50.0):
+    """Calls wait while ``g`` runs, which was slow to load and is fed by ``f``."""
 
     def end(run_ms, load_ms=0.0):
         bench.now += load_ms + run_ms
@@ -1114,23 +1114,24 @@ def behind_a_model(bench, first_ms, waiting=CHAIN):
 
     bench.call(1, CHAIN, ("e1", "e1"))
     end(first_ms)
-    end(50.0, load_ms=1_000.0)
+    end(model_ms, load_ms=1_000.0)
     bench.call(2, CHAIN, ("e1", "e1"))
     end(first_ms)
-    bench.call(3, waiting, ("e1", "e1"))
+    for number, each in enumerate(waiting, 3):
+        bench.call(number, each, ("e1", "e1"))
     bench.now += 150.0
     bench.take(Timer("pressure"))
 
 
-@pytest.mark.parametrize("first_ms", [0.01, 40.0])
-def test_so_do_the_lesser_steps_of_its_dag(bench, first_ms):
-    behind_a_model(bench, first_ms)
+@pytest.mark.parametrize(("first_ms", "model_ms"), [(0.01, 50.0), (40.0, 50.0), (0.5, 0.1)])
+def test_so_do_the_lesser_steps_of_its_dag(bench, first_ms, model_ms):
+    behind_a_model(bench, first_ms, model_ms=model_ms)
     assert messages(bench.take(Measured(1.0)), Load) == []
     bench.now += 1_000.0
     assert one(bench.take(Measured(1.0)), Load)[1].load_ms == 1_000.0
 
 
-@pytest.mark.parametrize(("first_ms", "waiting"), [(60.0, CHAIN), (0.01, SINGLE)])
+@pytest.mark.parametrize(("first_ms", "waiting"), [(60.0, [CHAIN]), (0.01, [CHAIN, SINGLE])])
 def test_but_not_a_step_that_runs_longer_nor_another_call(bench, first_ms, waiting):
     behind_a_model(bench, first_ms, waiting)
     assert one(bench.take(Measured(1.0)), Load)[1].load_ms == 0.0

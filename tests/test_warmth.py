@@ -8,10 +8,25 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.client import warmth
+from cloudburst_runtime.client.calls import plan_key
 from cloudburst_runtime.client.silence import SILENT_LOAD
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
-from cloudburst_runtime.messages import DagNode, Intake, Place, Plan, Result, Revoke, Step
+from cloudburst_runtime.laps import course_of
+from cloudburst_runtime.messages import (
+    AskPlansDone,
+    Call,
+    DagNode,
+    Intake,
+    Laps,
+    Lease,
+    Place,
+    Placed,
+    Plan,
+    Result,
+    Revoke,
+    Step,
+)
 from cloudburst_runtime.values import encode
 from tests import test_client_core as clients
 
@@ -210,5 +225,68 @@ def test_only_the_latest_functions_are_remembered(monkeypatch: pytest.MonkeyPatc
     slow = warmth.SlowFunctions()
     plans = [Plan(version, "f", [DagNode("f")], [version], []) for version in (1, 2, 3)]
     for plan in plans:
-        assert slow.learn(plan, [Step(0, "e1", 0.0, 0.0, 1.0, intake=Intake(load_ms=LOAD_MS))])
+        assert slow.learn(plan, [loading(0)])
     assert [slow.of(plan) is not None for plan in plans] == [False, True, True]
+
+
+def loading(node: int, executor: str = "e1") -> Step:
+    return Step(node, executor, 0.0, 0.0, 1.0, intake=Intake(load_ms=LOAD_MS))
+
+
+def test_a_call_that_stays_on_one_executor_weighs_all_its_functions_against_all_its_steps() -> None:
+    slow, plan, steps = warmth.SlowFunctions(), clients.PLANS["p"], [loading(0), loading(1)]
+    slow.learn(plan, steps)
+    warmths = slow.of(plan)
+    assert warmths is not None
+    warmths.note(steps)
+    assert warmths.whole.loads(BOTH, {}, tasks=2) == {"e1": 0, "e2": 2 * LOAD_MS}
+
+
+def test_a_fused_call_tells_where_each_of_its_functions_is() -> None:
+    slow, plan = warmth.SlowFunctions(), clients.PLANS["p"]
+    slow.learn(plan, [loading(0)])
+    warmths = slow.of(plan)
+    assert warmths is not None
+    laps = Laps(course_of([(0, 1, ()), (1, 1, (0,))]), [0.0, 0.1, 0.0, 5, 0.1, 0.2, 0.0, 5])
+    warmths.note([Step(1, "e2", 0.0, 0.0, 0.2, laps=laps)])
+    assert warmths.nodes[0].among(BOTH) == ["e2"]
+
+
+def test_a_plan_that_has_one_such_function_may_turn_out_to_have_another() -> None:
+    serving = Serving("b")
+    serving.call("b")
+    serving.bench.result(serving.begin("wide"))
+    serving.models = "bc"
+    assert serving.call("c")["c"] == serving.call("wide")["c"] == "e1"
+
+
+@pytest.mark.usefixtures("kept_together")
+def test_a_dag_is_kept_together_where_they_are_with_the_next_lease_too() -> None:
+    serving = Serving("c", run_ms=0.01)
+    for _ in range(AFTER):
+        serving.call("wide")
+    serving.bench.tell("node", Revoke(1, [clients.PLANS["wide"].number], 1))
+    assert set(serving.call("wide").values()) == {"e2"}
+
+
+def test_a_plan_that_is_done_is_forgotten_but_not_its_functions() -> None:
+    serving = Serving("b", places=("e2", "e1"))
+    serving.call("p")
+    leases, plan = serving.bench.core.leases, clients.PLANS["p"]
+    before = leases.held[plan_key(plan)].warmths
+    serving.bench.tell("node", AskPlansDone([plan.number], 1))
+    serving.places = BOTH
+    assert serving.call("p")["b"] == "e2"
+    assert leases.held[plan_key(plan)].warmths is not before
+
+
+def test_other_policies_take_no_notice() -> None:
+    bench, plan = clients.Bench(), clients.PLANS["b"]
+    _, place = clients.one(bench.submit(1, "b"), Place)
+    bench.tell("node", Placed(place.req, Lease(plan, [list(BOTH)], "round-robin", 1)))
+    bench.tell("e1", Result(1, 0, encode("v"), [loading(0)]))
+    peers = set()
+    for number in (2, 3):
+        peers.add(clients.one(bench.submit(number, "b"), Call)[0])
+        bench.result(number)
+    assert peers == set(BOTH)
