@@ -199,6 +199,11 @@ def test_keys_do_all_that_the_mouse_does(notebook: Opener) -> None:
     page.keyboard.press("Control+a")
     page.keyboard.press("Delete")
     expect(page.locator(".cbd-node")).to_have_count(0)
+    for _ in range(4):
+        page.keyboard.press("+")
+    for name in ("load", "total", "scale"):  # there is no room for them all: each comes into view
+        page.get_by_test_id(f"function-{name}").dblclick()
+        expect(page.get_by_test_id(f"node-{name}")).to_be_in_viewport(ratio=0.9)
     assert opened.errors() == []
 
 

@@ -762,7 +762,7 @@ class View {
       element("div", {
         class: "cbd-function", role: "option", tabIndex: -1, title: `${each.name}${each.signature}: drag it into the drawing`, "data-function": each.name,
         "data-testid": `function-${each.name}`, onpointerdown: (event) => this.onFunctionDown(event, each.name),
-        ondblclick: () => this.send("add", { function: each.name }), onkeydown: (event) => this.onFunctionKey(event, each.name),
+        ondblclick: () => this.addFound(each.name), onkeydown: (event) => this.onFunctionKey(event, each.name),
       }, element("span", { class: "cbd-function-name" }, each.name), element("span", { class: "cbd-soft" }, `v${each.version}`),
       element("div", { class: "cbd-signature" }, each.signature))));
     if (!found.length) {
