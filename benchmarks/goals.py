@@ -130,6 +130,12 @@ def per_key(result: Result) -> float | None:
     return float(mine["p50"]) if mine else None
 
 
+def most_wake_ups(result: Result) -> float | None:
+    """Of the thread that wakes most. Where a run has only the sum, all count as one thread's."""
+    mine = row(result, "wake-ups at rest, of the thread with most") or row(result, "wake-ups at rest")
+    return float(mine["p50"]) if mine else None
+
+
 def at_level(level: str, figure: str) -> Callable[[Result], float | None]:
     """A percentile of random DAGs at a level, as a multiple of the same at ``lww``: the median round by
     round, and the p99, for which a round has too few, over all."""
@@ -190,6 +196,7 @@ GOALS = (
     ),
     Goal("memory at rest, two executors, in all", median("memory, with the client"), 60e6, "B"),
     Goal("processor at rest", median("processor at rest"), 0.002, "core"),
+    Goal("wake-ups at rest, of any one thread", most_wake_ups, 1.0, "/s"),
     Goal("a call among more functions, to the first", growth("registered functions"), 1.3),
     Goal("a call among more keys, to the first", growth("keys: a call"), 1.3),
     Goal("a call among more in flight, per call, to the first", growth("calls in flight, per call"), 1.3),
@@ -232,6 +239,6 @@ def _shown(value: float, unit: str) -> str:
         f"{value:.3g} ×"
         if unit == RATIO
         else f"{value:,.0f} /s"
-        if unit == "/s"
+        if unit == "/s" and value >= 100
         else figure_text(value, unit)
     )

@@ -83,7 +83,8 @@ result carries anyway; the place for them is one byte otherwise.
 ([`benchmarks/bare.py`](../benchmarks/bare.py)): they unpickle a function's name and its arguments, call it,
 and pickle what it returns. What lies above that is ours, and what lies between it and the limit the
 interpreter's. Memory is judged with and without the client, which is the user's own process, and that for
-each key where there are most; [the benchmarks](benchmarks.md) have the other figures.
+each key where there are most; [the benchmarks](benchmarks.md) have the other figures. Wake-ups are those of
+the thread that has most, the client's included; of a run that has only their sum, all count as one thread's.
 
 A ping-pong here is one across two cores, which is the kinder measure: a client and its executor may share one
 core, and so may plain Python's processes, which is why these can be below the limit. Of the rows for the
@@ -213,6 +214,8 @@ WHY = {
     "counts a reference: 4 to 5 MB. Where executors import NumPy themselves, "
     "a cancel can leave it half imported for good",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
+    "wake-ups at rest": "the count begins half a second after a call, and has the timers which that has "
+    "left, each of which runs out once",
     "more keys": "a call touches no key; the time differs with which processes share a core",
     "largest DAGs": "a trigger grows with the DAG by a byte and a bit for each node "
     "(`tests/test_trails.py`); the time differs with which processes share a core",

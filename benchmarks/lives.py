@@ -24,7 +24,7 @@ import psutil
 from benchmarks.processes import children_of, cpu_seconds, memory, wake_ups
 from benchmarks.stations import StationError, descendants, end_all, environment, own_directory
 
-PHASES = ("import", "first", "down", "memory", "memory with client", "cpu", "wake-ups")
+PHASES = ("import", "first", "down", "memory", "memory with client", "cpu", "wake-ups", "most wake-ups")
 LIFE_SECONDS_MAX = 90.0
 SETTLE_SECONDS = 0.5
 
@@ -149,6 +149,18 @@ def at_rest(pid: int, seconds: float) -> dict[str, float]:
         "memory": float(memory(family[1:])),
         "memory with client": float(memory(family)),
     }
-    if woken is not None:
-        phases["wake-ups"] = ((wake_ups(family) or 0) - woken) / passed
-    return phases
+    return phases | woken_between(woken, wake_ups(family), passed)
+
+
+def woken_between(before: dict[str, int], after: dict[str, int], seconds: float) -> dict[str, float]:
+    """Wake-ups a second, from two counts by thread: of all, and of the one that had most.
+
+    Examples
+    --------
+    >>> woken_between({"stays": 5, "ends": 90}, {"stays": 7, "begins": 1}, 2.0)
+    {'wake-ups': 1.5, 'most wake-ups': 1.0}
+    >>> woken_between({}, {}, 2.0)
+    {}
+    """
+    rates = [(count - before.get(thread, 0)) / seconds for thread, count in after.items()]
+    return {"wake-ups": sum(rates), "most wake-ups": max(rates)} if rates else {}

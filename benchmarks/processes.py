@@ -57,11 +57,9 @@ def _cpu_of(pid: int) -> float:
     return float(times.user + times.system)
 
 
-def wake_ups(pids: list[int]) -> int | None:
-    """How often threads of some processes have gone to sleep; None where the system does not say."""
-    if not Path("/proc/self/task").exists():
-        return None
-    return sum(_switches(task) for pid in pids for task in _tasks(pid))
+def wake_ups(pids: list[int]) -> dict[str, int]:
+    """How often each thread of some processes has gone to sleep; empty where the system does not say."""
+    return {task.name: _switches(task) for pid in pids for task in _tasks(pid)}
 
 
 def _tasks(pid: int) -> list[Path]:

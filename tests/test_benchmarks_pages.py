@@ -96,6 +96,13 @@ def test_goals_are_also_judged_where_the_usual_case_cannot_miss_them() -> None:
     }
 
 
+def test_wake_ups_are_judged_by_the_thread_with_most_or_else_as_if_one_had_all() -> None:
+    total = case("wake-ups at rest", ours=1.33)
+    most = case("wake-ups at rest, of the thread with most", ours=0.67)
+    assert [said for _, *said in goals.verdicts(result_of(total))] == [["1.33 /s", "≤ 1.00 /s", False]]
+    assert [said for _, *said in goals.verdicts(result_of(total, most))] == [["0.67 /s", "≤ 1.00 /s", True]]
+
+
 def test_the_steepest_end_of_the_curves_of_dags_counts() -> None:
     def curve(series: str, *us: float) -> list[dict[str, Any]]:
         return [{**case(f"{series}: {each}", limit=US, ours=each * US), "series": series} for each in us]

@@ -12,6 +12,7 @@ PHASES = (
     ("memory, with the client", "memory with client", "B", True),
     ("processor at rest", "cpu", "core", False),
     ("wake-ups at rest", "wake-ups", "/s", False),
+    ("wake-ups at rest, of the thread with most", "most wake-ups", "/s", False),
 )
 """What is shown, the phase, its unit, and whether three bare processes are a limit to compare with."""
 GROUP = "Start-up, memory, rest"
