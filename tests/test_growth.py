@@ -18,6 +18,7 @@ from typing import Any
 import pytest
 
 from cloudburst_nb.beside import beside_modules
+from cloudburst_runtime.anna import tiers
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.client.calls import CancelCall, OwnedCall, Resolve, SendNow, Submit
@@ -369,6 +370,26 @@ def test_to_let_values_leave_memory_costs_the_store_the_same_among_thousands_of_
                 replica.handle(Received("c1", Put(1, f"{prefix}{number}", delta(text, None, "c1", 1))), 0.0)
 
         put("old", keys, "a" * size)
+        return bytecodes(lambda: put("new", ROW, "b" * 400))
+
+    assert cost(2_000) <= EXTRA * cost(200)
+
+
+def test_a_step_of_values_that_leave_memory_costs_the_same_among_thousands_that_could(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(tiers, "STEP_BYTES", 2_000)
+
+    def cost(keys: int) -> int:
+        replica = ReplicaCore(Config(memory_bytes_max=400 * keys))
+
+        def put(prefix: str, count: int, text: str) -> None:
+            for number in range(count):
+                stamped = delta(text, None, "c1", len(text))
+                replica.handle(Received("c1", Put(1, f"{prefix}{number}", stamped)), 0.0)
+
+        put("old", keys, "a")  # an earlier version, which is too small to leave
+        put("old", keys, "a" * 400)
         return bytecodes(lambda: put("new", ROW, "b" * 400))
 
     assert cost(2_000) <= EXTRA * cost(200)

@@ -487,13 +487,30 @@ def test_values_come_and_go_between_the_tiers(
 def test_values_that_have_to_be_written_leave_memory_a_few_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """A fifth of the limit went in one transaction: seconds for each gigabyte, in which nobody was served."""
     monkeypatch.setattr(tiers, "STEP_BYTES", 2_000)
-    monkeypatch.setattr(tiers, "STEP_BYTES_PER_KEY", 1)
     store, written = Store(Disk(), Config(memory_bytes_max=100_000)), [0]
     for number in range(300):
         store.put(f"k{number}", 1, "x" * 1_000)
         written.append(len(store.disk.data))
         assert store.replica.records.warm_bytes <= 100_000
     assert max(after - before for before, after in pairwise(written)) == 3
+
+
+@pytest.mark.parametrize("state_dir", ["", "somewhere"])
+def test_a_step_is_short_however_much_memory_holds(state_dir: str) -> None:
+    """With 32 MiB at a time, or a fifth of what is on disk already, others waited a fifth of a second."""
+    store, cold = Store(Disk(), Config(memory_bytes_max=5_000_000, state_dir=state_dir)), [0]
+    for number in range(70):
+        store.put(f"k{number}", 1, "x" * 100_000)
+        cold.append(store.replica.records.cold)
+    assert 0 < max(after - before for before, after in pairwise(cold)) <= 4
+
+
+def test_earlier_versions_leave_memory_before_older_keys_do() -> None:
+    store = Store(Disk(), Config(memory_bytes_max=10_000))
+    for stamp, key in enumerate([*"abcde", *"zzzzz"], 1):
+        store.put(key, stamp, "x" * 1_000)
+    assert store.replica.records.cold
+    assert not store.replica.keeper.cold("abcdez")
 
 
 def test_a_use_keeps_a_value_in_memory_for_longer_than_one_step() -> None:

@@ -70,6 +70,7 @@ class Keeper:
         self._heavy: dict[str, None] = {}
         """The keys that have a value in memory that could leave it, the coldest first: there may be
         millions of others, which are small or have left."""
+        self._older: dict[str, None] = {}  # those of them of which an earlier version may be such
         self._written: dict[bytes, None] = {}  # without a state_dir: the places that are on disk
         self._damaged: dict[str, list[bytes]] = {}
         self._begun: list[Persist] = []
@@ -124,6 +125,8 @@ class Keeper:
         self._full = False
         if self._is_heavy(record):
             self._heavy[key] = None
+            if key in self._records.past:
+                self._older[key] = None
         elif key in self._heavy or change.beside:
             self._weigh(key)
         if self._bytes_max is not None and self._records.warm_bytes > self._bytes_max:
@@ -247,27 +250,25 @@ class Keeper:
         """Let values leave memory if there are too many; without room, the latest change is undone, unless it
         ``stays``."""
         undo, self._latest = () if stays else self._latest, ()
-        unwritten = 0 if self._durable else len(self._heavy)
-        wanted = tiers.excess(self._records.warm_bytes, self._bytes_max, unwritten)
+        wanted = tiers.excess(self._records.warm_bytes, self._bytes_max)
         if not wanted:
             return []
         effects: list[Persist] = []
         before = self._records.warm_bytes
-        demoted = []
-        for key, version in self._earlier():
+        looked_at: list[str] = []
+        for key, version in self._earlier(looked_at):
             if before - self._records.warm_bytes >= wanted:
                 break
             effects += self._demote(key, version, undo, moved)
-            demoted.append(key)
         left = wanted - (before - self._records.warm_bytes)
         for key in tiers.coldest(self._current(), self._used, left):
             effects += self._demote(key, self._records.live[key], undo, moved)
-            demoted.append(key)
+            looked_at.append(key)
         for key in self._used:  # they go to the back, or a use would count only until the next step
             if self._heavy.pop(key, 0) is None:
                 self._heavy[key] = None
         self._used.clear()
-        for key in demoted:
+        for key in looked_at:
             self._weigh(key)
         return effects
 
@@ -277,15 +278,20 @@ class Keeper:
 
     def _weigh(self, key: str) -> None:
         record = self._records.live.get(key)
-        if record is not None and any(map(self._is_heavy, (record, *self._records.past.get(key, ())))):
+        if record is not None and any(map(self._is_heavy, self._records.past.get(key, ()))):
+            self._heavy[key] = self._older[key] = None
+            return
+        self._older.pop(key, None)
+        if record is not None and self._is_heavy(record):
             self._heavy[key] = None
         else:
             self._heavy.pop(key, None)
 
-    def _earlier(self) -> Iterator[tuple[str, Stored]]:
+    def _earlier(self, looked_at: list[str]) -> Iterator[tuple[str, Stored]]:
         past = self._records.past
-        for key in filter(past.__contains__, self._heavy):
-            for version in list(past[key]):
+        for key in self._older:
+            looked_at.append(key)
+            for version in list(past.get(key, ())):
                 if self._is_heavy(version) and self._may_leave(key, version):
                     yield key, version
 
