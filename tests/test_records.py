@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import tracemalloc
+from collections.abc import Callable
 from itertools import pairwise
 from typing import Any
 
@@ -158,6 +160,34 @@ def test_each_damaged_byte_is_noticed(place: bytes) -> None:
             unpack(place, data[:cut])
     with pytest.raises(Damaged):
         unpack(place + b"x", data)
+
+
+def test_a_large_value_is_copied_once_on_its_way_to_disk_and_not_at_all_on_its_way_back() -> None:
+    """Nobody is served meanwhile. Room is taken for half as much again, and never touched."""
+    place, size = version_place("k", 1), 1_000_000
+    record = Stored(LWW(1, "c1", Value(b"", [memoryview(bytes(size))])), 0, 1)
+    data = bytes(pack(place, record))
+    assert most_bytes(lambda: pack(place, record)) < 1.6 * size
+    assert most_bytes(lambda: unpack(place, data)) < 0.1 * size
+    assert unpack(place, data) == record
+
+
+def most_bytes(work: Callable[[], object]) -> int:
+    tracemalloc.start()
+    try:
+        work()
+        return tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+
+
+def test_what_is_read_out_of_a_view_does_not_change_with_it() -> None:
+    """The views of a file last until its next record is asked for."""
+    place, record = version_place("k", 1), Stored(LWW(1, "c1", Value(b"", [memoryview(b"buffer")])), 0, 1)
+    data = pack(place, record)
+    found = unpack(place, memoryview(data).toreadonly())
+    data[:] = bytes(len(data))
+    assert found == record
 
 
 def test_a_large_value_is_left_on_disk_until_it_is_asked_for() -> None:

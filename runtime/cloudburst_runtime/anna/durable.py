@@ -34,7 +34,7 @@ from cloudburst_runtime.anna.stored import Cold, Stored, compact, type_of
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.layers import encodable
-from cloudburst_runtime.lattices.wrap import plain
+from cloudburst_runtime.lattices.wrap import viewed
 from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec, Met, Papers
 from cloudburst_runtime.vectors import Vector
 
@@ -214,7 +214,7 @@ def key_of(place: bytes) -> str:
     return place[1 : _ENDS.get(place[:1])].decode(errors="replace")
 
 
-def pack(place: bytes, record: Kept) -> bytes:
+def pack(place: bytes, record: Kept) -> bytearray:
     """The bytes of a record.
 
     Examples
@@ -225,14 +225,14 @@ def pack(place: bytes, record: Kept) -> bytes:
     Max(value=3)
     """
     if not isinstance(record, Stored):
-        return _checked(place, b"", _encoder.encode(record))
-    kind, body, log = "", b"", None
+        return _checked(place, b"", record)
+    kind, body, log = "", None, None
     if type(record.lattice) is Cold:
         kind, log = record.lattice.name, record.lattice.log
         assert log is not None, "a value that is on disk is written again"
     elif record.lattice is not None:
         kind = type_of(record.lattice)
-        body = _encoder.encode(plain(record.lattice))
+        body = viewed(record.lattice)
     head = _Head(
         kind,
         record.nbytes,
@@ -274,7 +274,8 @@ def unpack(place: bytes, data: memoryview | bytes, warm_bytes_max: int | None = 
             lattice = Cold(fields.kind, fields.log)
         elif fields.kind:
             _check(body, total)
-            lattice = compact(_lattice.decode(bytes(body)), writer)
+            lasting = body if type(data) is bytes else bytes(body)  # the value's buffers are views of it
+            lattice = compact(_lattice.decode(lasting), writer)
     except (struct.error, msgspec.MsgspecError, KeyError, UnicodeDecodeError) as error:
         raise Damaged(str(error)) from None
     generation, others, stamp = fields.generation, fields.others, fields.stamp
@@ -304,9 +305,15 @@ def check_head(place: bytes, data: memoryview | bytes) -> None:
         raise Damaged(str(error)) from None
 
 
-def _checked(place: bytes, head: bytes, body: bytes) -> bytes:
-    summed = _tail.pack(len(head), zlib.crc32(body)) + head
-    return _total.pack(zlib.crc32(place + summed)) + summed + body
+def _checked(place: bytes, head: bytes, body: Kept | None) -> bytearray:
+    """The body is encoded where it stays: nobody is served while it is copied."""
+    start = _sums.size + len(head)
+    data = bytearray(start)
+    if body is not None:
+        _encoder.encode_into(body, data, start)
+    summed = _tail.pack(len(head), zlib.crc32(memoryview(data)[start:])) + head
+    data[:start] = _total.pack(zlib.crc32(place + summed)) + summed
+    return data
 
 
 def _parts(place: bytes, data: memoryview) -> tuple[memoryview, memoryview, int]:

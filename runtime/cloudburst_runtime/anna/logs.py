@@ -12,6 +12,7 @@ value of many megabytes its share of one rewrite; and a value takes about twice 
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import reduce
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
@@ -31,11 +32,14 @@ PIECE_BYTES = 512
 PIECES_MAX = 4_096
 """To read and join so many takes a fifteenth of a second."""
 
+Packed = Mapping[bytes, bytes | bytearray | None]
+"""What is to lie under some places; None: nothing."""
+
 
 class Storage(Protocol):
     """What lies on disk, by place."""
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: Packed, beyond: bool = False) -> None:
         """Write all of this, or, with an exception, nothing; it is on disk when this returns.
 
         ``beyond``: also if that is more than it is to have.
@@ -166,7 +170,7 @@ class Logs:
     def _write(
         self, storage: Storage, changes: dict[bytes, Any], grown: dict[bytes, Growth], beyond: bool
     ) -> None:
-        packed: dict[bytes, bytes | None] = {}
+        packed: dict[bytes, bytearray | None] = {}
         ending = {place: self._of[place] for place in self._of.keys() & changes.keys()}
         going_on: dict[bytes, _Log] = {}
         for place, record in changes.items():
@@ -197,7 +201,7 @@ def _found(first: int, length: int, sizes: dict[int, int], nbytes: int) -> _Log:
     return _Log(first, length, sizes[0] // 2 - added, nbytes)
 
 
-def _begun(place: bytes, whole: AnyLattice) -> tuple[_Log, bytes]:
+def _begun(place: bytes, whole: AnyLattice) -> tuple[_Log, bytearray]:
     """A new log for the version at this place, and its first piece."""
     first = seq_of(place)
     piece = pack(piece_place(key_of(place), first, 0), plain(whole))
@@ -206,7 +210,7 @@ def _begun(place: bytes, whole: AnyLattice) -> tuple[_Log, bytes]:
 
 def _added(
     place: bytes, nbytes: int, grown: dict[bytes, Growth], ending: dict[bytes, _Log]
-) -> tuple[_Log, bytes] | None:
+) -> tuple[_Log, bytearray] | None:
     """The log that this version can go on with, which is ``ending`` no more then, and its new piece."""
     key, parts = key_of(place), []
     while place in grown and place not in ending:

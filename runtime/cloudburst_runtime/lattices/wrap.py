@@ -289,6 +289,15 @@ def plain(lattice: AnyLattice) -> AnyLattice:
     return _with_values(lattice, lambda value: value if value.shared is None else value.copied())
 
 
+def viewed(lattice: AnyLattice) -> AnyLattice:
+    """As `plain`, without a copy, for who encodes it at once: its buffers are the shared memory."""
+    if not is_shared(lattice):
+        return lattice
+    return _with_values(
+        lattice, lambda value: value if value.shared is None else Value(value.data, value.shared.views())
+    )
+
+
 def private_bytes(lattice: AnyLattice) -> int:
     """How many bytes an element takes in the memory of the process that keeps it."""
     return lattice.nbytes - shared_bytes(lattice)

@@ -23,6 +23,7 @@ from collections.abc import Callable, Iterator
 
 import lmdb
 
+from cloudburst_runtime.anna.logs import Packed
 from cloudburst_runtime.errors import StorageError, StorageFull
 from cloudburst_runtime.shell import pages
 from cloudburst_runtime.shell.names import DATA_NAME
@@ -132,7 +133,7 @@ class LmdbStorage:
 
     # ------------------------------------------------------------ writing
 
-    def write(self, changes: dict[bytes, bytes | None], beyond: bool = False) -> None:
+    def write(self, changes: Packed, beyond: bool = False) -> None:
         """Write all of this or nothing; None removes what is under a place.
 
         Parameters
@@ -161,7 +162,7 @@ class LmdbStorage:
                     raise self._full(str(error)) from error
                 raise StorageError(f"{self._path} cannot be written: {error}") from error
 
-    def _commit(self, changes: dict[bytes, bytes | None], bytes_max: int | None) -> None:
+    def _commit(self, changes: Packed, bytes_max: int | None) -> None:
         with self._env.begin(write=True) as transaction:
             before = 0 if bytes_max is None else self._used(transaction)
             for place, data in changes.items():
@@ -177,7 +178,7 @@ class LmdbStorage:
         stat = transaction.stat(self._main)
         return int(stat["psize"] * (stat["branch_pages"] + stat["leaf_pages"] + stat["overflow_pages"]))
 
-    def _is_full(self, error: lmdb.Error, changes: dict[bytes, bytes | None]) -> bool:
+    def _is_full(self, error: lmdb.Error, changes: Packed) -> bool:
         """Whether the disk is: LMDB calls a write that was cut short an input/output error."""
         if any(os.strerror(code) in str(error) for code in FULL):
             return True

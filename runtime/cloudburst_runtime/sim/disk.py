@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from random import Random
 
+from cloudburst_runtime.anna.logs import Packed
 from cloudburst_runtime.errors import StorageFull
 
 Changes = dict[bytes, bytes | None]
@@ -41,7 +42,7 @@ class Disk:
         self._synced: dict[bytes, bytes] = {}
         self._unsynced: dict[int, Changes] = {}
 
-    def write(self, changes: Changes, beyond: bool = False) -> None:
+    def write(self, changes: Packed, beyond: bool = False) -> None:
         """Write a transaction, which is lost in a crash until it is synced.
 
         Raises
@@ -52,7 +53,9 @@ class Disk:
         if self.refuses and self._luck.random() < self.refuses:
             raise StorageFull("there is no room for this")
         self.written += 1
-        self._unsynced[self.written] = changes
+        self._unsynced[self.written] = {
+            place: None if data is None else bytes(data) for place, data in changes.items()
+        }
 
     @property
     def unsynced(self) -> bool:
@@ -104,7 +107,7 @@ class Scratch(Disk):
     def __init__(self) -> None:
         super().__init__(Random(0))
 
-    def write(self, changes: Changes, beyond: bool = False) -> None:
+    def write(self, changes: Packed, beyond: bool = False) -> None:
         """Write a transaction, which nobody waits for."""
         super().write(changes)
         self.sync(self.written)
