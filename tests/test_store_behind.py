@@ -2,16 +2,32 @@
 
 from __future__ import annotations
 
+from itertools import count
+
 import pytest
 
+from cloudburst_runtime.anna.transactions import record_key
+from cloudburst_runtime.effects import PeerLost
 from cloudburst_runtime.executor import endings
 from cloudburst_runtime.executor.tasks import Op, Outcome
 from cloudburst_runtime.lattices import LWW
-from cloudburst_runtime.messages import Cancel, Failure, FunctionSpec, Pin, Session
+from cloudburst_runtime.messages import (
+    Cancel,
+    Elsewhere,
+    Failure,
+    FunctionSpec,
+    Members,
+    Pin,
+    Put,
+    PutReply,
+    Ring,
+    Session,
+)
 from cloudburst_runtime.values import Value, encode
-from tests.test_executor_core import BATCH, CHAIN, Bench, plan
+from tests.test_executor_core import BATCH, CHAIN, Bench, one, plan
 
 MUCH = 2_000_000
+RING = Ring(1, Members(["node", "s2"]), replication=1, live=["node", "s2"])
 
 
 @pytest.fixture(autouse=True)
@@ -92,3 +108,51 @@ def test_a_thread_that_the_function_has_left_may_put_while_the_shell_asks(behind
 
     writes["k"] = Overtaken()
     assert wait_ms(behind, MUCH) == 1_000
+
+
+@pytest.fixture
+def two_stores():
+    """An executor, and by store some keys that it alone has."""
+    bench, keys = Bench(), {}
+    bench.tell("node", RING)
+    for key in map(str, range(50)):
+        keys.setdefault(bench.core.operations.cache.store_of(key), []).append(key)
+    return bench, keys
+
+
+@pytest.mark.parametrize(("store", "waited"), [("node", 0), ("s2", 1_000)])
+def test_an_output_waits_for_its_own_store_alone(two_stores, store, waited):
+    """One store stood still, and each output of a megabyte for another took a second."""
+    bench, keys = two_stores
+    bench.call(1, output_key=keys["s2"][0])
+    _, put = one(bench.ran(bytes(2_000)), Put)
+    bench.call(2, output_key=keys[store][1])
+    assert wait_ms(bench, MUCH) == waited
+    bench.tell("s2", PutReply(put.req, 0, 1))
+    assert wait_ms(bench, MUCH) == 0
+
+
+@pytest.mark.parametrize("of_record", ["node", "s2"])
+@pytest.mark.parametrize("of_write", ["node", "s2"])
+def test_an_atomic_call_waits_for_the_stores_of_its_record_and_its_writes(two_stores, of_record, of_write):
+    bench, keys = two_stores
+    bench.call(1, output_key=keys["s2"][0])
+    bench.ran(bytes(2_000))
+    store_of = bench.core.operations.cache.store_of
+    number = next(each for each in count(2) if store_of(record_key(f"c1.{each}")) == of_record)
+    bench.call(number, session=Session("atomic"))
+    bench.take(Op(bench.core.running[0], 1, "write", (keys[of_write][1], LWW(1, "e1", encode(1)))))
+    assert wait_ms(bench, MUCH) == (1_000 if "s2" in (of_record, of_write) else 0)
+
+
+@pytest.mark.parametrize(("store", "waited"), [("node", 0), ("s2", 1_000)])
+def test_what_is_sent_elsewhere_counts_there(two_stores, store, waited):
+    """An executor hears of other stores when it first asks the wrong one."""
+    bench, (_, keys) = Bench(), two_stores
+    bench.call(1, output_key=keys["s2"][0])
+    _, put = one(bench.ran(bytes(2_000)), Put)
+    _, put = one(bench.tell("node", Elsewhere(put.req, RING)), Put)
+    bench.call(2, output_key=keys[store][1])
+    assert wait_ms(bench, MUCH) == waited
+    bench.take(PeerLost("s2", "it has died"))
+    assert wait_ms(bench, MUCH) == 1_000

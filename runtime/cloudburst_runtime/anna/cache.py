@@ -107,6 +107,7 @@ class CacheCore:
         self.plain = False  # whether to read all values plain: where no shared memory can be reached
         self.sync = config.durability == "disk"  # whether writes that do not say wait for the disk
         self.interest: Interest | None = None
+        self.on_reroute: Callable[[], None] = lambda: None  # called when keys have other stores
         self._clock = clock
         self._caching = caching
         self._next_req = next_req
@@ -441,6 +442,7 @@ class CacheCore:
 
     def _reroute(self, requests: list[Request], now: Millis) -> list[Effect]:
         """Send these requests to the owners of their keys, if they were sent to others."""
+        self.on_reroute()
         effects: list[Effect] = []
         for request in requests:
             message = request.message

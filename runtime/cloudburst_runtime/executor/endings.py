@@ -37,6 +37,7 @@ from cloudburst_runtime.executor.outgoing import (
 )
 from cloudburst_runtime.executor.past import DROPPED, Past
 from cloudburst_runtime.executor.releases import Releases
+from cloudburst_runtime.executor.storing import Storing
 from cloudburst_runtime.executor.tasks import Finished, Outcome, Task
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.laps import unfolded
@@ -57,9 +58,9 @@ PACKED_BYTES_MAX = 4_096
 """A message with a larger value is kept as it is: to copy that takes longer than packing saves."""
 
 STORING_BYTES_MAX, STORING_WAIT_MS = 16 << 20, 1_000.0
-"""While more is on its way to the store for tasks that have run, one that would add to it waits, as a put
-does: for so long at most, since a store may be away. And no longer than a slow link takes for what it adds,
-since that may be for another store, and other calls wait behind it."""
+"""While more is on its way to one store for tasks that have run, one that would add to it waits, as a put
+does: for so long at most, since the store may be away. And no longer than a slow link takes for what it adds,
+since other calls wait behind it."""
 
 _id = attrgetter("id")
 
@@ -102,7 +103,8 @@ class Endings:
         self._operations = operations
         self._releases = releases
         self._deliver = deliver
-        self._storing_bytes = 0
+        self._storing = Storing(operations.cache.store_of)
+        operations.cache.on_reroute = self._storing.recount
 
     # ------------------------------------------------------------ a value
 
@@ -221,7 +223,7 @@ class Endings:
 
     def wait_ms(self, tasks: list[Task], outcomes: list[Outcome]) -> Millis:
         """How long at most the shell is to wait until these `may_end`, which have run."""
-        if self._storing_bytes <= STORING_BYTES_MAX:
+        if self._storing.nbytes <= STORING_BYTES_MAX:
             return 0.0
         nbytes = sum(
             _stored_bytes(task, outcome.value)
@@ -232,9 +234,9 @@ class Endings:
 
     def may_end(self, task: Task) -> bool:
         """Whether the shell need not wait to say that a task has run."""
-        if self._storing_bytes <= STORING_BYTES_MAX or task.cancelled or task.targets:
+        if self._storing.nbytes <= STORING_BYTES_MAX or task.cancelled or task.targets:
             return True
-        return task.header.output_key is None and (task.session is None or not task.session.writes)
+        return self._storing.ahead_of(task) <= STORING_BYTES_MAX
 
     def _store(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         if self._operations.levels.level(task) == "atomic":
@@ -252,10 +254,10 @@ class Endings:
         if not task.session.writes:
             return then(value, now)
         task.state = "storing"
-        self._storing_bytes += nbytes
+        number = self._storing.begin(task, nbytes)
 
         def published(result: Value | Failure, attempt: int, later: Millis) -> Effects:
-            self._storing_bytes -= nbytes
+            self._storing.end(number)
             if not isinstance(result, Failure) and attempt != task.id.attempt:
                 task.published = attempt
             return then(result, later)
@@ -284,11 +286,10 @@ class Endings:
         """Write the result under the call's output key first: who has the result finds the write."""
         key, task.state = task.header.output_key, "storing"
         assert key is not None
-        nbytes = value.nbytes
-        self._storing_bytes += nbytes
+        number = self._storing.begin(task, value.nbytes)
 
         def stored(result: Any, later: Millis) -> Effects:
-            self._storing_bytes -= nbytes
+            self._storing.end(number)
             if task.cancelled:
                 return []
             if isinstance(result, Failure):
