@@ -552,6 +552,28 @@ def test_a_use_keeps_a_value_in_memory_for_longer_than_one_step() -> None:
     assert [len(store.replica.keeper.cold([key])) for key in ("k29", "k30", "k60")] == [1, 0, 1]
 
 
+def test_uses_are_noted_only_of_keys_that_could_leave_memory() -> None:
+    """While memory is over half full and under its limit, nothing else would ever forget the others."""
+    store = Store(Disk(), Config(memory_bytes_max=100_000))
+    store.put("has left", 1, "x" * 60_000)
+    store.put("stays", 1, "x" * 60_000)
+    store.put("small", 1, "x")
+    store.put("goes", 1, "x" * 1_000)
+    for key in ("stays", "small", "goes", "never put"):
+        store.get(key)
+    store.ask(Delete, "goes", 2)
+    assert list(store.replica.keeper._used) == ["stays"]
+
+
+def test_a_value_that_was_just_read_from_disk_stays_though_all_others_were_used_too() -> None:
+    store = Store(Disk(), Config(memory_bytes_max=10_000))
+    for key in "abcd":
+        store.put(key, 1, "x" * 3_000)
+    for key in "dcba" * 2:
+        store.get(key)
+        assert not store.replica.keeper.cold([key]), key
+
+
 def test_a_value_that_fits_nowhere_is_refused_and_the_rest_stays() -> None:
     store = Store(Disk(), TIGHT)
     store.put("k", 1, "first")

@@ -218,12 +218,17 @@ class Keeper:
         return [version_place(key, each.seq) for each in versions if isinstance(each.lattice, Cold)]
 
     def use(self, keys: Iterable[str]) -> None:
-        """These keys are used."""
+        """These keys are used; that is noted of those whose values could leave memory, or have."""
         limit = self._bytes_max
         if limit is not None and self._records.warm_bytes > tiers.NOTED_FROM_SHARE * limit:
             for key in keys:
                 self._used.pop(key, None)
-                self._used[key] = None
+                if self._is_large(key):
+                    self._used[key] = None
+
+    def _is_large(self, key: str) -> bool:
+        record = self._records.live.get(key)
+        return record is not None and record.nbytes >= self._cold_bytes_min
 
     def loaded(self, event: Loaded) -> None:
         """Values that were cold are here, or cannot be had."""
@@ -286,6 +291,8 @@ class Keeper:
             self._heavy[key] = None
         else:
             self._heavy.pop(key, None)
+            if not self._is_large(key):
+                self._used.pop(key, None)
 
     def _earlier(self, looked_at: list[str]) -> Iterator[tuple[str, Stored]]:
         past = self._records.past

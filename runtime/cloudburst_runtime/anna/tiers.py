@@ -4,7 +4,8 @@ Law: pure functions over sizes; where a value is, and how it gets there, is the 
 
 A value comes back when somebody asks for it. When memory is over its limit, values leave until it is a step
 below it (so that this is not done at each put): first the earlier versions of keys, then those current values
-that nobody has used for longest, as far as is known: uses are noted only once memory is half full.
+that nobody has used for longest, as far as is known: uses are noted only while memory is half full
+and some value has left it.
 """
 
 from __future__ import annotations
