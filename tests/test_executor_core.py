@@ -1104,6 +1104,23 @@ def test_what_takes_long_to_load_waits_where_it_is_done_sooner(bench):
     assert messages(bench.take(Measured(1.0)), Load), "another one would have loaded it by now"
 
 
+@pytest.mark.parametrize(("pause_ms", "asked"), [(0.0, [9, 10, 11, 22, 23, 24]), (1_000.0, [])])
+def test_but_not_for_ever_unless_there_is_rest_in_between(bench, pause_ms, asked):
+    """Callers that wait for their answers never make a queue as long as it takes to load."""
+    bench.call(1)
+    bench.take(Ran(list(bench.core.running), [Outcome(encode("v"), None, 0.0, 0.0, load_ms=1_000.0)]))
+    bench.call(2)
+    looks = []
+    for look in range(30):
+        bench.now += pause_ms * (look % 5 == 0)
+        bench.call(3 + look)
+        bench.now += 100.0
+        bench.core.runner.since, bench.core.runner.mean_run_ms = bench.now - 100.0, 100.0
+        looks += [look for _, load in messages(bench.take(Measured(1.0)), Load) if load.queued]
+        bench.ran()
+    assert looks == asked
+
+
 def behind_a_model(bench, first_ms, waiting=(CHAIN,), model_ms=50.0):
     """Calls wait while ``g`` runs, which was slow to load and is fed by ``f``."""
 
@@ -1148,6 +1165,17 @@ def test_the_node_is_told_what_another_executor_would_take(bench):
     load = one(bench.take(Measured(0.0, places=3)), Load)[1]
     assert (load.load_ms, load.places) == (1_000.0, 3)
     assert one(bench.take(Measured(0.0, calling=True, places=3)), Load)[1].places is None
+
+
+def test_so_it_is_while_that_runs_for_long_and_nothing_waits_any_more(bench):
+    bench.call(1)
+    bench.call(2)
+    bench.now = 3_000.0
+    bench.take(Timer("pressure"))
+    bench.take(Measured(0.0, load_ms=1_000.0))
+    bench.tell("node", Shed(["e2"]))
+    load = one(bench.take(Measured(0.0)), Load)[1]
+    assert (load.queued, load.running, load.load_ms) == (0, "f", 1_000.0)
 
 
 def test_that_it_took_long_to_load_is_known_before_the_first_run_has_ended(bench):

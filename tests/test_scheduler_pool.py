@@ -308,6 +308,14 @@ class TestLoad:
         assert sent(world.wait(5_000), Revoke)
         assert world.lease("c1", "f").placement == [["e1", "e2"]]
 
+    @pytest.mark.parametrize("load", [Load(1, "f", ["f"], 1, load_ms=2e3), Load(0, "f", load_ms=2e3)])
+    def test_but_not_if_the_others_would_first_have_to_load_what_it_runs(
+        self, world: World, load: Load
+    ) -> None:
+        world.lease("c1", "f")
+        assert not sent(world.say("e1", load), Revoke)
+        assert world.lease("c1", "f").placement == [["e1", "e2"]]
+
     def test_reports_that_go_on_change_nothing_more(self, world: World) -> None:
         world.lease("c1", "f")
         world.acknowledge(world.say("e1", Load(1, "f", ["f"], 1)))

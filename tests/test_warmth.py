@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.client import warmth
-from cloudburst_runtime.client.calls import plan_key
-from cloudburst_runtime.client.silence import SILENT_LOAD
+from cloudburst_runtime.client.calls import CancelCall, plan_key
+from cloudburst_runtime.client.silence import MOMENT_MS, SILENT_LOAD
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.laps import course_of
@@ -20,6 +20,7 @@ from cloudburst_runtime.messages import (
     Intake,
     Laps,
     Lease,
+    Moved,
     Place,
     Placed,
     Plan,
@@ -179,7 +180,7 @@ def test_only_one_call_goes_there_for_that() -> None:
     assert places.count("e2") == 1
 
 
-@pytest.mark.parametrize(("tasks", "expected"), [(30, "e1"), (50, "e2")])
+@pytest.mark.parametrize(("tasks", "expected"), [(19, "e1"), (21, "e2")])
 def test_a_step_goes_there_at_once_if_it_is_done_sooner(tasks: int, expected: str) -> None:
     serving = Serving("b")
     serving.call("p")
@@ -239,7 +240,7 @@ def test_a_call_that_stays_on_one_executor_weighs_all_its_functions_against_all_
     warmths = slow.of(plan)
     assert warmths is not None
     warmths.note(steps)
-    assert warmths.whole.loads(BOTH, {}, tasks=2) == {"e1": 0, "e2": 2 * LOAD_MS}
+    assert [warmths.whole.choose(BOTH, {"e1": tasks, "e2": 1}, tasks=2) for tasks in (2001, 2002)] == [*BOTH]
 
 
 def test_a_fused_call_tells_where_each_of_its_functions_is() -> None:
@@ -290,3 +291,64 @@ def test_other_policies_take_no_notice() -> None:
         peers.add(clients.one(bench.submit(number, "b"), Call)[0])
         bench.result(number)
     assert peers == set(BOTH)
+
+
+def test_models_that_keep_an_executor_each_equally_busy_are_not_loaded_again() -> None:
+    """The light steps before and after them made one executor seem to have more to do."""
+    serving = Serving("bcd", places=("e1", "e2", "e3"))
+    serving.call("wide")
+    for _ in range(100):
+        for number in [serving.begin("wide") for _ in range(3)]:
+            serving.end(number)
+    assert serving.built == [("b", "e1"), ("c", "e2"), ("d", "e3")]
+
+
+@pytest.mark.parametrize("how", ["ends", "is cancelled", "moves"])
+def test_light_steps_count_for_as_long_as_they_are_there(how: str) -> None:
+    serving = Serving("b", run_ms=2 * LOAD_MS)
+    serving.call("p")
+    number = serving.begin("p")
+    if how == "moves":
+        serving.bench.tell("e1", Moved(number, 0, 0, "e2", 1))
+    elif how == "ends":
+        serving.end(number)
+    else:
+        serving.bench.take(CancelCall(number))
+    if how != "moves":
+        serving.begin("c")
+    assert serving.where(serving.begin("b"))["b"] == "e2", "e1 has a call, and to load is worth less than one"
+
+
+def test_the_step_after_a_model_goes_where_there_is_least_to_do() -> None:
+    serving = Serving("a")
+    serving.call("p")
+    assert [serving.where(serving.begin("p")) for _ in range(2)] == [
+        {"a": "e1", "b": "e1"},
+        {"a": "e1", "b": "e2"},
+    ]
+
+
+def test_models_that_compete_go_apart_wherever_they_are_loaded() -> None:
+    serving = Serving("ab", places=("e1", "e2", "e3"))
+    assert serving.call("b") == {"b": "e1"}
+    assert serving.call("race", args={}) == {"a": "e1", "b": "e2", "c": "e3"}
+
+
+@pytest.mark.parametrize(("after_ms", "expected"), [(1.0, "e1"), (2 * MOMENT_MS, "e2")])
+@pytest.mark.parametrize("options", [{}, {"plain": True}, {"urgent": True}], ids=str)
+def test_an_executor_has_a_moment_to_read_a_cancel_before_another_one_loads_it(
+    options: dict[str, Any], after_ms: float, expected: str
+) -> None:
+    serving = Serving("b")
+    serving.call("b")
+    serving.bench.core.dispatcher.silence._has_read = lambda peer: False
+    serving.bench.take(CancelCall(serving.begin("b")))
+    serving.bench.now += after_ms
+    assert serving.where(serving.begin("b", **options))["b"] == expected
+
+
+def test_a_lease_that_is_narrowed_still_goes_by_it() -> None:
+    serving = Serving("b", places=("e1", "e2", "e3"))
+    serving.call("b")
+    serving.bench.core.leases.narrow(BOTH)
+    assert {serving.where(serving.begin("b"))["b"] for _ in range(3)} == {"e1"}

@@ -1774,13 +1774,14 @@ class Load(Wire, tag=83):
     the processor rather than waits for something, so that more of its kind only help up to the cores.
     ``calling``: the function that runs has made calls that have not ended. ``asking``: though it computes, it
     may do no more than ask again and again whether another function has done something. ``load_ms``: how long
-    another executor has to load what waits, if that is long. ``places``: for how many more there is memory,
-    if all that waits is what runs here and that waits for no other function, or comes in rounds. ``runs``:
-    how many runs they take, a batch being one; 0: one each. ``along``: the functions that would go `Along`
-    with them. ``served``: those of ``functions`` that have their turns here, though they do not run just now.
-    ``called``: the functions whose calls the one that runs waits for, or `A_DAG`. ``counts``: how many of the
-    next tasks are of each of ``functions``; empty: each may have all that are ``queued``. ``computed``, of
-    one that is free again: the function of the last call that it took over, if that computed more than slept.
+    another executor has to load what waits, or else what runs, if that is long. ``places``: for how many more
+    there is memory, if all that waits is what runs here and that waits for no other function, or comes in
+    rounds. ``runs``: how many runs they take, a batch being one; 0: one each. ``along``: the functions that
+    would go `Along` with them. ``served``: those of ``functions`` that have their turns here, though they do
+    not run just now. ``called``: the functions whose calls the one that runs waits for, or `A_DAG`.
+    ``counts``: how many of the next tasks are of each of ``functions``; empty: each may have all that are
+    ``queued``. ``computed``, of one that is free again: the function of the last call that it took over, if
+    that computed more than slept.
     """
 
     queued: int

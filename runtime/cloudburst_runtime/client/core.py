@@ -271,7 +271,7 @@ class ClientCore:
         self.leases.validate()
         for number, call in self.calls.items():
             assert call.number == number
-        assert all(count >= 0 for count in self.load.values()), self.load
+        self.dispatcher.validate(self.calls)
 
     # ------------------------------------------------------------ submission
 
@@ -440,8 +440,10 @@ class ClientCore:
         if call.session is not None:
             call.session.came_back(message, str(CallId(header.client, header.number)))
             effects += self.requests.settle(call.session, self.floor, now)
-        if not held.simple and (message.failure is not None or held.multiexec):
-            effects += cancels(header, call.involved)
+        if not held.simple:
+            self.dispatcher.count_light(call, [])
+            if message.failure is not None or held.multiexec:
+                effects += cancels(header, call.involved)
         if call.windowed and self.windows.ended(call, [] if message.failure else message.steps, now):
             effects += self._let_in(now)
         if not (self.blocked or self.leases.drains or self._keys_asked):

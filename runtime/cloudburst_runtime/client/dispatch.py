@@ -7,7 +7,8 @@ to send, and when to give an attempt up, is decided elsewhere.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
 from operator import attrgetter
 from typing import Any
 
@@ -19,6 +20,7 @@ from cloudburst_runtime.client.calls import Dispatched, Held, OwnedCall
 from cloudburst_runtime.client.gathering import Gathered
 from cloudburst_runtime.client.silence import SILENT_LOAD, Silence
 from cloudburst_runtime.client.starts import starts, together
+from cloudburst_runtime.client.warmth import Warmths
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName
@@ -97,6 +99,9 @@ class Dispatcher:
         self._uniform = uniform
         self._turn = 0
         self.load: dict[PeerName, int] = {}
+        self._light: dict[int, list[PeerName]] = {}
+        self._light_load: Counter[PeerName] = Counter()
+        """Of these the `Warmths.light` ones: by call, and by executor."""
         self._occupied: dict[PeerName, None] = {}
         """Those that were sent other calls than brief ones since they last had none."""
         self._owes_since: dict[PeerName, Millis] = {}
@@ -123,7 +128,7 @@ class Dispatcher:
         if self.silence.doubted:
             self.silence.look()
         self._turn += 1
-        schedule = self._soonest(held, now) if call.urgent else self._schedule(held)
+        schedule = self._soonest(held, now) if call.urgent else self._schedule(held, now)
         floor = _floor_of(call, floor)
         header = Header(
             self._name,
@@ -152,6 +157,8 @@ class Dispatcher:
             self._occupied[peer] = None
             self._owes_since.setdefault(peer, now)
         if not held.simple:
+            if held.warmths is not None:
+                self.count_light(call, schedule)
             sends = [*together(sends), Dispatched(call.number, schedule)]
         return [*self.waiting.take(), *sends] if self.waiting.count else sends
 
@@ -188,7 +195,7 @@ class Dispatcher:
         if near is None:
             peer = assign(lease, held.topology, load, self._uniform, self._turn)[0]
         elif held.warmth is not None:
-            peer = held.warmth.choose(near, load)
+            peer = held.warmth.choose(near, self._in_the_way(now))
         else:
             if self._callers is not None:
                 near = self._callers.for_one(held, near)
@@ -238,18 +245,19 @@ class Dispatcher:
                 return peer if loads.get(peer, 0) + count <= BEHIND_MAX else None
         return None
 
-    def _schedule(self, held: Held) -> list[PeerName]:
+    def _schedule(self, held: Held, now: Millis) -> list[PeerName]:
         """The executor of each node. Under locality that depends on how the loads differ; but where all are
         busy, branches that do not wait for each other stay together, as short ones do anyway."""
-        lease, warmth = held.lease, held.warmth
-        if held.simple or lease.policy != "locality":
-            return self._assign(held, self.load)
-        if held.colocating is not None and held.colocating.is_on(warmth):
+        lease, warmths = held.lease, held.warmths
+        if held.colocating is not None and held.colocating.is_on(held.warmth):
             places, tasks = held.colocating.places, len(lease.placement)
-            peer = least(places, self.load) if warmth is None else warmth.choose(places, self.load, tasks)
-            return [peer] * tasks
-        if held.warmths is not None and not held.warmths.are_everywhere(lease):
-            return self._assign(held, self.load)
+            if warmths is None:
+                return [least(places, self.load)] * tasks
+            return [warmths.whole.choose(places, self._in_the_way(now), tasks - len(warmths.light))] * tasks
+        if warmths is not None and (held.simple or not warmths.are_everywhere(lease)):
+            return self._by_warmth(held, warmths, self._in_the_way(now))
+        if held.simple or lease.policy != "locality":
+            return assign(lease, held.topology, self.load, self._uniform, self._turn)
         loads = [self.load.get(name, 0) for name in held.executors]
         lowest = min(loads)
         if lowest >= BUSY_CALLS * len(lease.placement) and held.fusing is not None:
@@ -262,13 +270,26 @@ class Dispatcher:
             held.schedule = assign(lease, held.topology, self.load, self._uniform, self._turn)
         return held.schedule
 
-    def _assign(self, held: Held, load: dict[PeerName, int]) -> list[PeerName]:
-        """Each node by itself, where its function is loaded if that takes long."""
-        if held.warmths is None:
-            return assign(held.lease, held.topology, load, self._uniform, self._turn)
+    def _in_the_way(self, now: Millis) -> dict[PeerName, int]:
+        """The load, to a function that takes long to load: it does not go elsewhere for a moment's sake."""
+        if not (self._light or self.silence.doubted):
+            return self.load
+        light, hasty = self._light_load, self.silence.hasty
+        return {peer: max(0, tasks - light[peer] - hasty(peer, now)) for peer, tasks in self.load.items()}
+
+    def count_light(self, call: OwnedCall, schedule: list[PeerName]) -> None:
+        """The steps of a call with ``warmths`` are at these executors now; at none: it is over."""
+        if call.number in self._light:
+            self._light_load -= Counter(self._light.pop(call.number))
+        warmths = None if call.held is None or call.held.simple else call.held.warmths
+        if schedule and warmths is not None:
+            self._light[call.number] = peers = [schedule[node] for node in warmths.light]
+            self._light_load.update(peers)
+
+    def _by_warmth(self, held: Held, warmths: Warmths, load: dict[PeerName, int]) -> list[PeerName]:
         if held.nearest is not None:
-            return [held.warmths.whole.choose(held.nearest, load)]
-        return held.warmths.schedule(held.lease, held.topology, load)
+            return [warmths.whole.choose(held.nearest, load)]
+        return warmths.schedule(held.lease, held.topology, load)
 
     def _soonest(self, held: Held, now: Millis) -> list[PeerName]:
         """The same for a call that waits only for what runs: that is likely to take the longer the longer it
@@ -282,8 +303,10 @@ class Dispatcher:
         busy = sorted((peer for peer, tasks in self.load.items() if tasks), key=silence)
         steps = len(held.lease.placement)  # its own branches do not outweigh that
         ranks = {peer: rank * steps for rank, peer in enumerate(busy, 1)}
-        ranks.update((peer, SILENT_LOAD + ranks[peer]) for peer in busy if self.load[peer] >= SILENT_LOAD)
-        return self._assign(held, ranks)
+        if held.warmths is None:
+            return assign(held.lease, held.topology, ranks, self._uniform, self._turn)
+        silent = {peer: tasks for peer, tasks in self._in_the_way(now).items() if tasks > SILENT_LOAD // 2}
+        return self._by_warmth(held, held.warmths, ranks | silent)
 
     def _let_wait(self, header: Header, args: Args, now: Millis) -> Effects:
         """A call goes where others of this client wait already: it may go with those that follow."""
@@ -361,6 +384,7 @@ class Dispatcher:
         for node in nodes:
             schedule[node] = executor
         call.header = msgspec.structs.replace(call.header, schedule=schedule)
+        self.count_light(call, schedule)
         return schedule
 
     def release(self, peers: list[PeerName], tasks: int = 1, has_run: bool = True) -> None:
@@ -387,9 +411,15 @@ class Dispatcher:
         if header is None:
             return []
         self.release(header.schedule, has_run=False)
+        self.count_light(call, [])
         effects = cancels(header, call.involved)
         call.header = None
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
+
+    def validate(self, calls: Mapping[int, OwnedCall]) -> None:
+        """Assert what must hold between events."""
+        assert all(count >= 0 for count in self.load.values()), self.load
+        assert all(number in calls and calls[number].header for number in self._light), self._light
 
 
 def _floor_of(call: OwnedCall, floor: Vector) -> Vector:

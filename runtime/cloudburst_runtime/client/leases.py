@@ -256,6 +256,7 @@ class Leases:
             placement = among(held.lease, to)
             if all(placement) and placement != held.lease.placement:
                 self.held[key] = Held.of(replace(held.lease, placement=placement))
+                self.held[key].mind(held.warmths)
                 self._narrowed[held.lease.serial] = None
 
     def widen(self) -> None:

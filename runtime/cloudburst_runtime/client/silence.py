@@ -18,6 +18,7 @@ as ever.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import Any
 
 from cloudburst_runtime.effects import Send, SetTimer
@@ -30,6 +31,9 @@ SILENT_LOAD = 1_000_000
 TIMER = "silence"
 PATIENCE_MS = 2_000.0
 """How long an executor may go on with what was cancelled, before it is ended."""
+
+MOMENT_MS = 50.0
+"""How long one that runs Python may take to read a cancel."""
 
 READ_AT_ONCE = (Cancel, Probe, Reclaim)
 """Whoever is sent these is doubted, and so is who is roused."""
@@ -104,6 +108,11 @@ class Silence:
         """Those that have not read what came, as of now."""
         self.look()
         return [peer for peer in self.doubted if self._is_silent(peer)]
+
+    def hasty(self, peer: PeerName, now: Millis) -> int:
+        """What its silence adds to the load, if it was sent a cancel only a moment ago; else 0."""
+        sent_at = self._unwanted.get(peer, -inf) - PATIENCE_MS
+        return self.doubted.get(peer, 0) if now - sent_at < MOMENT_MS else 0
 
     def _is_silent(self, peer: PeerName) -> bool:
         return self._has_read(peer) is False

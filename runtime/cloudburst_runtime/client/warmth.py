@@ -14,19 +14,18 @@ where all of its functions are loaded: that spares less than a second copy of a 
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 
 import msgspec
-from msgspec.structs import replace
 
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.laps import times_of, unfolded
 from cloudburst_runtime.messages import Lease, Plan, Step
 from cloudburst_runtime.scheduler.dag import Topology
-from cloudburst_runtime.scheduler.policy import assign_locally, least
+from cloudburst_runtime.scheduler.policy import least
 
 RUN_MS_MIN = 0.01
+LIGHT_SHARE = 0.1
 FUNCTIONS_MAX = 1_000
 """So many versions of functions are remembered, the latest ones."""
 
@@ -48,8 +47,8 @@ class Warmth(msgspec.Struct):
     Examples
     --------
     >>> warmth = Warmth({"e1": None}, load_ms=5000.0, run_ms=50.0)
-    >>> warmth.loads(["e1", "e2"], {"e1": 60})
-    {'e1': 60, 'e2': 100}
+    >>> warmth.choose(["e1", "e2"], {"e1": 60}), warmth.choose(["e1", "e2"], {"e1": 101})
+    ('e1', 'e2')
     """
 
     ran: dict[PeerName, None] = {}
@@ -72,32 +71,16 @@ class Warmth(msgspec.Struct):
         """Those of them that have it."""
         return [name for name in executors if name in self.ran]
 
-    def loads(self, executors: Sequence[PeerName], load: Loads, tasks: int = 1) -> dict[PeerName, int]:
-        """How many tasks each has to do before the next call. To load the function counts as some calls, of
-        so many ``tasks`` each."""
-        more = self._worth() * tasks
-        return {name: load.get(name, 0) + (0 if name in self.ran else more) for name in executors}
-
     def choose(self, executors: Sequence[PeerName], load: Loads, tasks: int = 1) -> PeerName:
-        """Who gets a call that comes by itself. It may be the one that has another executor load it."""
-        loads = self.loads(executors, load, tasks)
+        """Who gets a call of so many ``tasks``. It may be the one that has another executor load it."""
+        more = self._worth() * tasks
+        loads = {name: load.get(name, 0) + (0 if name in self.ran else more) for name in executors}
         if min(loads.values()):
             self.waited += 1
             idle = [name for name in executors if not load.get(name)]
             if idle and self.waited > self._worth():
                 self.waited = loads[idle[0]] = 0
         return least(executors, loads)
-
-    def is_due(self, ahead: int, tasks: int) -> bool:
-        """Whether the step of a DAG is to have another executor load it. Where it is loaded, so many more
-        tasks are ``ahead`` of it than there; each call has so many ``tasks``. Hardly anybody is idle then."""
-        if ahead <= 0:
-            return False
-        self.waited += 1
-        is_due = self.waited > self._worth() or ahead > self._worth() * tasks
-        if is_due:
-            self.waited = 0
-        return is_due
 
     def _worth(self) -> int:
         """How many runs take as long as to load it."""
@@ -113,22 +96,31 @@ class Warmths:
         Of those that take long to load.
     whole
         Of a call that stays on one executor, which has it if it has them all.
+    light
+        The nodes that ran for much less than the longest one, the last time: nobody waits for them.
     """
 
     def __init__(self, plan: Plan, nodes: dict[int, Warmth]) -> None:
         self.nodes = nodes
         self.whole = nodes[0] if len(plan.nodes) == 1 else Warmth()
+        self.light: set[int] = set()
         self._join(sum(warmth.run_ms for warmth in nodes.values()))
 
     def note(self, steps: list[Step]) -> None:
         """A call has ended with these steps."""
-        for step in unfolded(steps):
+        steps = unfolded(steps)
+        times = times_of(steps)
+        light_ms = LIGHT_SHARE * max(times)
+        for step, run_ms in zip(steps, times, strict=True):
             if step.node in self.nodes:
                 self.nodes[step.node].note(step)
-        self._join(sum(times_of(steps)))
+            (self.light.add if run_ms < light_ms else self.light.discard)(step.node)
+        self._join(sum(times))
 
     def _join(self, run_ms: Millis) -> None:
         first, *others = self.nodes.values()
+        if self.whole is first:
+            return
         self.whole.ran = {name: None for name in first.ran if all(name in other.ran for other in others)}
         self.whole.load_ms = first.load_ms + sum(other.load_ms for other in others)
         self.whole.run_ms = run_ms
@@ -138,23 +130,22 @@ class Warmths:
         return all(warmth.is_everywhere(lease.placement[node]) for node, warmth in self.nodes.items())
 
     def schedule(self, lease: Lease, topology: Topology, load: Loads) -> list[PeerName]:
-        """The executor of each node, as under locality if the functions run only where they are loaded;
-        but for one that is due elsewhere. Of branches these choose first, so that the others make way."""
-        placement, depth = lease.placement.copy(), topology.depth
-        for node, warmth in self.nodes.items():
-            placement[node] = warmth.among(placement[node]) or placement[node]
-        order = sorted(topology.order, key=lambda node: (depth[node], len(placement[node])))
-        chosen = assign_locally(replace(lease, placement=placement), replace(topology, order=(*order,)), load)
-        beside = Counter((depth[node], chosen[node]) for node in self.nodes)  # the others have made way
-        for node, warmth in self.nodes.items():
-            places, warm = lease.placement[node], chosen[node]
-            if cold := [name for name in places if name not in placement[node]]:
-                ahead = {name: load.get(name, 0) + beside[depth[node], name] for name in places}
-                other = least(cold, ahead)
-                if warmth.is_due(ahead[warm] - 1 - ahead[other], len(chosen)):
-                    chosen[node] = other
-                    beside.update({(depth[node], warm): -1, (depth[node], other): 1})
+        """The executor of each node; ``load``: how many tasks each has that are not light.
+
+        Unlike under `policy.assign` a chain need not stay where it is, as a model does not go where there is
+        least to do. Of branches the models choose first, so that the others make way.
+        """
+        chosen, ahead = [""] * len(lease.placement), dict[int, dict[PeerName, int]]()
+        for node in sorted(topology.order, key=lambda at: (topology.depth[at], *self._rank(at))):
+            beside = ahead.setdefault(topology.depth[node], dict(load))
+            near = {chosen[pred] for pred in topology.preds[node]}
+            places = sorted(lease.placement[node], key=lambda name: name not in near)
+            name = chosen[node] = (self.nodes[node].choose if node in self.nodes else least)(places, beside)
+            beside[name] = beside.get(name, 0) + (node not in self.light)
         return chosen
+
+    def _rank(self, node: int) -> tuple[bool, bool]:
+        return node not in self.nodes, node in self.light
 
 
 class SlowFunctions:
@@ -178,8 +169,12 @@ class SlowFunctions:
         return is_new
 
     def of(self, plan: Plan) -> Warmths | None:
-        """What is known of a plan; None if all its functions are quick to load."""
-        if self._functions and plan.number not in self._plans:
+        """What is known of a plan; None if all its functions are quick to load, or if some compete.
+
+        These go apart whatever is loaded: one that has yet to be loses, and holds up nobody.
+        """
+        is_new = self._functions and plan.number not in self._plans
+        if is_new and all(node.invalid is None for node in plan.nodes):
             known = enumerate(map(self._functions.get, plan.functions()))
             if nodes := {node: warmth for node, warmth in known if warmth is not None}:
                 self._plans[plan.number] = Warmths(plan, nodes)

@@ -391,7 +391,7 @@ class ExecutorCore:
         function = self.catalog.functions.get((name, version))
         if function is None or function.gpu or function.batching:
             return False
-        return self.runner.versions.get(name) == version and not self.load.was_slow_to_load(name, version)
+        return self.runner.versions.get(name) == version and (name, version) not in self.load.loading.load_ms
 
     def _on_calls_ended(self, message: CallsEnded, now: Millis) -> Effects:
         if message.moves:
@@ -489,7 +489,7 @@ class ExecutorCore:
     def _on_ran(self, event: Ran, now: Millis) -> Effects:
         tasks, outcomes = event.tasks, event.outcomes
         if outcomes[0].load_ms:
-            self.load.loaded(tasks[0], outcomes[0].load_ms)
+            self.load.loading.loaded(tasks[0], outcomes[0].load_ms)
             self.runner.since += outcomes[0].load_ms  # which the next run will not take
         self.runner.ended(tasks, outcomes, now)
         if tasks[0].batching:
@@ -510,10 +510,10 @@ class ExecutorCore:
             effects += self.runner.run_next(now)
         effects = self.departures.after_run(effects)
         run_ms = outcomes[0].ended - outcomes[0].started
-        if self.load.has_loaded:
-            self.load.ran(tasks[0], run_ms)
+        if self.load.loading.load_ms:
+            self.load.loading.ran(tasks[0], run_ms)
         if run_ms >= HOLDS_UP_MS or self.crowding.holder:
-            effects += self.crowding.ran(tasks[0], run_ms, self.load.is_quick_to_load(tasks[0]), now)
+            effects += self.crowding.ran(tasks[0], run_ms, self.load.loading.is_quick(tasks[0]), now)
         return effects
 
     def _on_outcome(self, task: Task, outcome: Outcome, batch: list[Task], now: Millis) -> Effects:

@@ -22,8 +22,8 @@ from cloudburst_runtime.executor.functions import (
     counted,
     function_names,
     name_of,
-    versions_of,
 )
+from cloudburst_runtime.executor.loading import Loading
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import Rounds, Tallied, Tally
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
@@ -135,12 +135,7 @@ class LoadWatch:
         """What the reports have had in common since then."""
         self._pause_ms = 0.0
         """How much later than usual the next one is due."""
-        self._load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
-        """How long it took to load functions for which that is long: another version may be there at once."""
-        self.has_loaded = False
-        """Whether there is any."""
-        self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
-        """From then on: how long the user code of each function ran the last time."""
+        self.loading = Loading(config.pressure_after_ms)
         self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
         """When each function last ran here, other than as a quick one."""
 
@@ -206,7 +201,7 @@ class LoadWatch:
         others had the processors, and what is used within the next few milliseconds says nothing.
         """
         if event.load_ms and runner.running:
-            self.loaded(runner.running[0], event.load_ms)
+            self.loading.loaded(runner.running[0], event.load_ms)
         self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
         keys = event.keys + max((len(task.met) for task in runner.running), default=0)
         polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX
@@ -239,7 +234,7 @@ class LoadWatch:
         counts = by_name(functions)
         load = Load(len(runner.queue), _running_name(runner), list(counts), along=self._along(runner))
         load.counts = list(counts.values()) if len(counts) > 1 else []
-        load.load_ms = self._least_load_ms(runner)
+        load.load_ms = self.loading.until_helped(list(islice(runner.queue, AHEAD_MAX)))
         return load
 
     def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
@@ -304,42 +299,11 @@ class LoadWatch:
             self._drains_until = now + self._config.drain_ms
         return self._look_soon(now)
 
-    def loaded(self, task: Task, load_ms: Millis) -> None:
-        """A function that takes long to load has been loaded."""
-        self._load_ms.update(dict.fromkeys(versions_of(task), load_ms))
-        self.has_loaded = True
-
-    def ran(self, task: Task, run_ms: Millis) -> None:
-        """Its user code has run for so long; that matters once this executor `has_loaded` a slow function."""
-        self._run_ms[name_of(task)] = run_ms
-
-    def is_quick_to_load(self, task: Task) -> bool:
-        """Whether none of its functions has taken long to load."""
-        return not self.has_loaded or self._load_ms.keys().isdisjoint(versions_of(task))
-
-    def was_slow_to_load(self, function: str, version: int) -> bool:
-        """Whether this one has taken long to load."""
-        return (function, version) in self._load_ms
-
     def _is_done_sooner(self, runner: Runner, now: Millis) -> bool:
-        """Whether all that waits is done here before another executor has loaded what it needs."""
+        """Whether nothing waits but what is better done here than after another executor has loaded it."""
+        ahead = list(islice(runner.queue, AHEAD_MAX))
         done_ms = now - runner.since + len(runner.queue) * runner.mean_run_ms
-        return not runner.queue or self._least_load_ms(runner) > done_ms
-
-    def _least_load_ms(self, runner: Runner) -> Millis:
-        """How long another executor would have to load before it is of help with any of the next tasks."""
-        if not self.has_loaded:
-            return 0.0
-        kinds = {(task.header.plan, task.id.node): task for task in islice(runner.queue, AHEAD_MAX)}
-        return min(self._load_ms_for(task) for task in kinds.values())
-
-    def _load_ms_for(self, task: Task) -> Millis:
-        """The step of a DAG counts as any other that runs as long: to move only the lesser helps little."""
-        functions = versions_of(task)
-        if task.known is not None:
-            own_ms, others = self._run_ms.get(name_of(task), 0.0), task.known.plan.functions()
-            functions += [each for each in others if own_ms <= max(QUICK_MS, self._run_ms.get(each[0], 0.0))]
-        return max(self._load_ms.get(each, 0.0) for each in functions)
+        return not ahead or self.loading.lets_wait(ahead, done_ms, now)
 
     def _runs(self, runner: Runner) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""
@@ -365,7 +329,8 @@ class LoadWatch:
             return []
         if not self._is_held(runner, now):
             return self._free_again()
-        return [Send(NODE, Load(0, _running_name(runner), calling=calling))]
+        load_ms = self.loading.until_helped(runner.running)
+        return [Send(NODE, Load(0, _running_name(runner), calling=calling, load_ms=load_ms))]
 
     def _is_held(self, runner: Runner, now: Millis) -> bool:
         return bool(runner.running) and now - runner.since >= self._config.pressure_after_ms

@@ -136,7 +136,7 @@ class Stealing:
             task
             for task in islice(runner.queue, STOLEN_MAX)
             if not task.batching and task.step is None
-            if self._load.is_quick_to_load(task) and _copied(task) <= HEAVY_BYTES
+            if self._load.loading.is_quick(task) and _copied(task) <= HEAVY_BYTES
         ]
 
     # ------------------------------------------------------------ with too little

@@ -132,15 +132,14 @@ def assign(
     if lease.policy == "locality":
         if len(placement) == 1:
             return [least(placement[0], load)]
-        return assign_locally(lease, topology, load)
+        return _assign_locally(lease, topology, load)
     return [
         pick(candidates, load, lease.policy, uniform, turn + node)
         for node, candidates in enumerate(placement)
     ]
 
 
-def assign_locally(lease: Lease, topology: Topology, load: Mapping[PeerName, int]) -> list[PeerName]:
-    """As `assign` does under locality; the nodes choose in the topology's order."""
+def _assign_locally(lease: Lease, topology: Topology, load: Mapping[PeerName, int]) -> list[PeerName]:
     placement, nodes = lease.placement, lease.plan.nodes
     chosen: list[PeerName] = [""] * len(placement)
     beside: dict[int, dict[PeerName, int]] = {}

@@ -166,7 +166,7 @@ class Pool:
     def seats(self) -> list[Seat]:
         """What placement sees."""
         return [
-            Seat(e.name, e.host, e.gpus, e.regular, e.avoided_until is not None, e.functions, e.silent)
+            Seat(e.name, e.host, e.gpus, e.regular, _is_shunned(e), e.functions, e.silent)
             for e in self.ready()
         ]
 
@@ -444,6 +444,12 @@ class Pool:
         own = [e for e in self.executors.values() if e.own and e.phase != DOUBTED]
         assert len(own) <= self.maximum, f"{len(own)} executors, {self.maximum} are allowed"
         assert len(self.gone) <= GONE_MAX
+
+
+def _is_shunned(executor: Executor) -> bool:
+    """Whether it is left out of leases. Not if it is busy with what takes long to load: it would have nothing
+    to do, while all calls waited for its helpers to load that."""
+    return executor.avoided_until is not None and (executor.silent or not executor.load_ms)
 
 
 def _half(loaded: Executor, free: Executor) -> int:
