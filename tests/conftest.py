@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import os
 import signal
 import sys
 
@@ -10,6 +11,11 @@ import pytest
 from hypothesis import HealthCheck, find, settings, strategies
 
 sys.modules.setdefault("rfc3987_syntax", None)  # type: ignore[arg-type]  # see tests/absent
+
+# The threads of OpenMP and OpenBLAS spin while they wait for each other, and here they do not have the
+# processors for themselves: that took four times what the quick start's models compute.
+os.environ.setdefault("OMP_WAIT_POLICY", "passive")
+os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as of what a shell runs in the background
     signal.signal(signal.SIGINT, signal.default_int_handler)
