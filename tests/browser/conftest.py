@@ -1,5 +1,6 @@
-"""One JupyterLab and one browser for all tests of this folder; a kernel and a page for each.
+"""One JupyterLab and one browser for all tests of this folder; a kernel and a notebook for each.
 
+To load JupyterLab is half of what a test would take, so its page is passed on from one to the next.
 Where there is no browser the tests are skipped, and say what to install; under CI that is a failure.
 """
 
@@ -16,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from playwright.sync_api import Browser
+    from playwright.sync_api import Browser, Page
 
     from tests.browser.lab import Address, Notebook
 
@@ -82,48 +83,95 @@ def address(browser: Browser) -> Iterator[Address]:
     assert not left, f"runtimes are left: {left}"
 
 
+class Pages:
+    """The browser's pages, what they have asked for, and the JupyterLab that the test before has left."""
+
+    def __init__(self, browser: Browser) -> None:
+        self.browser = browser
+        self.asked: list[str] = []
+        self.vacant: Page | None = None
+
+    def new(self) -> Page:
+        """A page that shares nothing with the others."""
+        from tests.browser import lab
+
+        page = self.browser.new_page(viewport={"width": WIDTH, "height": HEIGHT}, reduced_motion="reduce")
+        page.set_default_timeout(lab.WAIT_SECONDS_MAX * 1000)
+        page.on("request", lambda request: self.asked.append(request.url))
+        return page
+
+    def take(self) -> Page | None:
+        """The page that was left, if there is one."""
+        page, self.vacant = self.vacant, None
+        return page
+
+    def close(self, made: Notebook, keep: bool) -> None:
+        """End the notebook's kernel; and its page, unless that is kept for the next test."""
+        made.page.evaluate("() => window.jupyterapp?.shell?.currentWidget?.sessionContext?.shutdown()")
+        if keep:
+            made.discard()
+            self.vacant = made.page
+        else:
+            made.page.close()
+
+    def check(self, address: Address) -> None:
+        """Since the last time, no page has asked any machine but this one for anything."""
+        asked, self.asked = self.asked, []
+        elsewhere = [url for url in asked if not url.startswith((address.url, "data:", "blob:"))]
+        assert not elsewhere, f"requests left this machine: {elsewhere[:5]}"
+
+
+@pytest.fixture(scope="session")
+def pages(browser: Browser, address: Address) -> Iterator[Pages]:
+    made = Pages(browser)
+    yield made
+    if page := made.take():
+        page.close()
+    made.check(address)
+
+
 @pytest.fixture
-def notebook(browser: Browser, address: Address, request: pytest.FixtureRequest) -> Iterator[Opener]:
-    """``notebook(cells)``: a new notebook in a page of its own, with its kernel ready.
+def notebook(pages: Pages, address: Address, request: pytest.FixtureRequest) -> Iterator[Opener]:
+    """``notebook(cells)``: a new notebook, alone in its page, with its kernel ready.
 
     ``notebook(path=…)`` opens one that is there, ``theme=`` is the theme's name, ``classic=True`` is
-    Notebook 7. If the test fails, there is a picture of each page. No page may ask any machine but this one
-    for anything.
+    Notebook 7. A test's first notebook is in the JupyterLab of the test before, if that has passed;
+    ``fresh=True`` is for who tampers with the page or measures it: it is loaded for this notebook alone. If
+    the test fails, there is a picture of each page. No page may ask any machine but this one for anything.
     """
     from tests.browser import lab
 
     opened: list[Notebook] = []
-    asked: list[str] = []
+    passed_on: list[Notebook] = []
     title = re.sub(r"\W+", "_", request.node.name).strip("_")
 
     def open_one(
-        cells: Sequence[str] = (), path: str = "", theme: str = lab.LIGHT, classic: bool = False
+        cells: Sequence[str] = (),
+        path: str = "",
+        theme: str = lab.LIGHT,
+        classic: bool = False,
+        fresh: bool = False,
     ) -> Notebook:
         name = path or f"{title}_{len(opened)}.ipynb"
         if not path:
             lab.write_notebook(address.folder / name, cells)
-        page = browser.new_page(viewport={"width": WIDTH, "height": HEIGHT}, reduced_motion="reduce")
-        page.set_default_timeout(lab.WAIT_SECONDS_MAX * 1000)
-        page.on("request", lambda request: asked.append(request.url))
-        made = lab.Notebook(page, address, name)
+        shared = not (opened or path or classic or fresh)
+        loaded = pages.take() if shared else None
+        made = lab.Notebook(loaded or pages.new(), address, name)
         opened.append(made)
-        made.open_classic() if classic else made.open()
+        if shared:
+            passed_on.append(made)
+        (made.open_next if loaded else made.open_classic if classic else made.open)()
         made.theme(theme)  # the server remembers that of the test before
         return made
 
     yield open_one
+    failed = getattr(request.node, "failed_here", False)
     for index, made in enumerate(opened):
-        if getattr(request.node, "failed_here", False):
+        if failed:
             made.picture(f"failed_{title}_{index}")
-        close(made)
-    elsewhere = [url for url in asked if not url.startswith((address.url, "data:", "blob:"))]
-    assert not elsewhere, f"requests left this machine: {elsewhere[:5]}"
-
-
-def close(made: Notebook) -> None:
-    """End the notebook's kernel, and its page."""
-    made.page.evaluate("() => window.jupyterapp?.shell?.currentWidget?.sessionContext?.shutdown()")
-    made.page.close()
+        pages.close(made, keep=made in passed_on and not failed)
+    pages.check(address)
 
 
 @pytest.hookimpl(wrapper=True)

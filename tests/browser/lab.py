@@ -84,6 +84,11 @@ CELL_DONE = """position => {
         && /\\[\\d+\\]/.test(cell.node.querySelector('.jp-InputArea-prompt').textContent);
 }"""
 CLEAN = "() => !window.jupyterapp.shell.currentWidget.context.model.dirty"
+IN_FRONT = "name => window.jupyterapp.shell.currentWidget?.context?.path === name"
+DISCARD = "() => window.jupyterapp.shell.currentWidget.dispose()"
+VACANT = """() => !document.querySelector('.jp-NotebookPanel, .jp-Dialog')
+    && !!window.jupyterapp.shell.currentWidget?.node.querySelector('.jp-Launcher')"""
+"""The launcher comes by itself: a notebook that is opened before that would lie behind it."""
 
 
 class Address(NamedTuple):
@@ -212,8 +217,19 @@ class Notebook:
         self.wait_for(IDLE, seconds=READY_SECONDS_MAX)
         self.command("application:toggle-left-area")
 
+    def open_next(self) -> None:
+        """The same in a page whose JupyterLab is there already, and has no notebook."""
+        self.command("docmanager:open", {"path": self.name})
+        self.wait_for(IN_FRONT, self.name, seconds=READY_SECONDS_MAX)
+        self.wait_for(IDLE, seconds=READY_SECONDS_MAX)
+
+    def discard(self) -> None:
+        """Take the notebook out of its page, unsaved; the page can have the next one."""
+        self.page.evaluate(DISCARD)
+        self.wait_for(VACANT)
+
     def open_classic(self) -> None:
-        """The same in Notebook 7, which has no splash and nothing at the left."""
+        """Load the page of Notebook 7, which has no splash and nothing at the left."""
         self.page.goto(self.address.classic(self.name))
         self.wait_for(IDLE, seconds=READY_SECONDS_MAX)
 

@@ -79,7 +79,7 @@ def printing(cloudburst):
 
 
 def test_a_page_that_is_slow_to_begin_with_a_display_follows_it_nevertheless(notebook: Opener) -> None:
-    opened = notebook([BEGIN, SLOW, "future = slow(600)\nfuture", 'cb.dag("pipe", [slow])'])
+    opened = notebook([BEGIN, SLOW, "future = slow(600)\nfuture", 'cb.dag("pipe", [slow])'], fresh=True)
     late = """() => (AbortSignal.timeout = () => {
         const ended = new AbortController();
         setTimeout(() => ended.abort());
@@ -152,7 +152,7 @@ def test_a_saved_notebook_shows_it_all_without_its_kernel_and_without_trust(note
 
 
 def test_nothing_looks_alive_after_a_restart(notebook: Opener) -> None:
-    opened = notebook([BEGIN, SLOW, "future = slow(600)\nfuture", 'cb.dag("pipe", [slow])'])
+    opened = notebook([BEGIN, SLOW, "future = slow(600)\nfuture", 'cb.dag("pipe", [slow])'], fresh=True)
     opened.run_all()
     page = opened.page
     thrown: list[str] = []

@@ -35,7 +35,7 @@ def test_register_by_cell_and_call(notebook: Opener) -> None:
 
 def test_what_a_cell_has_put_out_can_be_read_once_it_has_ended(notebook: Opener) -> None:
     """The other tests rely on it, also where the machine is busy and frames are late."""
-    opened = notebook(["1"])
+    opened = notebook(["1"], fresh=True)
     opened.page.evaluate(LATE_FRAMES)
     shown = opened.run("for number in range(40): display(number)\n'end'")
     assert shown.split() == [*map(str, range(40)), "[1]:", "'end'"]

@@ -106,11 +106,11 @@ def measured(page: Page, limit_ms: float) -> dict[str, float]:
 
 @pytest.mark.timeout(360)  # two notebooks
 def test_two_hundred_functions_are_fluid(notebook: Opener) -> None:
-    small = notebook([START, GROWN.format(count=FEW)])
+    small = notebook([START, GROWN.format(count=FEW)], fresh=True)
     small.run_all(seconds=100)
     expect(small.page.locator(".cbd-node")).to_have_count(FEW)
     few = measured(small.page, OPERATION_MS_MAX)
-    opened = notebook([START, GROWN.format(count=200)])
+    opened = notebook([START, GROWN.format(count=200)], fresh=True)
     opened.run_all(seconds=100)
     page = opened.page
     expect(page.locator(".cbd-node")).to_have_count(200)
@@ -125,7 +125,7 @@ def test_two_hundred_functions_are_fluid(notebook: Opener) -> None:
 
 
 def test_a_thousand_functions_are_usable(notebook: Opener) -> None:
-    opened = notebook([START, GROWN.format(count=1000)])
+    opened = notebook([START, GROWN.format(count=1000)], fresh=True)
     opened.run_all(seconds=150)
     page = opened.page
     expect(page.locator(".cbd-node")).to_have_count(1000)
