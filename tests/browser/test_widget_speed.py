@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from math import inf
 from statistics import median
 
@@ -90,14 +91,14 @@ MEASURE = """async kinds => {
 }"""
 
 
-def measured(page: Page, limit_ms: float) -> dict[str, float]:
+def measured(page: Page, limits_ms: Mapping[str, float]) -> dict[str, float]:
     """Milliseconds of each kind of operation, p50: what is seen has changed when the clock stops.
 
-    The best of some rounds: others may be at work on this machine.
+    The best of some rounds, until it is below its limit: others may be at work on this machine.
     """
     found: dict[str, float] = {}
     for _ in range(ROUNDS_MAX):
-        slow = [kind for kind in KINDS if found.get(kind, inf) >= limit_ms]
+        slow = [kind for kind in KINDS if found.get(kind, inf) >= limits_ms[kind]]
         times = page.evaluate(MEASURE, slow)
         found |= {kind: min(median(values), found.get(kind, inf)) for kind, values in times.items()}
     print({kind: round(value, 1) for kind, value in found.items()})
@@ -109,17 +110,17 @@ def test_two_hundred_functions_are_fluid(notebook: Opener) -> None:
     small = notebook([START, GROWN.format(count=FEW)], fresh=True)
     small.run_all(seconds=100)
     expect(small.page.locator(".cbd-node")).to_have_count(FEW)
-    few = measured(small.page, OPERATION_MS_MAX)
+    few = measured(small.page, dict.fromkeys(KINDS, OPERATION_MS_MAX))
+    limits = {kind: max(OPERATION_MS_MAX, SLOWER_MAX * few[kind]) for kind in KINDS}
     opened = notebook([START, GROWN.format(count=200)], fresh=True)
     opened.run_all(seconds=100)
     page = opened.page
     expect(page.locator(".cbd-node")).to_have_count(200)
     editor(page).scroll_into_view_if_needed()
     opened.picture("widget_200", editor(page))
-    found = measured(page, OPERATION_MS_MAX)
+    found = measured(page, limits)
     page.get_by_test_id("tool-fit").click()
     opened.picture("widget_200_fitted", editor(page))
-    limits = {kind: max(OPERATION_MS_MAX, SLOWER_MAX * few[kind]) for kind in KINDS}
     assert all(found[kind] < limits[kind] for kind in KINDS), (found, limits)
     assert opened.errors() == []
 
@@ -131,7 +132,7 @@ def test_a_thousand_functions_are_usable(notebook: Opener) -> None:
     expect(page.locator(".cbd-node")).to_have_count(1000)
     editor(page).scroll_into_view_if_needed()
     opened.picture("widget_1000", editor(page))
-    found = measured(page, LARGE_OPERATION_MS_MAX)
+    found = measured(page, dict.fromkeys(KINDS, LARGE_OPERATION_MS_MAX))
     page.get_by_test_id("tool-fit").click()
     opened.picture("widget_1000_fitted", editor(page))
     assert all(value < LARGE_OPERATION_MS_MAX for value in found.values()), found
