@@ -39,8 +39,11 @@ BOTH = ("e1", "e2")
 class Serving:
     """A client whose calls run as they were placed. The ``models`` take long where they are first run."""
 
-    def __init__(self, models: str, run_ms: float = 50.0, places: tuple[str, ...] = BOTH) -> None:
+    def __init__(
+        self, models: str, run_ms: float = 50.0, places: tuple[str, ...] = BOTH, others_ms: float = 0.01
+    ) -> None:
         self.bench, self.models, self.run_ms, self.places = clients.Bench(), models, run_ms, places
+        self.others_ms = others_ms
         self.built: list[tuple[str, str]] = []
         self.number = 0
 
@@ -70,7 +73,8 @@ class Serving:
             is_built = is_model and step not in self.built
             self.built += [step] if is_built else []
             intake = Intake(load_ms=LOAD_MS) if is_built else None
-            steps.append(Step(node, step[1], 0.0, 0.0, self.run_ms if is_model else 0.01, intake=intake))
+            run_ms = self.run_ms if is_model else self.others_ms
+            steps.append(Step(node, step[1], 0.0, 0.0, run_ms, intake=intake))
         self.bench.tell("e1", Result(number, 0, encode("v"), steps))
         return where
 
@@ -97,12 +101,11 @@ def kept_together(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setitem(clients.PLANS, "wide", replace(clients.PLANS["wide"], **{request.param: True}))
 
 
-def test_calls_at_once_have_only_their_other_steps_elsewhere() -> None:
-    serving = Serving("b")
+@pytest.mark.parametrize("model", "ab")
+def test_calls_at_once_wait_where_the_model_is_and_so_do_their_light_steps(model: str) -> None:
+    serving = Serving(model)
     serving.call("p")
-    places = [serving.where(serving.begin("p")) for _ in range(4)]
-    assert {where["b"] for where in places} == {"e1"}
-    assert "e2" in {where["a"] for where in places}
+    assert [serving.where(serving.begin("p")) for _ in range(4)] == [{"a": "e1", "b": "e1"}] * 4
 
 
 @pytest.mark.parametrize("options", [{"timeout": 60.0}, {"urgent": True}], ids=str)
@@ -319,13 +322,39 @@ def test_light_steps_count_for_as_long_as_they_are_there(how: str) -> None:
     assert serving.where(serving.begin("b"))["b"] == "e2", "e1 has a call, and to load is worth less than one"
 
 
-def test_the_step_after_a_model_goes_where_there_is_least_to_do() -> None:
-    serving = Serving("a")
+@pytest.mark.parametrize(("model", "other"), ["ab", "ba"])
+def test_a_long_step_beside_a_model_goes_where_there_is_least_to_do(model: str, other: str) -> None:
+    serving = Serving(model, others_ms=20.0)
     serving.call("p")
     assert [serving.where(serving.begin("p")) for _ in range(2)] == [
-        {"a": "e1", "b": "e1"},
-        {"a": "e1", "b": "e2"},
+        {model: "e1", other: "e1"},
+        {model: "e1", other: "e2"},
     ]
+
+
+def test_a_light_step_does_not_follow_a_model_to_where_it_may_not_run() -> None:
+    serving = Serving("b")
+    serving.call("p")
+    serving.bench.core.leases.held[plan_key(clients.PLANS["p"])].lease.placement[0][:] = ["e2"]
+    assert serving.call("p") == {"a": "e2", "b": "e1"}
+
+
+def test_light_branches_go_apart_for_there_may_be_many() -> None:
+    serving = Serving("a", places=("e1", "e2", "e3"))
+    serving.call("wide")
+    where = serving.call("wide")
+    assert {where[name] for name in "bcd"} == {"e1", "e2", "e3"}
+
+
+def test_a_fused_call_is_not_unfolded_where_all_is_known(monkeypatch: pytest.MonkeyPatch) -> None:
+    slow, plan = warmth.SlowFunctions(), clients.PLANS["p"]
+    slow.learn(plan, [loading(0)])
+    warmths = slow.of(plan)
+    assert warmths is not None
+    warmths.note([loading(0)])
+    monkeypatch.delattr(warmth, "unfolded")
+    warmths.note([Step(1, "e1", 0.0, 0.0, 0.25, laps=Laps(b"", []))])
+    assert warmths.whole.run_ms == 0.25
 
 
 def test_models_that_compete_go_apart_wherever_they_are_loaded() -> None:

@@ -441,7 +441,7 @@ class ClientCore:
             call.session.came_back(message, str(CallId(header.client, header.number)))
             effects += self.requests.settle(call.session, self.floor, now)
         if not held.simple:
-            self.dispatcher.count_light(call, [])
+            self.dispatcher.release_light(call)
             if message.failure is not None or held.multiexec:
                 effects += cancels(header, call.involved)
         if call.windowed and self.windows.ended(call, [] if message.failure else message.steps, now):

@@ -101,7 +101,7 @@ class Dispatcher:
         self.load: dict[PeerName, int] = {}
         self._light: dict[int, list[PeerName]] = {}
         self._light_load: Counter[PeerName] = Counter()
-        """Of these the `Warmths.light` ones: by call, and by executor."""
+        """The tasks in ``load`` that are `Warmths.light`: by call, and by executor."""
         self._occupied: dict[PeerName, None] = {}
         """Those that were sent other calls than brief ones since they last had none."""
         self._owes_since: dict[PeerName, Millis] = {}
@@ -158,7 +158,7 @@ class Dispatcher:
             self._owes_since.setdefault(peer, now)
         if not held.simple:
             if held.warmths is not None:
-                self.count_light(call, schedule)
+                self._count_light(call, schedule)
             sends = [*together(sends), Dispatched(call.number, schedule)]
         return [*self.waiting.take(), *sends] if self.waiting.count else sends
 
@@ -274,17 +274,21 @@ class Dispatcher:
         """The load, to a function that takes long to load: it does not go elsewhere for a moment's sake."""
         if not (self._light or self.silence.doubted):
             return self.load
-        light, hasty = self._light_load, self.silence.hasty
+        light, hasty = self._light_load, self.silence.hasty_load
         return {peer: max(0, tasks - light[peer] - hasty(peer, now)) for peer, tasks in self.load.items()}
 
-    def count_light(self, call: OwnedCall, schedule: list[PeerName]) -> None:
-        """The steps of a call with ``warmths`` are at these executors now; at none: it is over."""
-        if call.number in self._light:
-            self._light_load -= Counter(self._light.pop(call.number))
+    def _count_light(self, call: OwnedCall, schedule: list[PeerName]) -> None:
+        """The steps of a call are at these executors now."""
+        self.release_light(call)
         warmths = None if call.held is None or call.held.simple else call.held.warmths
-        if schedule and warmths is not None:
+        if warmths is not None:
             self._light[call.number] = peers = [schedule[node] for node in warmths.light]
             self._light_load.update(peers)
+
+    def release_light(self, call: OwnedCall) -> None:
+        """The attempt of a DAG's call is over."""
+        if call.number in self._light:
+            self._light_load -= Counter(self._light.pop(call.number))
 
     def _by_warmth(self, held: Held, warmths: Warmths, load: dict[PeerName, int]) -> list[PeerName]:
         if held.nearest is not None:
@@ -384,7 +388,7 @@ class Dispatcher:
         for node in nodes:
             schedule[node] = executor
         call.header = msgspec.structs.replace(call.header, schedule=schedule)
-        self.count_light(call, schedule)
+        self._count_light(call, schedule)
         return schedule
 
     def release(self, peers: list[PeerName], tasks: int = 1, has_run: bool = True) -> None:
@@ -411,7 +415,7 @@ class Dispatcher:
         if header is None:
             return []
         self.release(header.schedule, has_run=False)
-        self.count_light(call, [])
+        self.release_light(call)
         effects = cancels(header, call.involved)
         call.header = None
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])

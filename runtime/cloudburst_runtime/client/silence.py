@@ -109,7 +109,7 @@ class Silence:
         self.look()
         return [peer for peer in self.doubted if self._is_silent(peer)]
 
-    def hasty(self, peer: PeerName, now: Millis) -> int:
+    def hasty_load(self, peer: PeerName, now: Millis) -> int:
         """What its silence adds to the load, if it was sent a cancel only a moment ago; else 0."""
         sent_at = self._unwanted.get(peer, -inf) - PATIENCE_MS
         return self.doubted.get(peer, 0) if now - sent_at < MOMENT_MS else 0

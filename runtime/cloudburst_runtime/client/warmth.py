@@ -29,7 +29,7 @@ LIGHT_SHARE = 0.1
 FUNCTIONS_MAX = 1_000
 """So many versions of functions are remembered, the latest ones."""
 
-Loads = Mapping[PeerName, int]
+Loads = Mapping[PeerName, float]
 
 
 class Warmth(msgspec.Struct):
@@ -97,7 +97,7 @@ class Warmths:
     whole
         Of a call that stays on one executor, which has it if it has them all.
     light
-        The nodes that ran for much less than the longest one, the last time: nobody waits for them.
+        The nodes that ran for much less than the longest one, the last time: they hardly count as load.
     """
 
     def __init__(self, plan: Plan, nodes: dict[int, Warmth]) -> None:
@@ -108,6 +108,9 @@ class Warmths:
 
     def note(self, steps: list[Step]) -> None:
         """A call has ended with these steps."""
+        if steps[0].laps is not None and steps[0].executor in self.whole.ran:  # to unfold tells nothing new
+            self.whole.run_ms = steps[0].ended - steps[0].started
+            return
         steps = unfolded(steps)
         times = times_of(steps)
         light_ms = LIGHT_SHARE * max(times)
@@ -132,17 +135,39 @@ class Warmths:
     def schedule(self, lease: Lease, topology: Topology, load: Loads) -> list[PeerName]:
         """The executor of each node; ``load``: how many tasks each has that are not light.
 
-        Unlike under `policy.assign` a chain need not stay where it is, as a model does not go where there is
-        least to do. Of branches the models choose first, so that the others make way.
+        Of branches the models choose first, so that the others make way. In a chain only light steps stay
+        with their neighbours, for a model does not go where there is least to do. That spares hops; and a
+        call that has begun elsewhere could not be taken from behind C code (`relief`).
         """
-        chosen, ahead = [""] * len(lease.placement), dict[int, dict[PeerName, int]]()
+        placement, chosen = lease.placement, [""] * len(lease.placement)
+        ahead: dict[int, dict[PeerName, float]] = {}
         for node in sorted(topology.order, key=lambda at: (topology.depth[at], *self._rank(at))):
-            beside = ahead.setdefault(topology.depth[node], dict(load))
-            near = {chosen[pred] for pred in topology.preds[node]}
-            places = sorted(lease.placement[node], key=lambda name: name not in near)
-            name = chosen[node] = (self.nodes[node].choose if node in self.nodes else least)(places, beside)
-            beside[name] = beside.get(name, 0) + (node not in self.light)
+            beside, preds = ahead.setdefault(topology.depth[node], dict(load)), topology.preds[node]
+            near = {chosen[pred] for pred in preds}
+            places = sorted(placement[node], key=lambda name: name not in near)
+            if node in self.nodes:
+                name = self.nodes[node].choose(places, beside)
+            elif node in self.light and len(preds) == 1 and len(topology.succs[preds[0]]) == 1:
+                name = places[0]
+            else:
+                name = least(places, beside)
+            chosen[node] = name
+            beside[name] = beside.get(name, 0) + (LIGHT_SHARE if node in self.light else 1)
+        for source in topology.sources:
+            *leading, first = self._up_to_the_first_long_one(source, topology)
+            for node in leading:
+                chosen[node] = chosen[first] if chosen[first] in placement[node] else chosen[node]
         return chosen
+
+    def _up_to_the_first_long_one(self, source: int, topology: Topology) -> list[int]:
+        """The nodes from a source on, to the first that is not light, is a model, or ends the chain."""
+        chain = [source]
+        while chain[-1] in self.light and chain[-1] not in self.nodes:
+            succs = topology.succs[chain[-1]]
+            if len(succs) != 1 or len(topology.preds[succs[0]]) != 1:
+                break
+            chain += succs
+        return chain
 
     def _rank(self, node: int) -> tuple[bool, bool]:
         return node not in self.nodes, node in self.light

@@ -63,7 +63,10 @@ class Loading:
         return max(self.load_ms.get(each, 0.0) for each in functions)
 
     def lets_wait(self, tasks: list[Task], done_ms: Millis, now: Millis) -> bool:
-        """Whether to keep quiet about a queue that begins with these tasks, and is done in so long."""
+        """Whether to keep quiet about a queue that begins with these tasks, and is done in so long.
+
+        The time since it was last asked counts as waited, up to a period.
+        """
         load_ms = self.until_helped(tasks)
         if not load_ms or done_ms >= load_ms:
             return False

@@ -177,9 +177,9 @@ def _least_beside(
     return best
 
 
-def least(candidates: Sequence[PeerName], load: Mapping[PeerName, int]) -> PeerName:
+def least(candidates: Sequence[PeerName], load: Mapping[PeerName, float]) -> PeerName:
     """The candidate with the least to do, the first of those."""
-    best, lowest = candidates[0], -1
+    best, lowest = candidates[0], -1.0
     for name in candidates:
         count = load.get(name, 0)
         if not count:
