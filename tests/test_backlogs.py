@@ -275,6 +275,18 @@ def test_a_function_that_took_long_to_load_stays():
     assert helped(cluster) == [(3, 0), (4, 0)]
 
 
+@pytest.mark.parametrize(("calling", "has_gone"), [(True, False), (False, True)])
+def test_so_does_one_that_has_waited_for_calls_of_its_own(calling, has_gone):
+    """It might take an executor that is kept for these."""
+    cluster = Cluster("p", ["e1"])
+    cluster.call()
+    cluster.read_all()
+    cluster.end("e1")
+    cluster.take("e1", Measured(0.0, calling=calling))
+    cluster.end("e1")
+    assert ((3, 1) in helped(cluster)) == has_gone
+
+
 @pytest.mark.parametrize(("is_fusible", "executors"), [(True, 1), (False, 2)])
 def test_branches_stay_together_where_all_are_busy_unless_they_may_talk(monkeypatch, is_fusible, executors):
     monkeypatch.setattr(PLANS["wide"], "fusible", is_fusible)

@@ -1084,3 +1084,9 @@ def test_calls_without_an_outcome_are_told_by_their_functions_and_dags_as_such(b
     assert bench.core.called() == {"f"}
     bench.submit(2, "wide")
     assert bench.core.called() == {"f", A_DAG}
+
+
+def test_a_dag_that_has_its_lease_is_told_by_its_functions(bench):
+    """Else no executor is kept for them, and callers of a DAG take all in the end."""
+    bench.running(1, "p")
+    assert bench.core.called() == {"a", "b"}

@@ -558,6 +558,26 @@ class TestLoad:
         assert len(given) == maximum - 1 - reserved
         assert given.isdisjoint(kept)
 
+    @pytest.mark.parametrize("waiting", [["s", "g"], ["f", "g"]])
+    def test_a_caller_is_not_handed_over_unless_it_was_said_to_wait(self, waiting: list[str]) -> None:
+        """As the step after ``s`` it may have come to wait since, and would take a kept executor unseen."""
+        world = World(executors_min=2, executors_max=8)
+        world.hello("e1", "e2")
+        load = Load(2, "f", waiting, 2, calling=True, called=["g"])
+        world.say("e2", Load(0, "f"))
+        [shed] = sent(world.hello(spawned(world.say("e1", load) + world.say("e1", load))[0]), Shed)
+        assert shed.but == ([] if "f" in waiting else ["f"])
+
+    def test_executors_stay_kept_while_the_dag_of_a_known_caller_waits_for_its_lease(self) -> None:
+        world = World(executors_min=2, executors_max=8)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"))
+        waits = Load(99, "f", ["f"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", waits) + world.say("e1", waits)))
+        world.wait(300)
+        effects = world.say("e1", Load(99, "f", ["f"], 99, calling=True, called=[A_DAG]))
+        assert len({name for shed in sent(effects, Shed) for name in shed.to}) == 6
+
     @pytest.mark.parametrize("calling", [True, False])
     def test_no_executor_is_kept_once_nobody_has_waited_for_calls_for_a_while(self, calling: bool) -> None:
         world = World(executors_min=2, executors_max=8)

@@ -1764,7 +1764,7 @@ class Fetch(Wire, tag=82):
 
 
 A_DAG = ""
-"""Stands for the functions of a DAG, where only its name is known."""
+"""Stands for the functions of a DAG while its call waits for a lease, and only its name is known."""
 
 
 class Load(Wire, tag=83):

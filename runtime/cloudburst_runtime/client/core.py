@@ -198,9 +198,14 @@ class ClientCore:
         return self.requests.held(keys, self.floor)
 
     def called(self) -> set[str]:
-        """What the calls are of that have no outcome, as a `Load` tells it."""
+        """The functions of the calls that have no outcome, as a `Load` tells them."""
         calls = [*self.calls.values()]  # another thread may end some meanwhile
-        return {call.target if call.kind == "function" and not call.continuation else A_DAG for call in calls}
+        plans = {call.plan.number: call.plan for call in calls if call.plan is not None}
+        return {node.function for plan in plans.values() for node in plan.nodes} | {
+            call.target if call.kind == "function" and not call.continuation else A_DAG
+            for call in calls
+            if call.plan is None
+        }
 
     def begin_block(self, block: Block) -> None:
         """An atomic session is entered; calls that were made in it may have yet to be sent, or sent again."""

@@ -387,9 +387,10 @@ class ExecutorCore:
         return handed + told + [Send(*question) for question in self.past.ask_ended(self.name)]
 
     def _is_light(self, name: str, version: int) -> bool:
-        """A function that has yet to run here may be a model, which each helper would load."""
+        """A function that has yet to run here may be a model, which each helper would load. And one that
+        waits for calls might take an executor that is kept for these (`scheduler.reserve`)."""
         function = self.catalog.functions.get((name, version))
-        if function is None or function.gpu or function.batching:
+        if function is None or function.gpu or function.batching or name in self.load.callers:
             return False
         return self.runner.versions.get(name) == version and (name, version) not in self.load.loading.load_ms
 

@@ -136,6 +136,8 @@ class LoadWatch:
         self._pause_ms = 0.0
         """How much later than usual the next one is due."""
         self.loading = Loading(config.pressure_after_ms)
+        self.callers: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
+        """The functions that were seen to wait for calls of their own."""
         self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
         """When each function last ran here, other than as a quick one."""
 
@@ -202,6 +204,8 @@ class LoadWatch:
         """
         if event.load_ms and runner.running:
             self.loading.loaded(runner.running[0], event.load_ms)
+        if event.calling and runner.running:
+            self.callers[_running_name(runner)] = None
         self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
         keys = event.keys + max((len(task.met) for task in runner.running), default=0)
         polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX

@@ -37,7 +37,7 @@ from dataclasses import dataclass, field
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import A_DAG, Hello, Load, Shed
+from cloudburst_runtime.messages import Hello, Load, Shed
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.growth import Growth
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare
@@ -394,9 +394,11 @@ class Pool:
         if others is not None and (loaded := self._most_loaded(free, gpu_only, others)):
             if withheld:
                 self._reserve.give_up(now)
-            return loaded, _staying(loaded, others)
+            return loaded, self._reserve.staying(loaded, others)
         loaded = self._most_loaded(free, gpu_only, withheld)
-        return loaded, [] if loaded is None else _staying(loaded, withheld)
+        if loaded is None:
+            return None, []
+        return loaded, self._reserve.staying(loaded, withheld | self._reserve.unreported(loaded, free, now))
 
     def _most_loaded(self, free: Executor, gpu_only: dict[str, None], withheld: set[str]) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
@@ -406,7 +408,7 @@ class Pool:
                 continue
             if not free.gpus and any(name in gpu_only for name in executor.waiting):
                 continue
-            if withheld and executor.waiting.keys() <= set(_staying(executor, withheld)):
+            if withheld and executor.waiting.keys() <= set(self._reserve.staying(executor, withheld)):
                 continue
             if best is None or (not executor.computing, executor.queued) > (not best.computing, best.queued):
                 best = executor
@@ -482,8 +484,3 @@ def _note_waiting(executor: Executor, message: Load, now: Millis) -> None:
         executor.waited_at = now
     elif message.worth or message.computing or not message.queued:
         executor.waited_at = None
-
-
-def _staying(loaded: Executor, withheld: set[str]) -> list[str]:
-    """Which of these functions it is not to hand over: all, unless what it runs might wait for them."""
-    return [] if A_DAG in loaded.called else sorted(withheld)

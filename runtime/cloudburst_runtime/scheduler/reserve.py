@@ -17,6 +17,7 @@ from collections.abc import Collection
 from typing import TYPE_CHECKING
 
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.messages import A_DAG
 
 if TYPE_CHECKING:
     from cloudburst_runtime.scheduler.pool import Executor
@@ -52,6 +53,8 @@ class Reserve:
         self._callers: set[str] = set()
         self._called: set[str] = set()
         """The functions that were seen to wait for calls, and those of these calls."""
+        self._known: set[str] = set()
+        """The callers of which all functions were told once: no DAG had yet to be placed."""
         self._until: Millis = 0.0
         self._fit_since: Millis = 0.0
         """Since when outermost calls wait, and there is room for all of them."""
@@ -75,9 +78,11 @@ class Reserve:
     def note_calls(self, caller: str, called: list[str]) -> None:
         """A function is seen to wait for calls of these."""
         if len(self._callers) + len(self._called) > NAMES_MAX:
-            self._callers, self._called = set(), set()
+            self._callers, self._called, self._known = set(), set(), set()
         self._callers.add(caller)
         self._called.update(called)
+        if called and A_DAG not in called:
+            self._known.add(caller)
 
     def look(self, executors: Collection[Executor], now: Millis) -> None:
         """See whether there is room for all outermost calls: before anything is given to anyone."""
@@ -101,6 +106,16 @@ class Reserve:
             return set()
         taken = sum(_takes(executor, outermost) for executor in executors)
         return outermost if taken >= self._maximum - self._size else set()
+
+    def unreported(self, loaded: Executor, free: Executor, now: Millis) -> set[str]:
+        """The outermost functions that this executor would get without anybody knowing, should their calls
+        come to wait in the loaded one before it hands some over: as the later steps of DAGs do."""
+        outermost = self._outermost(now) if self._size else set()
+        return set() if _takes(free, outermost) else outermost - loaded.waiting.keys()
+
+    def staying(self, loaded: Executor, withheld: set[str]) -> list[str]:
+        """Which of these functions it is not to hand over: all, unless what it runs might wait for them."""
+        return [] if A_DAG in loaded.called and loaded.running not in self._known else sorted(withheld)
 
     def passed_over_at(self, free: Executor, executors: Collection[Executor], now: Millis) -> set[str] | None:
         """If this executor is to have an overdue call, the other functions that wait; else None.
