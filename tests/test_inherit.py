@@ -203,6 +203,15 @@ def test_of_too_many_deletions_the_oldest_are_forgotten_whichever_store_had_them
         assert records.deletions.forgotten == 17  # a later one would keep commits from being published
 
 
+def test_none_is_forgotten_before_the_last_store_is_taken_over(tmp_path: Path) -> None:
+    config = Config(state_dir=str(tmp_path), tombstones_max=3)
+    leave(config, "s2", {f"k{n}": Stored(None, 10 + n, n) for n in range(1, 9)})
+    leave(config, "s3", {"k1": Stored(Max(1), 0, 1)})  # it died before that was deleted
+    for _ in range(2):
+        records = begin(config).records
+        assert (sorted(records.deleted), records.live) == (["k6", "k7", "k8"], {})
+
+
 def test_large_values_are_taken_over_a_few_at_a_time(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     config, large = Config(state_dir=str(tmp_path)), LWW(9, "c1", encode(bytes(100_000)))
     leave(config, "s2", {f"k{seq}": Stored(large, 0, seq, nbytes=large.nbytes) for seq in range(1, 21)})

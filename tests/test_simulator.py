@@ -178,6 +178,7 @@ LEVEL_REGRESSIONS = (
     ("nested/cramped", 37),  # nobody was told of a standstill in which one executor had no queue
     ("nested/roomy", 76),  # a DAG waited for the place of an executor that could not leave before it ended
     ("nested/crowded", 653),  # new callers got the kept executor, for other load had hidden that they wait
+    ("filling/stores", 1041),  # a deletion was forgotten before the last store's files were taken over
 )
 
 

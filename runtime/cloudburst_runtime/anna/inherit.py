@@ -8,6 +8,7 @@ place takes over.
 A key comes with its history. If whoever takes over had something of it, what is current of both is merged,
 and so are the versions before. Deletions come in the order of their keys, so none is forgotten until all
 are there: else the latest might go, and with it all that was committed before it and is not published yet.
+Nor until all stores are: the next one may have died before a key was deleted, and would bring it back.
 """
 
 from __future__ import annotations
@@ -66,6 +67,10 @@ def inherit(records: Records, read: Read, left: Recovered, read_left: Read) -> I
         yield from _inherited(records, read, left, read_left)
     finally:
         records.deletions.gathers = False
+
+
+def forget_excess(records: Records) -> Iterator[Change]:
+    """All stores were inherited from: the changes that forget deletions, if there are too many now."""
     for gone in records.deletions.catch_up():
         _, last = gone[-1]
         yield Change("", last, last, gone)  # of no key: it only drops

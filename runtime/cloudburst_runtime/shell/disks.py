@@ -130,10 +130,11 @@ def take_over(
     StorageError
         If it cannot be read, or written; then all is where it was.
     """
-    from cloudburst_runtime.anna.inherit import inherit, written
+    from cloudburst_runtime.anna.inherit import forget_excess, inherit, written
 
     left_behind = _left_behind(config.state_dir)
-    for name in left_behind if estates is None else [name for name in estates if name in left_behind]:
+    names = left_behind if estates is None else [name for name in estates if name in left_behind]
+    for name in names:
         path = os.path.join(config.state_dir, name, DATA_NAME)
         if not os.path.getsize(path):  # as of a store that found the disk full; to open it would take room
             disk.found.said.append(f"{path} is empty: the store {name} has left nothing")
@@ -151,6 +152,9 @@ def take_over(
         finally:
             left.storage.close()
         remove_state(config, name)
+    if names:
+        with contextlib.suppress(StorageFull):  # the next start finds them again
+            _write(disk, replica.keeper.logs, written(replica, forget_excess(replica.records)), beyond=True)
 
 
 def publish_rest(disk: Disk, replica: ReplicaCore) -> None:

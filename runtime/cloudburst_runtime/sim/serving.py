@@ -12,7 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.anna.entrusted import Entrusted, in_order, lasting
-from cloudburst_runtime.anna.inherit import begin_anew, written
+from cloudburst_runtime.anna.inherit import begin_anew, forget_excess, written
 from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.logs import read
 from cloudburst_runtime.anna.recovery import Recovered, recover
@@ -197,11 +197,14 @@ def take_over(
     world: World, disk: Disk, replica: ReplicaCore, estates: Iterable[PeerName] | None = None
 ) -> None:
     """What `shell.disks` does before a store serves; without ``estates``, all that stores have left."""
-    for name in [each for each in world.disks if each != replica.name] if estates is None else estates:
-        if name in world.disks:
-            _write(disk, replica, _units(world, disk, replica, world.disks[name], estates is None))
-            del world.disks[name]
-            world.met["begun with several" if estates is None else "taken over"] += 1
+    names = [each for each in world.disks if each != replica.name] if estates is None else estates
+    names = [name for name in names if name in world.disks]
+    for name in names:
+        _write(disk, replica, _units(world, disk, replica, world.disks[name], estates is None))
+        del world.disks[name]
+        world.met["begun with several" if estates is None else "taken over"] += 1
+    if names:
+        _write(disk, replica, written(replica, forget_excess(replica.records)))
 
 
 def die_taking_over(world: World, name: PeerName, estates: tuple[PeerName, ...], share: float) -> None:
