@@ -62,15 +62,15 @@ $(VENV)/.chromium: $(VENV)/.browser
 ready: $(VENV)/.chromium lint
 
 # Two files at a time, as half of the tests wait for processes and kernels; in the order of their names, for by their
-# number of tests the slowest would be last, and one by one. Then the browser. They all leave a third of the processors'
-# time unused: the simulator, which only computes, takes that. Its limit for a test allows for how long it stands back.
+# number of tests the slowest would be last, and one by one. A browser wants both processors, but not always: the
+# simulator, which only computes, takes what it leaves.
 test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's need Chromium
 	@$(MAKE) --no-print-directory --jobs 2 ready
-	@mkdir -p out; nice -n 10 $(BIN)/python -m pytest --timeout 900 tests/test_simulator.py >out/simulator.txt 2>&1 & \
+	$(BIN)/python -m pytest -n 2 --dist loadfile --no-loadscope-reorder --ignore tests/browser --ignore tests/test_simulator.py
+	@mkdir -p out; nice -n 19 $(BIN)/python -m pytest tests/test_simulator.py >out/simulator.txt 2>&1 & \
 	  trap "kill $$! 2>/dev/null; exit 130" INT TERM; \
-	  $(BIN)/python -m pytest -n 2 --dist loadfile --no-loadscope-reorder --ignore tests/browser --ignore tests/test_simulator.py \
-	    && $(BIN)/python -m pytest tests/browser; others=$$?; \
-	  wait $$!; simulator=$$?; cat out/simulator.txt; exit $$((others | simulator))
+	  $(BIN)/python -m pytest tests/browser; browser=$$?; \
+	  wait $$!; simulator=$$?; cat out/simulator.txt; exit $$((browser | simulator))
 
 # Those that read bytecode, or rely on how classes, modules and forks are made: that changes with each Python.
 OF_PYTHON := $(patsubst %,tests/test_%.py,annotated beside bytecode capturing defining definitions enums expressions \
