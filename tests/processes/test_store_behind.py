@@ -5,9 +5,11 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+from itertools import count
 
 import pytest
 
+from cloudburst_runtime.anna.ring import Circle
 from cloudburst_runtime.executor import endings
 from tests.processes.elsewhere import ANYWHERE, hosts, settled
 from tests.processes.watching import PATIENCE, directory_of, eventually, pid_of, runtime
@@ -41,6 +43,12 @@ def stopped(pid):
         os.kill(pid, signal.SIGCONT)
 
 
+def at_one_store(name):
+    """A key for this name: a call waits only for the stores that it adds to, so all have the same owners."""
+    circle = Circle(["node", "s2"], 2)
+    return next(key for n in count() if circle.owners(key := f"{name}-{n}") == ("node", "s2"))
+
+
 @pytest.mark.parametrize("level", ["lww", "atomic"])
 def test_a_call_waits_for_a_store_that_is_behind_until_it_answers_or_the_call_is_cancelled(
     two_stores, tmp_path, level
@@ -52,7 +60,8 @@ def test_a_call_waits_for_a_store_that_is_behind_until_it_answers_or_the_call_is
         (tmp_path / key).touch()
         return bytes(size)
 
-    def run(key, size=1):
+    def run(name, size=1):
+        key = at_one_store(name)
         future = client.call("make", (key, size), output_key=key, consistency=level)
         eventually((tmp_path / key).exists)
         return future
@@ -64,4 +73,4 @@ def test_a_call_waits_for_a_store_that_is_behind_until_it_answers_or_the_call_is
         last = run("last")
     assert (len(large.get(PATIENCE)), last.get(PATIENCE)) == (endings.STORING_BYTES_MAX + 1, bytes(1))
     run("after").get(PATIENCE)
-    assert client.get("cancelled", None) is None, "it had run, and its output had yet to leave"
+    assert client.get(at_one_store("cancelled"), None) is None, "it had run, and its output had yet to leave"
