@@ -49,8 +49,12 @@ def test_objects_may_delete_their_keys_when_they_are_collected() -> None:
 
     for number in range(OBJECTS):
         Temporary(number)
-    gc.collect()
-    eventually(lambda: not cb.keys("temporary/"))
+
+    def are_all_deleted() -> bool:
+        gc.collect()  # again and again: it does nothing while the client's thread is amid a collection
+        return not cb.keys("temporary/")
+
+    eventually(are_all_deleted)
 
 
 def test_so_they_may_in_a_function() -> None:
@@ -58,18 +62,22 @@ def test_so_they_may_in_a_function() -> None:
     def collect(cloudburst, count):  # type: ignore[no-untyped-def]
         import gc
 
+        finalized = []
+
         class Temporary:
             def __init__(self) -> None:
                 self.me = self
 
             def __del__(self) -> None:
                 cloudburst.put("collected", 1, lattice="counter")
+                finalized.append(None)
 
         gc.set_threshold(20, 2, 2)
         for number in range(count):
             Temporary()
             cloudburst.put(f"other/{number % 5}", number)
-        gc.collect()
+        while len(finalized) < count:
+            gc.collect()
         return count
 
     assert collect(OBJECTS).get(PATIENCE) == OBJECTS
