@@ -19,6 +19,8 @@ os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as of what a shell runs in the background
     signal.signal(signal.SIGINT, signal.default_int_handler)
+if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:  # under nohup; a handler is not left to children
+    signal.signal(signal.SIGHUP, lambda *_: None)
 
 settings.register_profile(
     "steady", derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow]
