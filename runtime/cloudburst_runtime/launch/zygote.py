@@ -71,7 +71,10 @@ THREAD_BYTES = 40 << 20
 EXIT_MILLISECONDS_MAX = 20
 """How long a process that closed its sockets takes to be gone."""
 SEE_OUT_MILLISECONDS_MAX = 1_000
-"""How long the gateway may take to send what it has, or stores to write it."""
+"""How long the gateway may take to send what it has."""
+SAVE_MILLISECONDS_MAX = 4_000
+"""How long the node may take to write what it has, and then the other stores: all that is less than
+`local.LocalRuntime.stop` waits before it kills."""
 GATEWAY_SECONDS_MAX = 60.0
 GATEWAYS_MAX = 100
 """So many are forked, one after the other: what ends each of them at once is not to go on for ever."""
@@ -404,10 +407,11 @@ class Supervisor:
 
     def _end(self) -> None:
         """Leave nothing behind: no process, no socket, no file."""
-        self._see_out(GATEWAY)  # it hands on to remote clients what was said to them last
+        self._see_out(GATEWAY, SEE_OUT_MILLISECONDS_MAX)  # it hands on what remote clients were told last
         if self.config.state_dir:
-            self._see_out(NODE)  # it writes what nobody waited for; so do the other stores, once it has ended
-            self._wait_for([name for name in self.pids if is_store(name)])
+            # it writes what nobody waited for; so do the other stores, once it has ended
+            self._see_out(NODE, SAVE_MILLISECONDS_MAX)
+            self._wait_for([name for name in self.pids if is_store(name)], SAVE_MILLISECONDS_MAX)
         for pid in list(self.children):
             self._kill(pid)
             kill_group(pid)
@@ -417,15 +421,15 @@ class Supervisor:
         end_adopted()
         arena_file.remove_runtime(self.directory)
 
-    def _see_out(self, name: str) -> None:
+    def _see_out(self, name: str, milliseconds: int) -> None:
         """Let a process end by itself, on the end of our connection to it, if it does so soon."""
         connection = self.hub.peers.get(name)
         if connection is not None:
             connection.sock.close()
-            self._wait_for([name])
+            self._wait_for([name], milliseconds)
 
-    def _wait_for(self, names: list[str]) -> None:
-        for _ in range(SEE_OUT_MILLISECONDS_MAX):
+    def _wait_for(self, names: list[str], milliseconds: int) -> None:
+        for _ in range(milliseconds):
             self._reap()
             if not any(name in self.pids for name in names):
                 return
