@@ -99,9 +99,11 @@ class Connection:
             with self._shell.in_one_piece():
                 runtimes.end(self, why)
                 self._shell.close(why)
-                if self._owned is not None:
-                    self._owned.stop()
-                self._shell.leave_memory()
+                try:
+                    if self._owned is not None:
+                        self._owned.stop()  # its warning may be raised
+                finally:
+                    self._shell.leave_memory()
 
     def _wait_for_keys(self) -> None:
         if not self._shell.loop.amid():

@@ -232,8 +232,8 @@ def wait_for_end(directory: str) -> None:
     """A runtime was told to stop: if it is a child of this process, see it out."""
     for runtime in list(state.detached):
         if runtime.directory == directory:
-            runtime.stop()
             state.detached.remove(runtime)
+            runtime.stop()
 
 
 def forget_after_fork() -> None:

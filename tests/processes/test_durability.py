@@ -23,12 +23,13 @@ import cloudburst_nb as cb
 from cloudburst_nb.errors import RuntimeUnavailable, StorageError, StorageFull
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.launch import local
+from cloudburst_runtime.launch import local, zygote
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.disks import open_state, take_over
 from cloudburst_runtime.shell.storage import LOCK_NAME, claim
 from tests.full_disks import no_room_for_bytes
+from tests.processes.elsewhere import settled
 from tests.processes.watching import (
     DEADLINE,
     Script,
@@ -36,6 +37,7 @@ from tests.processes.watching import (
     directory_of,
     eventually,
     nothing_left,
+    pid_of,
     processes_of,
     supervisor_of,
 )
@@ -452,6 +454,20 @@ def test_durability_is_asked_for_per_put_and_per_client(tmp_path: Path) -> None:
         assert env.info()["last_txnid"] < 50, "each put was waited for"
     cb.up(executors=1, state_dir=tmp_path)
     assert cb.get("k") == 51, "an orderly end writes what was not waited for"
+
+
+@pytest.mark.parametrize("store", ["node", "s2"])
+def test_the_owner_is_told_of_a_store_that_had_to_be_killed_at_the_end(tmp_path, monkeypatch, store) -> None:
+    (tmp_path / "hasty.py").write_text(f"import {zygote.__name__} as it; it.SAVE_MILLISECONDS_MAX = 300")
+    monkeypatch.syspath_prepend(tmp_path)
+    client = cb.up(executors=1, stores=2, state_dir=tmp_path / "state", preload=["hasty"])
+    directory = directory_of(client)
+    eventually(lambda: settled(client, "node", "s2"))
+    node = min(psutil.Process(supervisor_of(directory)).children(), key=psutil.Process.create_time).pid
+    os.kill(node if store == "node" else pid_of(directory, store), signal.SIGSTOP)
+    with pytest.warns(RuntimeWarning, match='durability="memory" may be lost'):
+        cb.down()
+    assert nothing_left(directory)
 
 
 def test_a_function_says_of_each_put_whether_it_waits_for_the_disk(tmp_path: Path) -> None:

@@ -25,7 +25,7 @@ import msgspec
 from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import arena_file
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_STATUS
 from cloudburst_runtime.steady import monotonic
 
 START_SECONDS_MAX = 30.0
@@ -34,6 +34,11 @@ LOOK_SECONDS = 1.0
 STOP_SECONDS_MAX = 5.0
 SOCKET_PATH_BYTES_MAX = 100
 """A unix socket's path has at most 107 bytes; the longest name in a runtime's directory has 7."""
+
+UNSAVED = (
+    "a store was killed at the runtime's end, as it took too long to write to the state_dir: the latest puts "
+    'with durability="memory" may be lost. Those with durability="disk" are safe'
+)
 
 NEXT = "cloudburst_runtime.shell.client"
 """With all that whoever has started a runtime imports next: there is time for it while that starts."""
@@ -59,7 +64,7 @@ class LocalRuntime:
         self._process = process
 
     def stop(self) -> None:
-        """End it and wait until nothing of it is left."""
+        """End it and wait until nothing of it is left; warns if a store had not written all by then."""
         if self._process.stdin is not None:
             with contextlib.suppress(OSError):
                 self._process.stdin.close()
@@ -73,6 +78,8 @@ class LocalRuntime:
                 _kill_family(self._process.pid)
                 self._process.wait()
         arena_file.remove_runtime(self.directory)
+        if self._process.returncode == UNSAVED_STATUS:
+            warnings.warn_explicit(UNSAVED, RuntimeWarning, "cloudburst", 1)
 
     def let_go(self) -> None:
         """Be no owner, whose end the runtime would wait for: in a forked child, or of one that is to stay."""

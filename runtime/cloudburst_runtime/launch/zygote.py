@@ -48,7 +48,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import make_clock
 from cloudburst_runtime.shell.executor import ExecutorProcess
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_STATUS
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
@@ -130,8 +130,8 @@ class Supervisor:
             self._start()
             self._serve()
         finally:
-            self._end()
-        os._exit(0)
+            is_saved = self._end()
+        os._exit(0 if is_saved else UNSAVED_STATUS)
 
     def _claim_state(self) -> None:
         """Nobody else uses the ``state_dir`` as long as the node or this process lives."""
@@ -405,13 +405,10 @@ class Supervisor:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
-    def _end(self) -> None:
-        """Leave nothing behind: no process, no socket, no file."""
+    def _end(self) -> bool:
+        """Leave nothing behind: no process, no socket, no file. False: a store had yet to write."""
         self._see_out(GATEWAY, SEE_OUT_MILLISECONDS_MAX)  # it hands on what remote clients were told last
-        if self.config.state_dir:
-            # it writes what nobody waited for; so do the other stores, once it has ended
-            self._see_out(NODE, SAVE_MILLISECONDS_MAX)
-            self._wait_for([name for name in self.pids if is_store(name)], SAVE_MILLISECONDS_MAX)
+        is_saved = not self.config.state_dir or self._save()
         for pid in list(self.children):
             self._kill(pid)
             kill_group(pid)
@@ -420,20 +417,29 @@ class Supervisor:
                 os.waitpid(pid, 0)
         end_adopted()
         arena_file.remove_runtime(self.directory)
+        return is_saved
 
-    def _see_out(self, name: str, milliseconds: int) -> None:
-        """Let a process end by itself, on the end of our connection to it, if it does so soon."""
+    def _save(self) -> bool:
+        """The node writes what nobody waited for, and so do the other stores then; whether all have."""
+        node_has = self._see_out(NODE, SAVE_MILLISECONDS_MAX)
+        stores = [name for name in self.pids if is_store(name)]
+        return self._wait_for(stores, SAVE_MILLISECONDS_MAX) and node_has
+
+    def _see_out(self, name: str, milliseconds: int) -> bool:
+        """Let a process end by itself, on the end of our connection to it; False if it is too slow."""
         connection = self.hub.peers.get(name)
-        if connection is not None:
-            connection.sock.close()
-            self._wait_for([name], milliseconds)
+        if connection is None:
+            return True
+        connection.sock.close()
+        return self._wait_for([name], milliseconds)
 
-    def _wait_for(self, names: list[str], milliseconds: int) -> None:
+    def _wait_for(self, names: list[str], milliseconds: int) -> bool:
         for _ in range(milliseconds):
             self._reap()
             if not any(name in self.pids for name in names):
-                return
+                return True
             time.sleep(0.001)
+        return False
 
 
 def _preload(modules: Iterable[str]) -> None:

@@ -12,5 +12,8 @@ LAGGING_SUFFIX = ".lagging"
 DATA_NAME = "data.mdb"
 """What LMDB calls its file, in the directory of a store."""
 
+UNSAVED_STATUS = 3
+"""What a supervisor exits with that had to kill a store before it had written all to the ``state_dir``."""
+
 SCHEME = "unix:"
 """Before the directory: the address of a runtime on this host."""
