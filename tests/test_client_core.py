@@ -367,30 +367,13 @@ def test_calls_go_to_who_has_loaded_the_function_as_long_as_that_is_sooner(bench
     assert busy(bench) == {"e1": 150, "e2": 50}
 
 
-def test_once_many_have_waited_one_has_another_executor_load_it(bench):
+def test_however_many_have_waited_none_has_another_executor_load_it(bench):
     load_slowly(bench)
-    bench.submit(2, plain=True)
-    for number in range(3, 103):
-        assert busy(bench) == {"e1": 1}
-        bench.submit(number, plain=True)
-        bench.result(number - 1)
-    bench.submit(103, plain=True)
-    assert busy(bench) == {"e1": 1, "e2": 1}
-    for number in range(104, 150):
-        bench.submit(number, plain=True)
-        bench.result(number - 1 if number > 104 else 102)
-    assert busy(bench) == {"e1": 1, "e2": 1}, "it is still loading"
-
-
-def test_so_it_is_if_many_come_at_a_time(bench):
-    load_slowly(bench)
-    for first in (100, 200):
+    for first in (100, 200, 300, 400):
         bench.take(SubmitAll(plain_calls(*range(first, first + 50))))
         assert busy(bench) == {"e1": 50}
         for number in range(first, first + 50):
             bench.result(number)
-    bench.take(SubmitAll(plain_calls(*range(300, 350))))
-    assert busy(bench) == {"e1": 49, "e2": 1}
 
 
 def test_who_has_it_is_known_with_the_next_lease_too(bench):

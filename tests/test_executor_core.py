@@ -1104,23 +1104,6 @@ def test_what_takes_long_to_load_waits_where_it_is_done_sooner(bench):
     assert messages(bench.take(Measured(1.0)), Load), "another one would have loaded it by now"
 
 
-@pytest.mark.parametrize(("pause_ms", "asked"), [(0.0, [9, 10, 11, 22, 23, 24]), (1_000.0, [])])
-def test_but_not_for_ever_unless_there_is_rest_in_between(bench, pause_ms, asked):
-    """Callers that wait for their answers never make a queue as long as it takes to load."""
-    bench.call(1)
-    bench.take(Ran(list(bench.core.running), [Outcome(encode("v"), None, 0.0, 0.0, load_ms=1_000.0)]))
-    bench.call(2)
-    looks = []
-    for look in range(30):
-        bench.now += pause_ms * (look % 5 == 0)
-        bench.call(3 + look)
-        bench.now += 100.0
-        bench.core.runner.since, bench.core.runner.mean_run_ms = bench.now - 100.0, 100.0
-        looks += [look for _, load in messages(bench.take(Measured(1.0)), Load) if load.queued]
-        bench.ran()
-    assert looks == asked
-
-
 def behind_a_model(bench, first_ms, waiting=(CHAIN,), model_ms=50.0):
     """Calls wait while ``g`` runs, which was slow to load and is fed by ``f``."""
 

@@ -61,7 +61,7 @@ SILENT_SEEDS = 16
 BEHIND_SEEDS = 8
 SWAPS_SEEDS = 16
 SIBLINGS_SEEDS = 8
-LOADS_SEEDS = 6
+LOADS_SEEDS = 14
 URGENT_SEEDS = 12
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
@@ -407,6 +407,7 @@ def test_calls_that_go_where_their_functions_are_loaded_are_right_under_every_ki
     for seed in range(LOADS_SEEDS):
         check(seed, LOADS)
     assert sum(ran(seed, LOADS).met["slow to load"] for seed in range(LOADS_SEEDS)) > 20
+    assert sum(ran(seed, LOADS).met["built for no call"] for seed in range(LOADS_SEEDS)) > 2
 
 
 @pytest.mark.parametrize("first", range(0, SILENT_SEEDS, 8))

@@ -16,6 +16,8 @@ from cloudburst_runtime.laps import course_of
 from cloudburst_runtime.messages import (
     AskPlansDone,
     Call,
+    Copies,
+    Crowded,
     DagNode,
     Intake,
     Laps,
@@ -81,13 +83,17 @@ class Serving:
     def call(self, target: str, **options: Any) -> dict[str, str]:
         return self.end(self.begin(target, **options))
 
-    def calls_until_another_is_built(self, target: str, at_once: int) -> int:
-        before, first = len(self.built), self.number
-        while len(self.built) == before:
-            assert self.number - first < 20_000
-            for number in [self.begin(target) for _ in range(at_once)]:
-                self.end(number)
-        return self.number - first
+    def hear_of_copy(self, target: str, function: str) -> None:
+        """The next lease says that both executors have it."""
+        plan, self.bench.serial = clients.PLANS[target], self.bench.serial + 1
+        self.bench.tell("node", Revoke(1, [plan.number], self.bench.serial - 1))
+        self.number += 1
+        _, place = clients.one(self.bench.submit(self.number, target), Place)
+        copies = [Copies(function, 1, LOAD_MS, list(BOTH))]
+        lease = Lease(plan, [list(BOTH)] * len(plan.nodes), "locality", self.bench.serial, copies)
+        self.bench.tell("node", Placed(place.req, lease))
+        self.built += [(function, name) for name in BOTH if (function, name) not in self.built]
+        self.end(self.number)
 
 
 @pytest.fixture(autouse=True)
@@ -163,24 +169,32 @@ def test_one_call_after_the_other_never_has_it_loaded_again() -> None:
     assert {where["a"] for where in places} == {"e2"}, "the other branch makes way, though it comes first"
 
 
-@pytest.mark.parametrize("run_ms", [5.0, 50.0])
-def test_once_calls_have_waited_for_as_long_as_that_takes_another_executor_loads_it(run_ms: float) -> None:
-    serving = Serving("b", run_ms)
-    serving.call("p")
-    worth = LOAD_MS / run_ms
-    assert worth <= serving.calls_until_another_is_built("p", at_once=4) <= 2 * worth
-    assert {serving.where(serving.begin("p"))["b"] for _ in range(2)} == set(BOTH)
-
-
-def test_only_one_call_goes_there_for_that() -> None:
+@pytest.mark.parametrize("target", ["b", "p"])
+def test_no_call_has_another_executor_load_it_but_calls_go_to_one_that_has_built_it(target: str) -> None:
     serving = Serving("b")
-    serving.call("p")
-    serving.bench.core.load["e1"] = 10
-    places = []
-    for _ in range(30):
-        places.append(serving.where(number := serving.begin("p"))["b"])
-        serving.bench.result(number)
-    assert places.count("e2") == 1
+    serving.call(target)
+    for _ in range(100):
+        for number in [serving.begin(target) for _ in range(4)]:
+            serving.end(number)
+    assert serving.built == [("b", "e1")]
+    serving.hear_of_copy(target, "b")
+    assert {serving.where(serving.begin(target))["b"] for _ in range(2)} == set(BOTH)
+
+
+def test_a_lease_tells_a_client_that_has_never_seen_it_load() -> None:
+    bench, plan = clients.Bench(), clients.PLANS["b"]
+    _, place = clients.one(bench.submit(1, "b"), Place)
+    lease = Lease(plan, [list(BOTH)], "locality", 1, [Copies("b", 1, LOAD_MS, ["e2"])])
+    assert clients.one(bench.tell("node", Placed(place.req, lease)), Call)[0] == "e2"
+
+
+def test_a_client_that_is_in_the_way_goes_on_to_the_next_copy() -> None:
+    serving = Serving("b", places=("e1", "e2", "e3"))
+    serving.bench.result(serving.begin("b"))
+    held = serving.bench.core.leases.held[plan_key(clients.PLANS["b"])]
+    serving.bench.core.leases.note_run(held, [loading(0, "e2"), loading(0, "e3")])
+    serving.bench.tell("e2", Crowded("e2", clients.PLANS["b"].number))
+    assert serving.where(serving.begin("b")) == {"b": "e3"}
 
 
 @pytest.mark.parametrize(("tasks", "expected"), [(19, "e1"), (21, "e2")])
@@ -191,10 +205,11 @@ def test_a_step_goes_there_at_once_if_it_is_done_sooner(tasks: int, expected: st
     assert serving.call("p")["b"] == expected
 
 
-def test_branches_that_wait_for_each_other_on_one_executor_go_apart_in_the_end() -> None:
+@pytest.mark.parametrize("copied", "bc")
+def test_branches_that_wait_for_each_other_on_one_executor_go_apart_with_a_copy(copied: str) -> None:
     serving = Serving("bc")
     assert serving.call("b")["b"] == serving.call("c")["c"]
-    assert serving.calls_until_another_is_built("wide", at_once=1) == LOAD_MS / serving.run_ms + 1
+    serving.hear_of_copy("wide", copied)
     assert all(where["b"] != where["c"] for where in [serving.call("wide") for _ in range(100)])
     assert len(serving.built) == 3
 
@@ -215,11 +230,11 @@ def test_but_it_is_where_one_has() -> None:
 
 
 @pytest.mark.usefixtures("kept_together")
-def test_and_on_another_one_too_once_many_calls_have_waited() -> None:
+def test_and_on_another_one_too_once_that_has_built_it() -> None:
     serving = Serving("c", run_ms=0.4)
     for _ in range(AFTER):
         serving.call("wide")
-    assert 2_000 <= serving.calls_until_another_is_built("wide", at_once=4) <= 4_000
+    serving.hear_of_copy("wide", "c")
     places = [set(serving.where(serving.begin("wide")).values()) for _ in range(2)]
     assert places == [{"e1"}, {"e2"}]
 

@@ -551,6 +551,15 @@ class Plan(Wire):
         return list(zip((node.function for node in self.nodes), self.versions, strict=True))
 
 
+class Copies(Wire):
+    """The executors that are known to have loaded a version of a function, which takes ``load_ms``."""
+
+    function: str
+    version: int
+    load_ms: float
+    executors: list[PeerName]
+
+
 class Lease(Wire):
     """A placement that a client may use until it is revoked: for each node the executors it may run on.
 
@@ -564,6 +573,7 @@ class Lease(Wire):
     placement: list[list[PeerName]]
     policy: str = "locality"
     serial: int = 0
+    copies: list[Copies] = []
 
 
 # ---------------------------------------------------------------- connections
@@ -1801,6 +1811,38 @@ class Load(Wire, tag=83):
     computed: str = ""
 
 
+class WantCopies(Wire, tag=175):
+    """Executor → scheduler: calls keep waiting here for these functions, which take ``load_ms`` to load.
+
+    So many (``count``) more executors that had them would help. ``along``: all that these are to be sent
+    calls of: also the quick functions of their DAG. ``floor``, ``record``: as in the `Header` of one of the
+    calls that wait. ``computing``, ``places``: as of `Load`.
+    """
+
+    functions: list[tuple[str, int]]
+    load_ms: float
+    count: int = 1
+    along: list[str] = []
+    floor: Vector = {}
+    record: bool = False
+    computing: bool = False
+    places: int | None = None
+
+
+class Build(Wire, tag=176):
+    """Scheduler → executor: load these if there is nothing to do; leave if that takes ``patience_ms``."""
+
+    wanted: WantCopies
+    patience_ms: float
+
+
+class Built(Wire, tag=177):
+    """The answer: it has these now. None, if it has refused or ``failed``."""
+
+    functions: list[tuple[str, int]] = []
+    failed: bool = False
+
+
 class Unread(Wire, tag=90):
     """This executor reads nothing, and its client knows nobody else who has time for what waits there.
 
@@ -2065,6 +2107,9 @@ Message: TypeAlias = (
     | Unpin
     | Fetch
     | Load
+    | WantCopies
+    | Build
+    | Built
     | Idle
     | Doing
     | Ran

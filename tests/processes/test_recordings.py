@@ -38,6 +38,7 @@ from cloudburst_nb.records.recorder import Recorder, WatchedShell
 from cloudburst_nb.records.replaying import Replay
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.shell.client import ClientShell
+from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.processes
 
@@ -119,6 +120,37 @@ def test_a_replay_passes_over_addresses_and_what_goes_to_stderr(tmp_path: Path) 
     [only] = replay_of(read(tmp_path / "r")).divergences
     assert "talking(True)" in str(only)
     assert "printed something else" in str(only)
+
+
+def test_an_instance_that_was_built_for_no_call_is_none_in_the_record_and_is_built_again(
+    tmp_path: Path,
+) -> None:
+    class Model:
+        def __init__(self, cloudburst: Any) -> None:
+            self.weight, self.builder = cloudburst.get("weight"), cloudburst.getid()
+            print("built")
+            time.sleep(0.4)
+
+        def run(self, x: int) -> tuple[int, str]:
+            time.sleep(0.02)
+            return self.weight * x, self.builder
+
+    def serve() -> bool:
+        futures.extend(some := [model(x) for x in range(8)])
+        values, builders = zip(*cb.gather(some), strict=True)
+        assert values == tuple(range(0, 56, 7))
+        return any("/node." in builder for builder in builders)
+
+    cb.put("weight", 7)
+    model = cb.function(Model)
+    with cb.record(tmp_path / "r"):
+        cb.wait(futures := [model(0)])
+        eventually(serve, 60.0)
+    record = read(tmp_path / "r")
+    outcome = replay_of(record)
+    assert len(record.calls) == outcome.steps == len(futures)
+    assert not outcome.divergences
+    assert not outcome.skipped
 
 
 def test_a_recorded_run_comes_out_the_same_again(tmp_path: Path) -> None:

@@ -112,12 +112,12 @@ class Held(msgspec.Struct, eq=False):
             self.fusing.fused.mind(warmths)
 
     def put_last(self, executor: PeerName) -> None:
-        """Wherever this one is the first choice, let it be the last."""
+        """Wherever this one is the first choice, let it be the last; those before it may lack a model."""
         fused = [] if self.fusing is None else self.fusing.fused.lease.placement
         together = [] if self.colocating is None else [self.colocating.places]
         for places in (*self.lease.placement, *fused, *together):
-            if places[0] == executor:
-                places[:] = [*places[1:], executor]
+            if places[0] == executor or (self.warmths is not None and executor in places):
+                places.sort(key=executor.__eq__)
         self.differences = []
 
 

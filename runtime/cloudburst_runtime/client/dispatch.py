@@ -331,7 +331,7 @@ class Dispatcher:
         held = min(leases, key=_brief)  # it stands for all: several are loaded on the same executors
         near, warmth = held.nearest, held.warmth
         if near is None or (warmth is not None and not warmth.is_everywhere(near)):
-            for call in calls:  # one of them may be to have another executor load the function
+            for call in calls:  # some may be done sooner by one that has yet to load the function
                 header = self._begin(call, held, floor, now)
                 gathered.add(header.schedule[0], header, 0, call.args[None])
         else:

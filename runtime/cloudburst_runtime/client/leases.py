@@ -171,6 +171,8 @@ class Leases:
         held = self.held[key] = self.held[plan_key(lease.plan)] = Held.of(own)
         held.granted = lease.placement
         held.mind(self._slow.of(lease.plan))
+        if lease.policy == "locality" and sum(map(self._slow.hear, lease.copies)):
+            self._mind_all(held)
         if key[3]:
             _compare(lease, self.held.setdefault(_without_references(key), held))
             self._referring[key] = None
@@ -190,10 +192,13 @@ class Leases:
         """Functions have run: of those that take long to load, remember where, for all leases."""
         plan = held.lease.plan
         if plan.number > 0 and self._slow.learn(plan, steps):  # a fused one does not tell
-            for each in (held, *self.held.values()):
-                each.mind(self._slow.of(each.lease.plan))
+            self._mind_all(held)
         if held.warmths is not None:
             held.warmths.note(steps)
+
+    def _mind_all(self, held: Held) -> None:
+        for each in (held, *self.held.values()):
+            each.mind(self._slow.of(each.lease.plan))
 
     def on_crowded(self, message: Crowded, now: Millis) -> Effects:
         """Other clients use an executor: the next one goes first for this plan."""

@@ -1,12 +1,10 @@
 """Where functions are loaded that take long to load, such as a class whose ``__init__`` reads a model.
 
-Law: a call goes where it is to be done first, be that behind others; but calls do not wait so for ever.
+Law: a call goes where it is to be done first, be that behind others.
 
 Half of the calls would wait for seconds, were they sent to an executor that has yet to load the function,
-while one that has it would be done with all of them. Yet if calls wait again and again, another one had
-better have it, too. So once they have waited for as long as that takes, a single call goes there: whoever
-decides like this never waits more than twice as long as who knows what is to come (A. Karlin et al.,
-"Competitive snoopy caching", Algorithmica, 1988).
+while one that has it would be done with all of them. If calls wait there again and again, others build it
+meanwhile (`scheduler.copies`), and the next lease says so.
 
 What is known of a function holds for every DAG that has it. A DAG is kept together, fused or colocated, only
 where all of its functions are loaded: that spares less than a second copy of a model costs.
@@ -15,12 +13,13 @@ where all of its functions are loaded: that spares less than a second copy of a 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from math import inf
 
 import msgspec
 
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.laps import times_of, unfolded
-from cloudburst_runtime.messages import Lease, Plan, Step
+from cloudburst_runtime.messages import Copies, Lease, Plan, Step
 from cloudburst_runtime.scheduler.dag import Topology
 from cloudburst_runtime.scheduler.policy import least
 
@@ -41,8 +40,6 @@ class Warmth(msgspec.Struct):
         The executors that have run it, and so have it.
     load_ms, run_ms
         How long it took to load it at most, and its last run after that.
-    waited
-        How many calls had to wait behind others since the last one went to who had yet to load it.
 
     Examples
     --------
@@ -54,7 +51,6 @@ class Warmth(msgspec.Struct):
     ran: dict[PeerName, None] = {}
     load_ms: Millis = 0.0
     run_ms: Millis = 0.0
-    waited: int = 0
 
     def note(self, step: Step) -> None:
         """It has run."""
@@ -72,14 +68,9 @@ class Warmth(msgspec.Struct):
         return [name for name in executors if name in self.ran]
 
     def choose(self, executors: Sequence[PeerName], load: Loads, tasks: int = 1) -> PeerName:
-        """Who gets a call of so many ``tasks``. It may be the one that has another executor load it."""
+        """Who gets a call of so many ``tasks``."""
         more = self._worth() * tasks
         loads = {name: load.get(name, 0) + (0 if name in self.ran else more) for name in executors}
-        if min(loads.values()):
-            self.waited += 1
-            idle = [name for name in executors if not load.get(name)]
-            if idle and self.waited > self._worth():
-                self.waited = loads[idle[0]] = 0
         return least(executors, loads)
 
     def _worth(self) -> int:
@@ -169,8 +160,9 @@ class Warmths:
             chain += succs
         return chain
 
-    def _rank(self, node: int) -> tuple[bool, bool]:
-        return node not in self.nodes, node in self.light
+    def _rank(self, node: int) -> tuple[float, bool]:
+        """The model with the fewest copies has the least choice."""
+        return len(self.nodes[node].ran) if node in self.nodes else inf, node in self.light
 
 
 class SlowFunctions:
@@ -188,10 +180,21 @@ class SlowFunctions:
                 function = (plan.nodes[step.node].function, plan.versions[step.node])
                 if function not in self._functions:
                     self._functions[function], is_new = Warmth(), True
-        if is_new:
-            self._functions = dict([*self._functions.items()][-FUNCTIONS_MAX:])
-            self._plans.clear()
-        return is_new
+        return is_new and self._renew()
+
+    def hear(self, copies: Copies) -> bool:
+        """A lease has said who has a function; whether that is news."""
+        key = (copies.function, copies.version)
+        warmth = self._functions.setdefault(key, Warmth(load_ms=copies.load_ms))
+        if warmth.is_everywhere(copies.executors):
+            return False
+        warmth.ran.update(dict.fromkeys(copies.executors))
+        return self._renew()
+
+    def _renew(self) -> bool:
+        self._functions = dict([*self._functions.items()][-FUNCTIONS_MAX:])
+        self._plans.clear()
+        return True
 
     def of(self, plan: Plan) -> Warmths | None:
         """What is known of a plan; None if all its functions are quick to load, or if some compete.

@@ -30,6 +30,7 @@ from cloudburst_runtime.executor import (
     agreement,
     along,
     atomic,
+    building,
     catalog,
     kept,
     leftovers,
@@ -45,6 +46,7 @@ from cloudburst_runtime.executor import (
     waiting,
 )
 from cloudburst_runtime.executor.arrears import Arrears
+from cloudburst_runtime.executor.building import Building
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.crowding import HOLDS_UP_MS, Crowding
 from cloudburst_runtime.executor.departures import Departures, after_row
@@ -71,6 +73,7 @@ from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import (
     Away,
     Computed,
+    Constructed,
     Gave,
     Interrupt,
     Leave,
@@ -89,6 +92,7 @@ from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName, TaskId, 
 from cloudburst_runtime.messages import (
     Along,
     AskLeg,
+    Build,
     Call,
     Calls,
     CallsEnded,
@@ -176,6 +180,7 @@ class ExecutorCore:
         self.releases = Releases(name, lambda attempt: self.operations.snapshots.release(attempt))
         self.cache = self.operations.cache
         self.catalog = Catalog(config, name)
+        self.building = Building(config, self.tasks, self.catalog, self.load, self.runner)
         self.endings = Endings(
             config,
             name,
@@ -238,6 +243,7 @@ class ExecutorCore:
             Steal: self.orders.on_order,
             WhenFree: lambda message, now: self.stealing.on_ask(self.runner),
             Retire: self.load.on_retire,
+            Build: self.building.on_build,
         }
         self._timers: dict[str, Callable[[Millis], Effects]] = {
             load.PRESSURE_TIMER: lambda now: self.load.on_pressure(self.runner, now),
@@ -251,6 +257,7 @@ class ExecutorCore:
             recalls.TIMER: snapshots.recalls.on_timer,
             kept.TIMER: self._on_kept_timer,
             agreement.TIMER: snapshots.claims.on_timer,
+            building.TIMER: self.building.on_timer,
             runner.TIMER: self.runner.on_timer,
             stealing.TIMER: lambda now: self.stealing.on_timer(self.runner, now),
             orders.TIMER: self.orders.look,
@@ -328,6 +335,8 @@ class ExecutorCore:
             return self.load.on_tallied(event, self.runner, now)
         if kind is Lingers:
             return self.limits.on_lingers()
+        if kind is Constructed:
+            return self.building.on_constructed(event, now)
         raise TypeError(f"the executor core knows no event {event!r}")
 
     def _to_cache(self, event: Any, now: Millis) -> Effects:
@@ -348,7 +357,8 @@ class ExecutorCore:
     def _on_still_running(self, event: StillRunning, now: Millis) -> Effects:
         for task in self.running:
             task.printed = (event.stdout, event.stderr)
-        effects = [*(news(task, self.name) for task in self.running), *self.load.doing(self.runner)]
+        effects: Effects = [news(task, self.name) for task in self.running if not task.builds]
+        effects += self.load.doing(self.runner)
         return effects + self.stealing.waits(self.runner, now) if self.runner.queue.count else effects
 
     # ------------------------------------------------------------ tasks go
@@ -492,6 +502,10 @@ class ExecutorCore:
         if outcomes[0].load_ms:
             self.load.loading.loaded(tasks[0], outcomes[0].load_ms)
             self.runner.since += outcomes[0].load_ms  # which the next run will not take
+        asks: Effects | None = None
+        if self.load.loading.load_ms:
+            asks = self.load.loading.ran(tasks[0], outcomes[0], self.runner, now, self.load.callers)
+            outcomes = self.building.recorded(tasks[0], outcomes) if tasks[0].header.record else outcomes
         self.runner.ended(tasks, outcomes, now)
         if tasks[0].batching:
             self.operations.levels.share(tasks)
@@ -511,11 +525,9 @@ class ExecutorCore:
             effects += self.runner.run_next(now)
         effects = self.departures.after_run(effects)
         run_ms = outcomes[0].ended - outcomes[0].started
-        if self.load.loading.load_ms:
-            self.load.loading.ran(tasks[0], run_ms)
         if run_ms >= HOLDS_UP_MS or self.crowding.holder:
-            effects += self.crowding.ran(tasks[0], run_ms, self.load.loading.is_quick(tasks[0]), now)
-        return effects
+            effects += self.crowding.ran(tasks[0], run_ms, self.load.loading.may_move(tasks[0]), now)
+        return effects + asks if asks else effects
 
     def _on_outcome(self, task: Task, outcome: Outcome, batch: list[Task], now: Millis) -> Effects:
         if task.cancelled:

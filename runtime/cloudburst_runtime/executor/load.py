@@ -135,7 +135,7 @@ class LoadWatch:
         """What the reports have had in common since then."""
         self._pause_ms = 0.0
         """How much later than usual the next one is due."""
-        self.loading = Loading(config.pressure_after_ms)
+        self.loading = Loading(config.pressure_after_ms, is_light)
         self.callers: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
         """The functions that were seen to wait for calls of their own."""
         self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
@@ -220,7 +220,9 @@ class LoadWatch:
         return [Tally()] if self.rounds.is_due(now) else self._report_round(runner, now)
 
     def on_tallied(self, event: Tallied, runner: Runner, now: Millis) -> Effects:
-        """It is known what the last rounds have used."""
+        """It is known what the last rounds have used, or the calls of what takes long to load."""
+        if not event.for_rounds:
+            return self.loading.on_tallied(event, COMPUTING_SHARE)
         self.rounds.judge(event, COMPUTING_SHARE, now)
         return self._report_round(runner, now)
 
@@ -307,7 +309,7 @@ class LoadWatch:
         """Whether nothing waits but what is better done here than after another executor has loaded it."""
         ahead = list(islice(runner.queue, AHEAD_MAX))
         done_ms = now - runner.since + len(runner.queue) * runner.mean_run_ms
-        return not ahead or self.loading.lets_wait(ahead, done_ms, now)
+        return not ahead or done_ms < self.loading.until_helped(ahead)
 
     def _runs(self, runner: Runner) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""

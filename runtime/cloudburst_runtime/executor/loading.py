@@ -1,19 +1,32 @@
-"""Which functions took an executor long to load, and whether to ask for help with what waits for them.
+"""Which functions took an executor long to load, and when to ask for further copies of them.
 
-Law: what is done here before another executor would have loaded it, waits; but not for ever. Once tasks have
-waited for as long as that takes, without such a long rest in between, help is asked for (`client.warmth`).
+Law: what is done here before another executor would have loaded it, waits. But when further calls keep
+coming to wait, for as long as a load takes, others are to build it meanwhile (`scheduler.copies`).
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Container
+from itertools import islice
+from math import inf
+from typing import TYPE_CHECKING, Any
+
+from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import name_of, versions_of
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
-from cloudburst_runtime.executor.tasks import Task
-from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.executor.rounds import HELD_SHARE, Tallied, Tally
+from cloudburst_runtime.executor.tasks import Outcome, Task
+from cloudburst_runtime.ids import NODE, Millis
+from cloudburst_runtime.messages import WantCopies
 
-LOOKS_ASKING = 3
-"""For so many looks help is asked for then: a new executor needs some of them to come."""
+if TYPE_CHECKING:
+    from cloudburst_runtime.executor.runner import Runner
+
+Keys = tuple[tuple[str, int], ...]
+
+AHEAD_MAX = 64
+"""So many tasks that wait are looked at for how many copies they are worth."""
 
 
 class Loading:
@@ -22,28 +35,113 @@ class Loading:
     Parameters
     ----------
     period_ms
-        How often it is looked at whether tasks wait.
+        Calls that come within this time are one burst; and so much work is worth a copy.
+    is_light
+        As `along.chosen` wants it.
 
     Attributes
     ----------
     load_ms
         By name and version, how long those took for which that is long.
+    ran_at
+        When one of them has last run.
     """
 
-    def __init__(self, period_ms: Millis) -> None:
+    def __init__(self, period_ms: Millis, is_light: Callable[[str, int], bool]) -> None:
         self.load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
+        self.ran_at: Millis = -inf
         self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
+        self._shared: dict[tuple[str, int], None] = BoundedDict(FUNCTIONS_MAX)
+        """Those of which this is a copy, or copies were asked for."""
         self._period_ms = period_ms
-        self._waited_ms = 0.0
-        self._looked_at: Millis = 0.0
+        self._is_light = is_light
+        self._since: Millis = 0.0
+        self._held_ms: dict[Keys, Millis] = {}
+        """For how long the functions of a task have held others up since then."""
+        self._held_at: Millis = -inf
+        self._used_ms = self._busy_ms = 0.0
+        """What the process had used by then, and for how long anything has run since."""
+        self._asking: WantCopies | None = None
+        """What is asked for once it is known whether those runs have computed."""
 
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
         self.load_ms.update(dict.fromkeys(versions_of(task), load_ms))
 
-    def ran(self, task: Task, run_ms: Millis) -> None:
-        """User code has run for so long; that need not be told before anything is `loaded`."""
-        self._run_ms[name_of(task)] = run_ms
+    def copied(self, functions: list[tuple[str, int]], load_ms: Millis) -> None:
+        """The same of these, for no call."""
+        self.load_ms.update(dict.fromkeys(functions, load_ms))
+        self._shared.update(dict.fromkeys(functions))
+
+    def may_move(self, task: Task) -> bool:
+        """Whether its like could begin as soon on another executor, as far as that is known here."""
+        return self.is_quick(task) or not self._shared.keys().isdisjoint(versions_of(task))
+
+    def ran(
+        self, task: Task, outcome: Outcome, runner: Runner, now: Millis, callers: Container[str]
+    ) -> list[Any]:
+        """User code has run; that need not be told before anything is `loaded`.
+
+        No copies are asked for of ``callers``: they might take the executors that are kept for their calls.
+        """
+        self._run_ms[name_of(task)] = outcome.ended - outcome.started
+        self._busy_ms += now - runner.since
+        keys = tuple(filter(self.load_ms.__contains__, versions_of(task)))
+        if not keys:
+            return []
+        self.ran_at = now
+        if not runner.queue.count or now < self._since or name_of(task) in callers:
+            return []
+        load_ms, held_at, self._held_at = sum(map(self.load_ms.__getitem__, keys)), self._held_at, now
+        began = max(runner.since, runner.queue.waiting_since)
+        if not self._held_ms or began - held_at >= load_ms:
+            self._since, self._held_ms = now, {keys: 0.0}
+            return [Tally(for_rounds=False)]
+        self._held_ms[keys] = self._held_ms.get(keys, 0.0) + now - began
+        left_ms = runner.queue.count * (now - runner.since) / len(runner.running)
+        if now - self._since + min(left_ms, load_ms / 2) < load_ms or self._held_ms[keys] < max(
+            self._held_ms.values()
+        ):
+            return []
+        return self._judge(WantCopies(list(keys), load_ms), task, runner, now)
+
+    def _judge(self, wanted: WantCopies, task: Task, runner: Runner, now: Millis) -> list[Any]:
+        """Calls wait for as long as a load takes. If that brings copies, the next watch begins with these."""
+        held_ms, self._held_ms = sum(self._held_ms.values()), {}
+        late = (
+            each for each in islice(runner.queue, AHEAD_MAX) if each.ready_at > self._since + self._period_ms
+        )
+        calls = {each.id[:2] for each in late if self._would_go(each, task, wanted.functions)}
+        if not calls or held_ms < HELD_SHARE * (now - self._since):
+            return []
+        count, run_ms = len(calls - {task.id[:2]}), (now - runner.since) / len(runner.running)
+        assert task.known is not None
+        if not (task.batching or task.known.plan.nodes[task.id.node].gpu):  # whose memory nobody knows
+            wanted.count = max(1, min(count, int(count * run_ms / self._period_ms)))
+        wanted.along = [key[0] for key in task.known.plan.functions() if self._is_light(*key)]
+        wanted.along += [name for name, _ in versions_of(task)]
+        self._shared.update(dict.fromkeys(wanted.functions))
+        wanted.floor, wanted.record = task.floor, task.header.record
+        self._asking, self._since = wanted, now + wanted.load_ms
+        return [Tally(for_rounds=False)]
+
+    def _would_go(self, task: Task, ran: Task, functions: list[tuple[str, int]]) -> bool:
+        """Whether a task would wait less with a copy: it has a model, or its call is here for these."""
+        if not self.is_quick(task):
+            return True
+        assert task.known is not None
+        header, nodes = task.header, enumerate(task.known.plan.functions())
+        here = [key for node, key in nodes if header.place(node) == header.place(task.id.node)]
+        return task.id[:2] != ran.id[:2] and functions[0] in here
+
+    def on_tallied(self, event: Tallied, share_max: float) -> list[Send]:
+        """A watch begins or ends; with more than this share of a processor its runs have computed."""
+        wanted, computing = self._asking, event.used_ms - self._used_ms > share_max * self._busy_ms
+        self._asking, self._used_ms, self._busy_ms = None, event.used_ms, 0.0
+        if wanted is None:
+            return []
+        wanted.computing, wanted.places = computing, event.places
+        return [Send(NODE, wanted)]
 
     def is_quick(self, task: Task) -> bool:
         """Whether none of its functions has taken long to load."""
@@ -61,17 +159,3 @@ class Loading:
             own_ms, others = self._run_ms.get(name_of(task), 0.0), task.known.plan.functions()
             functions += [each for each in others if own_ms <= max(QUICK_MS, self._run_ms.get(each[0], 0.0))]
         return max(self.load_ms.get(each, 0.0) for each in functions)
-
-    def lets_wait(self, tasks: list[Task], done_ms: Millis, now: Millis) -> bool:
-        """Whether to keep quiet about a queue that begins with these tasks, and is done in so long.
-
-        The time since it was last asked counts as waited, up to a period.
-        """
-        load_ms = self.until_helped(tasks)
-        if not load_ms or done_ms >= load_ms:
-            return False
-        since_ms, self._looked_at = now - self._looked_at, now
-        self._waited_ms = min(since_ms, self._period_ms) + (self._waited_ms if since_ms < load_ms else 0.0)
-        if self._waited_ms >= load_ms + LOOKS_ASKING * self._period_ms:
-            self._waited_ms = 0.0
-        return self._waited_ms < load_ms

@@ -177,7 +177,7 @@ class Operations:
             served = self._runner.running if task.batching else [task]
             for each in served:
                 each.progress = arguments
-            return [*(news(each, self._name) for each in served), Reply(number, None)]
+            return [*(news(each, self._name) for each in served if not each.builds), Reply(number, None)]
         if kind == "read":
             return self.read(task, arguments[0], lambda result, later: [Reply(number, result)], now)
         if kind in ("write", "delete"):

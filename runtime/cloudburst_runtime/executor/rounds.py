@@ -26,12 +26,15 @@ HELD_SHARE = 0.3
 class Tally(Record, frozen=True):
     """An effect: say how long this process has used a processor in all its life: `Tallied`."""
 
+    for_rounds: bool = True
+
 
 class Tallied(Record, frozen=True):
     """The answer to `Tally`, counted as for `Measured`; ``places``: as there."""
 
     used_ms: float
     places: int | None = None
+    for_rounds: bool = True
 
 
 class Rounds:

@@ -247,6 +247,11 @@ class Runner:
         busy_ms = (now if task.given is None else self.gave_at) - first.started + first.decode_ms
         self._note(task, count, took_ms, busy_ms)
 
+    def go_past(self, now: Millis) -> Effects:
+        """What ran has ended, and was no call."""
+        self.running, self.since = [], now
+        return self.run_next(now)
+
     def _note(self, task: Task, runs: int, took_ms: Millis, busy_ms: Millis) -> None:
         """So many tasks like this one have run; ``busy_ms``: the part of their time that a row would take."""
         function = task.function

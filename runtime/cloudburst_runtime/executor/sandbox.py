@@ -173,6 +173,19 @@ class Sandbox:
         outcome = Outcome(value, failure, started, ended, stdout, stderr, invalid, decode_ms, shown)
         return replace(outcome, load_ms=self._take_load()) if self.load_ms else outcome
 
+    def build(self, task: Task) -> Outcome:
+        """Load what a task `Task.builds`, and call nothing."""
+        self.tasks, failure, started = [task], None, monotonic() * 1000.0
+        try:
+            for function in task.builds:
+                self._make_ready(function)
+        except BaseException as error:
+            failure = self._failure(error, task, started)
+        self._tidy()
+        self.library._task = self.witnessing._task = None
+        figures.take()
+        return Outcome(None, failure, started, started, *self.streams.take(), load_ms=self._take_load())
+
     def _take_load(self) -> float:
         load_ms, self.load_ms = self.load_ms, 0.0
         return load_ms

@@ -171,6 +171,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     misses: int = 0
     stamps: list[Millis] | None = None
     """For its step, if the runtime is traced (`shell.tracing`)."""
+    builds: list[FunctionSpec] = _NO_ITEMS
+    """Of a task that is of no call: the functions that it is to load (`building`)."""
 
     def hear(self, floor: Vector) -> None:
         """Somebody whom it goes on from knew of these changes."""
@@ -312,6 +314,12 @@ class Ran(Record, frozen=True):
 
     tasks: list[Task]
     outcomes: list[Outcome]
+
+
+class Constructed(Record, frozen=True):
+    """The sandbox has loaded what the task that runs `Task.builds`, or has failed to."""
+
+    outcome: Outcome
 
 
 class Lingers(Record, frozen=True):

@@ -32,6 +32,7 @@ from cloudburst_runtime.errors import CloudburstError, NoResources
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
     Backlog,
+    Built,
     DagSpec,
     DefineDag,
     DeleteDag,
@@ -62,9 +63,11 @@ from cloudburst_runtime.messages import (
     Status,
     Unread,
     Unwanted,
+    WantCopies,
 )
 from cloudburst_runtime.scheduler.bequest import TIMER as BEQUEST_TIMER
 from cloudburst_runtime.scheduler.bequest import Bequest
+from cloudburst_runtime.scheduler.copies import Copying
 from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Spawn, Stop
 from cloudburst_runtime.scheduler.grants import TIMER as PLACES_TIMER
 from cloudburst_runtime.scheduler.grants import Grants
@@ -148,7 +151,10 @@ class SchedulerCore:
         self.leases = Leases(config)
         self.placing = Placing(config, self.registry, self.pool, holders, uniform)
         self.retention = Retention(config.resend_ms, self.registry, self.pool, self.leases)
-        self.grants = Grants(config, self.registry, self.pool, self.leases, self.placing, self.retention)
+        self.copying = Copying(self.registry, self.pool, self.placing)
+        self.grants = Grants(
+            config, self.registry, self.pool, self.leases, self.placing, self.retention, self.copying
+        )
         self.broker = Broker(self.placing.able_to_run, config.resend_ms)
         self.clients: dict[PeerName, None] = {}
         self._replies = Replies()
@@ -363,7 +369,7 @@ class SchedulerCore:
         if executor.phase != READY:
             return []
         self.placing.moved()
-        effects = self._relieve(now) + self.bequest.offer(now)
+        effects = self.copying.order(executor, now) + self._relieve(now) + self.bequest.offer(now)
         pins = self.placing.welcome(executor)
         if self.pool.starting() and not self.grants.waiting:
             return [*pins, *effects, SetTimer("settle", now + SETTLE_MS)]
@@ -376,6 +382,13 @@ class SchedulerCore:
         if not (was_calm and self.pool.is_calm()):  # else a thief is done: no reason to go through all leases
             effects += self._relieve(now) + self.grants.refresh(now)
         return effects + self.standstill.look(self.clients, now)
+
+    def _wanted(self, peer: PeerName, message: WantCopies, now: Millis) -> list[Effect]:
+        return self.copying.on_wanted(peer, message, now)
+
+    def _built(self, peer: PeerName, message: Built, now: Millis) -> list[Effect]:
+        self.copying.on_built(peer, message, now)
+        return self.grants.refresh(now)
 
     def _backlog(self, peer: PeerName, message: Backlog, now: Millis) -> list[Effect]:
         self.pool.note_queue(peer, message.queued)
@@ -398,6 +411,7 @@ class SchedulerCore:
 
     def _ran(self, peer: PeerName, message: Ran, now: Millis) -> list[Effect]:
         self.registry.count(message.runs)
+        self.copying.on_ran(peer)
         return []
 
     def _relieve(self, now: Millis) -> list[Effect]:
@@ -445,6 +459,7 @@ class SchedulerCore:
         self.leases.undrain(name)
         self.grants.forget(name)
         self.broker.forget(name)
+        self.copying.lose(name, now)
         effects = self.leases.forget(name) + self.pool.remove(name, reason, now, bool(running))
         effects += self.retention.forget(name)
         if executor.seen:
@@ -568,6 +583,8 @@ _FROM_CLIENTS: dict[type, Method] = {
 _FROM_EXECUTORS: dict[type, Method] = {
     Fetch: SchedulerCore._fetch,
     Load: SchedulerCore._load,
+    WantCopies: SchedulerCore._wanted,
+    Built: SchedulerCore._built,
     Backlog: SchedulerCore._backlog,
     Free: SchedulerCore._free,
     Idle: SchedulerCore._idle,

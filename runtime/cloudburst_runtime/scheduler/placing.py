@@ -121,6 +121,11 @@ class Placing:
             effects += self._send(self._pool.executors[name], [spec], [])
         return effects
 
+    def pin_versions(self, executor: Executor, functions: list[tuple[str, int]]) -> list[Effect]:
+        """Send an executor those of these functions that there still are."""
+        specs = [spec for name, version in functions if (spec := self._registry.version(name, version))]
+        return self._send(executor, specs, [])
+
     def forget(self, spec: FunctionSpec) -> None:
         """Whoever was sent an earlier registration of this very version is to be sent it again."""
         for executor in self._pool.executors.values():

@@ -112,6 +112,8 @@ class Executor:
     avoided_until: Millis | None = None
     given_at: Millis | None = None
     """When it was last given waiting tasks: it is not taken for free soon after, unless it says so."""
+    asked_at: Millis = 0.0
+    """When it was last asked to build (`copies`)."""
     share: int = 1
     """How many it is given at a time."""
     takers: set[PeerName] = field(default_factory=set)
@@ -366,10 +368,11 @@ class Pool:
                 if not loaded.silent:  # else its client gives them away
                     shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
         effects: list[Effect] = [Send(name, Shed(to, but)) for (name, *but), to in shed.items()]
-        effects += [] if gives else self._further(self._growth.wanted(now, gpu_only), now)
-        return effects + self._further(self._growth.due(now), now)
+        effects += [] if gives else self.further(self._growth.wanted(now, gpu_only), now)
+        return effects + self.further(self._growth.due(now), now)
 
-    def _further(self, count: int, now: Millis) -> list[Effect]:
+    def further(self, count: int, now: Millis) -> list[Effect]:
+        """Start so many beyond the minimum."""
         return [effect for _ in range(count) for effect in self.spawn(now, regular=False)]
 
     def _free(self, now: Millis) -> list[Executor]:

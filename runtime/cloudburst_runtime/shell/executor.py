@@ -35,6 +35,7 @@ from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
     Computed,
+    Constructed,
     Execute,
     Gave,
     Interrupt,
@@ -181,7 +182,7 @@ class ExecutorProcess:
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
             Measure: lambda effect: self._measure(),
-            Tally: lambda effect: self._tally(),
+            Tally: self._tally,
             Interrupt: lambda effect: self._interrupt(),
             Leave: lambda effect: os._exit(0),
             Hand: lambda effect: self.hub.hand(effect.peer, effect.message),
@@ -264,6 +265,9 @@ class ExecutorProcess:
             return
         if task.function is not None and task.function.name in self._quick:
             outcomes = self.sandbox.run(tasks)
+        elif task.builds:
+            self._build(task)
+            return
         else:
             self._sentry.begin()
             outcomes = self._run_taken_over(tasks) if task.hops else self.sandbox.run(tasks)
@@ -282,6 +286,14 @@ class ExecutorProcess:
             self._wait_for_store(tasks, wait_ms)
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
+
+    def _build(self, task: Task) -> None:
+        self._sentry.begin()
+        outcome = self.sandbox.build(task)
+        self._sentry.end()
+        if self._board.own:
+            self._board.wipe()
+        self.loop.post(Constructed(outcome))
 
     def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
         """These have run, and would add to what a store is behind with."""
@@ -591,8 +603,9 @@ class ExecutorProcess:
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called)
         self.loop.perform(self.core.handle(measured, now_ms()))
 
-    def _tally(self) -> None:
-        self.loop.perform(self.core.handle(Tallied(self._usage.total_ms(), places()), now_ms()))
+    def _tally(self, effect: Tally) -> None:
+        tallied = Tallied(self._usage.total_ms(), places(), effect.for_rounds)
+        self.loop.perform(self.core.handle(tallied, now_ms()))
 
     def _report_if_due(self) -> float | None:
         """Report in the main thread, which a function that often asks for something leaves no time to

@@ -9,13 +9,17 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.sim import checkers, clashes, crashes, growing, rest, sessions, workload
 from cloudburst_runtime.sim.consistency.judge import broken
 from cloudburst_runtime.sim.workload import WIDE, Session
 from cloudburst_runtime.sim.world import World
 
 CLIENTS = 3
-LOAD_MS_MAX = 400.0
+LOAD_MS_MAX = (400.0, 2_500.0, 2_500.0)
+COPIES_MAX = (5, 24, 24)
+"""So many executors there may be: a few are soon taken by other load, and then they refuse to build."""
 SET_UP_MS = 60_000.0
 SESSIONS_MS = 120_000.0
 REST_MS = 90_000.0
@@ -84,9 +88,10 @@ def drive_loads(world: World) -> list[str]:
     def fill(session: Session) -> None:
         session.urgent_share = 0.1
         kinds = (sessions.fill, sessions.fill_many, sessions.fill_backlogs, sessions.fill_siblings)
-        session.random.choice(kinds)(session)
+        session.random.choice((*kinds, *[sessions.fill_rounds] * 2))(session)
 
-    world.load_ms_max = LOAD_MS_MAX
+    world.load_ms_max = world.random("loads").choice(LOAD_MS_MAX)
+    world.config = replace(world.config, executors_max=world.random("copies").choice(COPIES_MAX))
     return _drive(world, fill, [partial(Session.define, name=WIDE, variant=0)])
 
 

@@ -38,6 +38,7 @@ from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
+    Constructed,
     Execute,
     Gave,
     Interrupt,
@@ -66,7 +67,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.sim.faults import SkewedClock
 from cloudburst_runtime.sim.history import moved
-from cloudburst_runtime.sim.usercode import STEP_MS, UserCode, revealed
+from cloudburst_runtime.sim.usercode import STEP_MS, UserCode, revealed, time_to_load
 from cloudburst_runtime.unanswered import at_rest
 
 if TYPE_CHECKING:
@@ -362,7 +363,7 @@ class ExecutorProcess(Process):
         self.carry[TakeBack] = self._take_back
         self.carry[BeginMeasure] = lambda effect: None
         self.carry[Measure] = lambda effect: self.take(self._measured())
-        self.carry[Tally] = lambda effect: self.take(Tallied(0.0))
+        self.carry[Tally] = lambda effect: self.take(Tallied(0.0, None, effect.for_rounds))
         self.carry[Leave] = lambda effect: world.kill(name, "it left")
 
     def take(self, event: Any) -> None:
@@ -413,7 +414,9 @@ class ExecutorProcess(Process):
     def _execute(self, effect: Execute) -> None:
         self._run = list(effect.tasks)
         self._slate.append((self.world.now, [task.id for task in self._run]))
-        if effect.tasks[0].batching:
+        if effect.tasks[0].builds:
+            self._build(effect.tasks[0])
+        elif effect.tasks[0].batching:
             self._row = Row(())
             self._begin(effect.tasks)
         else:
@@ -421,6 +424,17 @@ class ExecutorProcess(Process):
             self.world.met["siblings"] += len(effect.tasks) > 1 and not effect.tasks[0].plain
             self._rest = iter(self._row)
             self._begin([next(self._rest)])
+
+    def _build(self, task: Task) -> None:
+        """Of ten builds one fails, and one hangs."""
+        keys, luck = [(each.name, each.version) for each in task.builds], self._luck.random()
+        load_ms = sum(time_to_load(self, key) for key in keys)
+        failure = Failure("ValueError", "no model") if luck < 0.1 else None
+        self.loaded.difference_update(keys if failure else ())
+        self.world.met["built for no call"] += 1
+        if luck < 0.9:
+            outcome = Outcome(None, failure, self.world.now, self.world.now, load_ms=load_ms)
+            self.world.after(self.compute(load_ms + STEP_MS), self.take, Constructed(outcome))
 
     def _begin(self, tasks: list[Task]) -> None:
         if isinstance(tasks[0].function, Fused):

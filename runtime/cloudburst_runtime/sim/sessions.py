@@ -183,6 +183,21 @@ def _backlog(session: Session) -> None:
         session.call(name, {None: [session.unique()]}, dag=True, cancel_after=cancel)
 
 
+def fill_rounds(session: Session) -> None:
+    """Give a session rounds of slow calls that wait behind each other; the function may be replaced."""
+    _fill_around(session, [_rounds] * 2)
+
+
+def _rounds(session: Session) -> None:
+    def some() -> None:
+        for _ in range(session.random.randint(3, 6)):
+            session.call("slow", {None: [session.unique()]})
+        if session.random.random() < 0.05:
+            session.register("slow")
+
+    session.to_do[:0] = [some, session.wait] * session.random.randint(6, 12)
+
+
 def fill_siblings(session: Session) -> None:
     """Give a session runs of calls of DAGs with quick branches, which come to make rows."""
     _fill_around(session, [_siblings] * 3)

@@ -64,20 +64,11 @@ class UserCode:
         self.world.begun += [(task.id.client, task.id.number, task.id.node) for task in self._served]
         address = self.process.core.mail_id(self.tasks[0])
         self._steps = programs.begin(self._served, address)
-        self._load_ms = self._time_to_load()
+        self._load_ms = time_to_load(self.process, versions_of(self.tasks[0])[0])
         if self._load_ms:
             self._continue(self._load_ms, lambda: None)
         else:
             self._resume(self._turn, None)
-
-    def _time_to_load(self) -> Millis:
-        """Where functions may take long to load, every other one does: once in each process."""
-        if not self.world.load_ms_max or (function := versions_of(self.tasks[0])[0]) in self.process.loaded:
-            return 0.0
-        self.process.loaded.add(function)
-        load_ms = max(0.0, self.world.random(f"load/{function}").uniform(-1.0, 1.0) * self.world.load_ms_max)
-        self.world.met["slow to load"] += bool(load_ms)
-        return load_ms
 
     def look(self) -> None:
         """There may be a message now."""
@@ -230,6 +221,18 @@ class UserCode:
             for value, failure in results
         ]
         self.process.ended(self.tasks, outcomes)
+
+
+def time_to_load(process: ExecutorProcess, function: tuple[str, int]) -> Millis:
+    """Where functions may take long to load, ``slow`` and every other one do: once in each process."""
+    world = process.world
+    if not world.load_ms_max or function in process.loaded:
+        return 0.0
+    process.loaded.add(function)
+    least = 0.5 if function[0] == "slow" else -1.0
+    load_ms = max(0.0, world.random(f"load/{function}").uniform(least, 1.0) * world.load_ms_max)
+    world.met["slow to load"] += bool(load_ms)
+    return load_ms
 
 
 def spot_of(task: Task, executor: str, runs: list[Execution]) -> Spot:

@@ -1,0 +1,141 @@
+"""Further copies of functions that take long to load: who is to build one, and who has one.
+
+Law: no call waits for a copy. It is built where there is nothing to do, and is in leases once it is there.
+
+An executor asks when calls keep waiting in it (`executor.loading`). New executors are taken first: they are
+in no lease, and give the memory back when they leave. For what computes there are no more than cores.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cloudburst_runtime.effects import Send
+from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.messages import Build, Built, Copies, Plan, WantCopies
+from cloudburst_runtime.scheduler.events import Effect, Spawn
+from cloudburst_runtime.scheduler.placing import Placing
+from cloudburst_runtime.scheduler.pool import Executor, Pool
+from cloudburst_runtime.scheduler.registry import Registry
+
+BUILDS_PER_CORE = 4
+"""So many are under way at most."""
+PATIENCE_MS, PATIENCE_LOADS = 30_000.0, 10
+"""A build hangs that takes this much longer than so many times what was expected."""
+PAUSE_MS = 60_000.0
+"""After one has failed, hung or ended its executor, none of that version is begun for so long."""
+
+
+class _Order(NamedTuple):
+    asker: PeerName
+    build: Build
+    at: Millis
+
+
+class Copying:
+    """That of one pool."""
+
+    def __init__(self, registry: Registry, pool: Pool, placing: Placing) -> None:
+        self._registry, self._pool, self._placing = registry, pool, placing
+        self._orders: dict[PeerName, _Order] = {}
+        self._copies: dict[str, Copies] = {}
+        self._unused: dict[PeerName, list[tuple[str, int]]] = {}
+        """What executors have built that have had no call since."""
+        self._paused: dict[tuple[str, int], Millis] = {}
+
+    def of(self, plan: Plan) -> list[Copies]:
+        """What a lease on this plan is to tell."""
+        known = (self._copies.get(node.function) for node in plan.nodes) if self._copies else ()
+        return [copies for copies in known if copies is not None]
+
+    def on_wanted(self, asker: PeerName, wanted: WantCopies, now: Millis) -> list[Effect]:
+        """Start executors, or ask some that there are; not while others build for the same one."""
+        self._tidy(now)
+        if not self._are_latest(wanted) or not self._paused.keys().isdisjoint(wanted.functions):
+            return []
+        self._note(asker, wanted)
+        if any(order.asker == asker for order in self._orders.values()):
+            return []
+        pool, config = self._pool, self._pool.config
+        unused = sum(functions == wanted.functions for functions in self._unused.values())
+        count = min(wanted.count - unused, BUILDS_PER_CORE * config.cores - len(self._orders))
+        count = count if wanted.places is None else min(count, wanted.places - len(self._orders))
+        if wanted.computing:
+            count = min(count, config.cores - sum(self._has(e, wanted) for e in pool.executors.values()))
+        most = min(pool.maximum, config.cores) if wanted.computing else pool.maximum
+        new = 0 if pool.broken(now, further=True) else max(0, min(count, most - len(pool.executors)))
+        order = _Order(asker, Build(wanted, PATIENCE_MS + PATIENCE_LOADS * wanted.load_ms), now)
+        effects = pool.further(new, now)
+        self._orders.update({each.name: order for each in effects if isinstance(each, Spawn)})
+        for executor in self._able(wanted)[: max(0, count - new)]:
+            self._orders[executor.name] = order
+            effects += self.order(executor, now)
+        return effects
+
+    def order(self, executor: Executor, now: Millis) -> list[Effect]:
+        """Tell one that is ready what it is to build, if anything."""
+        order = self._orders.get(executor.name)
+        if order is None:
+            return []
+        executor.given_at = executor.asked_at = now
+        pins = self._placing.pin_versions(executor, order.build.wanted.functions)
+        return [*pins, Send(executor.name, order.build)]
+
+    def on_built(self, name: PeerName, message: Built, now: Millis) -> None:
+        """It has answered."""
+        if name not in self._orders:
+            return
+        wanted = self._orders.pop(name).build.wanted
+        if message.failed:
+            self._paused.update(dict.fromkeys(wanted.functions, now + PAUSE_MS))
+        elif message.functions == wanted.functions and self._are_latest(wanted):
+            self._note(name, wanted)
+            self._pool.executors[name].functions.update(dict.fromkeys(wanted.along))
+            self._unused[name] = wanted.functions
+
+    def on_ran(self, name: PeerName) -> None:
+        """It has had calls."""
+        self._unused.pop(name, None)
+
+    def lose(self, name: PeerName, now: Millis) -> None:
+        """An executor is gone."""
+        self.on_built(name, Built(failed=True), now)
+        self._unused.pop(name, None)
+        for function, copies in self._copies.items():
+            others = [each for each in copies.executors if each != name]
+            self._copies[function] = Copies(function, copies.version, copies.load_ms, others)
+
+    def _tidy(self, now: Millis) -> None:
+        """An order or its answer may have been lost."""
+        self._orders = {
+            n: each for n, each in self._orders.items() if now < each.at + 2 * each.build.patience_ms
+        }
+        self._paused = {key: until for key, until in self._paused.items() if now < until}
+
+    def _are_latest(self, wanted: WantCopies) -> bool:
+        functions = self._registry.functions
+        return all(max(functions.get(name, ()), default=0) == version for name, version in wanted.functions)
+
+    def _note(self, executor: PeerName, wanted: WantCopies) -> None:
+        for name, version in wanted.functions:
+            known = self._copies.get(name)
+            others = known.executors if known is not None and known.version == version else []
+            self._copies[name] = Copies(name, version, wanted.load_ms, [*dict.fromkeys([*others, executor])])
+
+    def _has(self, executor: Executor, wanted: WantCopies) -> bool:
+        """Whether it has them, or is about to."""
+        order = self._orders.get(executor.name)
+        if order is not None and order.build.wanted.functions == wanted.functions:
+            return True
+        return all(executor.name in self._copies[name].executors for name, _ in wanted.functions)
+
+    def _able(self, wanted: WantCopies) -> list[Executor]:
+        """Those that seem idle, and would be sent calls; last, who was asked last and may refuse again."""
+        places = [self._placing.able_to_run(name) for name, _ in wanted.functions]
+        able = [
+            e
+            for e in self._pool.ready()
+            if not (e.doing or e.avoided_until or e.name in self._orders or self._has(e, wanted))
+            if not e.regular or all(e.name in some for some in places)
+        ]
+        return sorted(able, key=lambda e: e.asked_at)
