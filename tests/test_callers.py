@@ -77,7 +77,7 @@ def test_a_silent_executor_is_not_among_the_others():
     bench = nested({"e1", "e2"})
     silence = bench.core.dispatcher.silence
     silence._has_read, bench.core.load["e3"] = lambda peer: peer != "e3", 0
-    silence.doubt(["e3"])
+    silence.doubt(["e3"], 0.0)
     assert dealt(bench, 3).items() >= {"e1": 1, "e2": 1, "e4": 1}.items()
 
 

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from cloudburst_runtime.client import warmth
+from cloudburst_runtime.client import relief, silence, warmth
 from cloudburst_runtime.client.calls import CancelCall, plan_key
 from cloudburst_runtime.client.silence import MOMENT_MS, SILENT_LOAD
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send
+from cloudburst_runtime.effects import Rouse, Send, Timer
 from cloudburst_runtime.laps import course_of
 from cloudburst_runtime.messages import (
     AskPlansDone,
@@ -389,6 +389,29 @@ def test_an_executor_has_a_moment_to_read_a_cancel_before_another_one_loads_it(
     serving.bench.take(CancelCall(serving.begin("b")))
     serving.bench.now += after_ms
     assert serving.where(serving.begin("b", **options))["b"] == expected
+
+
+@pytest.mark.parametrize(("after_ms", "expected"), [(1.0, "e1"), (2 * MOMENT_MS, "e2")])
+def test_so_has_one_that_is_roused_because_calls_wait_there(after_ms: float, expected: str) -> None:
+    serving = Serving("b")
+    serving.call("b")
+    serving.bench.core.dispatcher.silence._has_read = lambda peer: False
+    for _ in range(2):
+        serving.begin("b")
+    serving.bench.now += relief.LOOK_MS
+    assert Rouse("e1") in serving.bench.take(Timer(relief.TIMER))
+    serving.bench.now += after_ms
+    assert serving.where(serving.begin("b"))["b"] == expected
+
+
+def test_one_that_stays_silent_has_no_further_moment_when_it_is_looked_at_again() -> None:
+    serving = Serving("b")
+    serving.call("b")
+    serving.bench.core.dispatcher.silence._has_read = lambda peer: False
+    serving.bench.take(CancelCall(serving.begin("b")))
+    serving.bench.now += silence.PATIENCE_MS
+    serving.bench.take(Timer(silence.TIMER))
+    assert serving.where(serving.begin("b"))["b"] == "e2"
 
 
 def test_a_lease_that_is_narrowed_still_goes_by_it() -> None:

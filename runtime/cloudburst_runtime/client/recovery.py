@@ -392,7 +392,7 @@ class Recovery:
             call.probe_at = now + call.probe_after
             call.asked += 1
             effects += _probes_of(call, call.header)
-            self._dispatcher.silence.doubt(call.header.schedule)
+            self._dispatcher.silence.doubt(call.header.schedule, now)
             probed += 1
             if probed >= PROBES_PER_TICK_MAX:
                 break

@@ -111,7 +111,7 @@ class Relief:
         doubted = self._silence.doubted
         others = self._load if any(doubted.values()) else several  # who might take over, and has a call?
         late = self._late([peer for peer in others if self._load[peer] and peer not in doubted], now)
-        self._silence.doubt(late)
+        self._silence.doubt(late, now)
         effects += [Rouse(peer) for peer in late]
         return [*effects, self.arm(now)] if several or any(doubted.values()) else effects
 

@@ -18,7 +18,6 @@ as ever.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from math import inf
 from typing import Any
 
 from cloudburst_runtime.effects import Send, SetTimer
@@ -33,7 +32,7 @@ PATIENCE_MS = 2_000.0
 """How long an executor may go on with what was cancelled, before it is ended."""
 
 MOMENT_MS = 50.0
-"""How long one that runs Python may take to read a cancel."""
+"""How long one that runs Python may take to read what makes it doubted."""
 
 READ_AT_ONCE = (Cancel, Probe, Reclaim)
 """Whoever is sent these is doubted, and so is who is roused."""
@@ -53,7 +52,7 @@ class Silence:
     --------
     >>> load, read = {"e1": 0, "e2": 3}, []
     >>> silence = Silence(load, read.__contains__)
-    >>> silence.doubt(["e1"])
+    >>> silence.doubt(["e1"], now=0.0)
     >>> silence.look()
     >>> load["e1"] > load["e2"], silence.silent()
     (True, ['e1'])
@@ -66,6 +65,8 @@ class Silence:
     def __init__(self, load: dict[PeerName, int], has_read: Callable[[PeerName], bool | None]) -> None:
         self.doubted: dict[PeerName, int] = {}
         """By executor, what its silence adds to the load."""
+        self._doubted_at: dict[PeerName, Millis] = {}
+        """When each was sent the first of what it has yet to read."""
         self._unwanted: dict[PeerName, Millis] = {}
         """Those that may do what was cancelled, and until when they may go on with that."""
         self._turns: dict[PeerName, int] = {}
@@ -73,17 +74,19 @@ class Silence:
         self._load = load
         self._has_read = has_read
 
-    def doubt(self, peers: Iterable[PeerName]) -> None:
+    def doubt(self, peers: Iterable[PeerName], now: Millis) -> None:
         """These are about to be sent something that they should read at once."""
         for peer in peers:
-            if peer in self._unwanted and self._has_read(peer):  # the cancel: this may wait for another call
-                del self._unwanted[peer]
-            if peer in self._load:  # one that is lost has none
-                self.doubted.setdefault(peer, 0)
+            if peer not in self._load:  # one that is lost has none
+                continue
+            if peer not in self.doubted or self._has_read(peer):
+                self._unwanted.pop(peer, None)  # it has read the cancel: this may wait for another call
+                self._doubted_at[peer] = now
+            self.doubted.setdefault(peer, 0)
 
     def cancelled(self, peers: Iterable[PeerName], turn: int, now: Millis) -> list[Any]:
         """These were told that an attempt, sent in this turn, is not wanted any more."""
-        self.doubt(peers)
+        self.doubt(peers, now)
         there = [peer for peer in peers if peer in self._load]
         new = [peer for peer in there if peer not in self._unwanted]
         self._unwanted.update(dict.fromkeys(new, now + PATIENCE_MS))
@@ -110,9 +113,8 @@ class Silence:
         return [peer for peer in self.doubted if self._is_silent(peer)]
 
     def hasty_load(self, peer: PeerName, now: Millis) -> int:
-        """What its silence adds to the load, if it was sent a cancel only a moment ago; else 0."""
-        sent_at = self._unwanted.get(peer, -inf) - PATIENCE_MS
-        return self.doubted.get(peer, 0) if now - sent_at < MOMENT_MS else 0
+        """What its silence adds to the load, if it was sent something to read only a moment ago; else 0."""
+        return self.doubted[peer] if peer in self.doubted and now - self._doubted_at[peer] < MOMENT_MS else 0
 
     def _is_silent(self, peer: PeerName) -> bool:
         return self._has_read(peer) is False
@@ -134,5 +136,6 @@ class Silence:
     def forget(self, peer: PeerName) -> None:
         """An executor is lost, and its load with it."""
         self.doubted.pop(peer, None)
+        self._doubted_at.pop(peer, None)
         self._unwanted.pop(peer, None)
         self._load.pop(peer, None)
