@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.client.calls import CancelCall, Held, OwnedCall, SendNow, Submit, SubmitAll, plan_key
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
 from cloudburst_runtime.client.session import ClientSession
-from cloudburst_runtime.client.warmth import Warmth
+from cloudburst_runtime.client.warmth import Warmth, Warmths
 from cloudburst_runtime.columns import results_of
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.executor.pace import PLANS_MAX, ShortRuns
@@ -84,7 +84,7 @@ def test_calls_of_several_short_functions_go_in_one_message():
     assert (calls.header.plan, calls.plans) == (G, [])
 
 
-@pytest.mark.parametrize("how", [{"short": 0}, {"warmth": Warmth({"e1": None})}])
+@pytest.mark.parametrize("how", [{"short": 0}, {"warmths": Warmths(PLANS[G], {0: Warmth({"e1": None})})}])
 def test_those_of_one_that_may_take_long_go_apart_and_in_their_place(how):
     client = client_at("e1")
     for name, value in how.items():

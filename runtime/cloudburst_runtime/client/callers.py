@@ -53,7 +53,7 @@ class Callers:
     def passed_over(self, held: Held, near: list[PeerName], count: int) -> list[PeerName]:
         """Among which of a lease's executors to deal so many calls; all, if they load or run for long."""
         last = held.last
-        if held.warmth is not None or not last or last[-1].ended - last[0].started > LONG_MS:
+        if held.warmths is not None or not last or last[-1].ended - last[0].started > LONG_MS:
             return near
         load = self._load
         others = [peer for peer in near if not self._is_calling(peer) and load.get(peer, 0) < SILENT_LOAD]

@@ -13,7 +13,7 @@ from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.client.pasts import NO_PAST, Past
 from cloudburst_runtime.client.session import ClientSession
-from cloudburst_runtime.client.warmth import Warmth, Warmths
+from cloudburst_runtime.client.warmth import Warmths
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.levels import CAUSAL
@@ -78,8 +78,6 @@ class Held(msgspec.Struct, eq=False):
     """How many were so short that an executor may run more than one before it tells of them; as far."""
     warmths: Warmths | None = None
     """If some of its functions take long to load: who has which."""
-    warmth: Warmth | None = None
-    """And who has them all."""
     granted: list[list[PeerName]] = []
     """The placement as the scheduler gave it: a client may have an order of its own."""
     alike: int = 0
@@ -107,7 +105,7 @@ class Held(msgspec.Struct, eq=False):
 
     def mind(self, warmths: Warmths | None) -> None:
         """Go by what is known of who has loaded its functions."""
-        self.warmths, self.warmth = warmths, None if warmths is None else warmths.whole
+        self.warmths = warmths
         if self.fusing is not None and self.fusing.fused is not self:
             self.fusing.fused.mind(warmths)
 

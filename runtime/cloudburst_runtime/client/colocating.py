@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from cloudburst_runtime.client.calls import Held
 from cloudburst_runtime.client.fusing import Streak
-from cloudburst_runtime.client.warmth import Warmth
+from cloudburst_runtime.client.warmth import Warmths
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Result
@@ -53,18 +53,18 @@ class Colocating:
             return None
         return cls(places, config, streaks.setdefault(lease.plan.number, Streak(config.fuse_after)))
 
-    def is_on(self, warmth: Warmth | None) -> bool:
-        """Whether the next call has all its steps on one executor; ``warmth`` is the lease's."""
-        return self._streak.is_long_enough(self.places, warmth)
+    def is_on(self, warmths: Warmths | None) -> bool:
+        """Whether the next call has all its steps on one executor; ``warmths`` is the lease's."""
+        return self._streak.is_long_enough(self.places, warmths)
 
-    def note(self, result: Result, warmth: Warmth | None) -> None:
+    def note(self, result: Result, warmths: Warmths | None) -> None:
         """A call has ended. To decode counts too: a quick function may be given, or give, a long list."""
         streak, took_ms = self._streak, 0.0
         for step in result.steps:
             took_ms += step.ended - step.started + (0.0 if step.intake is None else step.intake.decode_ms)
         if took_ms <= self._short_ms:
             streak.short += result.failure is None
-        elif took_ms >= self._long_ms and self.is_on(warmth):  # branches that meet would do so each time
+        elif took_ms >= self._long_ms and self.is_on(warmths):  # branches that meet would do so each time
             streak.short = -min(int(took_ms * OWED_PER_MS), OWED_MAX)
         else:
             streak.short = min(streak.short, 0)

@@ -429,11 +429,11 @@ class ClientCore:
             if message.given is not None:
                 return self._go_apart(call, held.fusing, message, now)
         elif held.colocating is not None:
-            held.colocating.note(message, held.warmth)
+            held.colocating.note(message, held.warmths)
         held.last = message.steps
         if held.alike:
             note_unasked(held)
-        if held.brief < BRIEF_MIN or held.warmth is not None:
+        if held.brief < BRIEF_MIN or held.warmths is not None:
             count_run(held, self.config.short_run_ms)
             if held.last and held.lease.policy == "locality":
                 self.leases.note_run(held, held.last)

@@ -181,7 +181,7 @@ class Dispatcher:
             if self._callers is not None and held.simple:
                 near = self._callers.for_one(held, near)
             if held.warmths is not None:
-                warmth = held.warmth if held.simple else held.warmths.nodes.get(source)
+                warmth = held.warmths.whole if held.simple else held.warmths.nodes.get(source)
                 near = near if warmth is None else warmth.among(near) or near
             return near[0]
         if lease.policy == "random":
@@ -194,8 +194,8 @@ class Dispatcher:
         self._turn = call.turn = self._turn + 1
         if near is None:
             peer = assign(lease, held.topology, load, self._uniform, self._turn)[0]
-        elif held.warmth is not None:
-            peer = held.warmth.choose(near, self._in_the_way(now))
+        elif held.warmths is not None:
+            peer = held.warmths.whole.choose(near, self._in_the_way(now))
         else:
             if self._callers is not None:
                 near = self._callers.for_one(held, near)
@@ -249,7 +249,7 @@ class Dispatcher:
         """The executor of each node. Under locality that depends on how the loads differ; but where all are
         busy, branches that do not wait for each other stay together, as short ones do anyway."""
         lease, warmths = held.lease, held.warmths
-        if held.colocating is not None and held.colocating.is_on(held.warmth):
+        if held.colocating is not None and held.colocating.is_on(held.warmths):
             places, tasks = held.colocating.places, len(lease.placement)
             if warmths is None:
                 return [least(places, self.load)] * tasks
@@ -329,8 +329,8 @@ class Dispatcher:
             self.silence.look()
         gathered = Gathered()
         held = min(leases, key=_brief)  # it stands for all: several are loaded on the same executors
-        near, warmth = held.nearest, held.warmth
-        if near is None or (warmth is not None and not warmth.is_everywhere(near)):
+        near, warmths = held.nearest, held.warmths
+        if near is None or (warmths is not None and not warmths.whole.is_everywhere(near)):
             for call in calls:  # some may be done sooner by one that has yet to load the function
                 header = self._begin(call, held, floor, now)
                 gathered.add(header.schedule[0], header, 0, call.args[None])

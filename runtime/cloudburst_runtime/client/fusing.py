@@ -15,7 +15,7 @@ from __future__ import annotations
 import pickle
 
 from cloudburst_runtime.client.calls import Held, OwnedCall
-from cloudburst_runtime.client.warmth import Warmth
+from cloudburst_runtime.client.warmth import Warmths
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.laps import times_of
@@ -41,9 +41,9 @@ class Streak:
     def __init__(self, needed: int) -> None:
         self.short, self.needed, self._at_first = 0, needed, needed
 
-    def is_long_enough(self, places: list[PeerName], warmth: Warmth | None) -> bool:
+    def is_long_enough(self, places: list[PeerName], warmths: Warmths | None) -> bool:
         """Whether calls stay on one of these executors, which none has to load a slow function for."""
-        return self.short >= self.needed and (warmth is None or bool(warmth.among(places)))
+        return self.short >= self.needed and (warmths is None or bool(warmths.whole.among(places)))
 
     def end(self, was_mistake: bool) -> None:
         """A call took long. If it was a mistake to fuse it, that is less likely from now on."""
@@ -117,7 +117,7 @@ class Fusing:
     @property
     def is_on(self) -> bool:
         """Whether the calls that may be are sent as one task now."""
-        return self._streak.is_long_enough(self.fused.executors, self.fused.warmth)
+        return self._streak.is_long_enough(self.fused.executors, self.fused.warmths)
 
     def takes(self, call: OwnedCall) -> bool:
         """Whether to send this call as one task."""

@@ -74,7 +74,7 @@ def _may_mix(leases: list[Held]) -> bool:
     leases = [held if held.fusing is None else held.fusing.fused for held in leases]
     places = sorted(leases[0].nearest or ())
     return bool(places) and all(
-        held.short and held.warmth is None and sorted(held.nearest or ()) == places for held in leases
+        held.short and held.warmths is None and sorted(held.nearest or ()) == places for held in leases
     )
 
 
@@ -99,7 +99,7 @@ def lasts_of(calls: list[OwnedCall | None], executor: PeerName) -> list[int]:
         if call is None or call.attempt or not call.plain or call.session is not session:
             return []
         held, header = call.held, call.header
-        if held is None or held.warmth is not None or header is None or header.schedule != schedule:
+        if held is None or held.warmths is not None or header is None or header.schedule != schedule:
             return []
         lasts[held] = place
     return sorted(lasts.values())
