@@ -737,7 +737,7 @@ def test_a_race_that_moved_needs_the_executor_that_its_late_inputs_still_go_to(b
     """Whoever gives the others has the schedule of then; where it left, they are sent after it."""
     args = {name: Args(encode(((1,), {}))) for name in "ab"}
     bench.running(1, "race", places=("e1", "e2", "e3"), args=args, retries=1)
-    assert bench.tell("e3", Moved(1, 0, 2, "e4", 1)) == [Dispatched(1, ["e1", "e2", "e4"])]
+    assert bench.tell("e3", Moved(1, 0, 2, "e4", 1)) == [Dispatched(["e1", "e2", "e4"])]
     assert messages(bench.tell("node", Revoke(8, [], leaving=["e3"]))) == []
     effects = bench.tell("node", ExecutorLost("e3", "killed"))
     assert [type(message) for _, message in messages(effects)] == [Cancel, Cancel, Cancel, Cancel, Place]
@@ -835,7 +835,7 @@ def test_a_call_that_never_arrived_is_sent_again(bench):
 def test_a_task_that_moved_is_asked_for_by_way_of_its_sender_until_it_is_there(bench, news):
     bench.running(1)
     effects = bench.tell("e1", Moved(1, 0, 0, "e4", 1))
-    assert effects == [Dispatched(1, ["e4"])]
+    assert effects == [Dispatched(["e4"])]
     assert bench.core.load == {"e1": 0, "e4": 1}
     assert bench.tell("e1", Moved(1, 0, 0, "e3", 1)) == []
     peer, probe = one(bench.tick(), Probe)
@@ -1057,7 +1057,7 @@ def test_such_an_executor_is_connected_to_later_for_it_may_work_on_what_was_canc
     bench.take(CancelCall(1))
     for _ in range(2):  # for as long as it fails
         bench.take(Unreached("e2", "why", ("node", "e1")))
-        assert bench.take(Timer(WIDEN_TIMER)) == [Dispatched(0, ["e2"])]
+        assert bench.take(Timer(WIDEN_TIMER)) == [Dispatched(["e2"])]
     assert bench.take(Timer(WIDEN_TIMER)) == []
 
 

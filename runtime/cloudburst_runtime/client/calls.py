@@ -445,10 +445,6 @@ class Stuck(Record, frozen=True):
 
 
 class Dispatched(Record, frozen=True):
-    """The call is with these executors, and any of them may answer: be connected to them.
+    """Calls are with these executors, and any of them may answer: be connected to them."""
 
-    ``number`` is 0 where that is of no call in particular.
-    """
-
-    number: int
     schedule: list[PeerName]

@@ -159,7 +159,7 @@ class Dispatcher:
         if not held.simple:
             if held.warmths is not None:
                 self._count_light(call, schedule)
-            sends = [*together(sends), Dispatched(call.number, schedule)]
+            sends = [*together(sends), Dispatched(schedule)]
         return [*self.waiting.take(), *sends] if self.waiting.count else sends
 
     def send_plain(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:

@@ -260,7 +260,7 @@ class Recovery:
         it (`_unwanted`), or learn of this client's end, only by a connection."""
         self._leases.widen()
         unreached, self._unreached = list(self._unreached), {}
-        return [Dispatched(0, unreached)] if unreached else []
+        return [Dispatched(unreached)] if unreached else []
 
     def _go_around(self, call: OwnedCall, event: Unreached, now: Millis) -> Effects:
         """It costs a retry if another executor had a part in the call, which may have run then."""
@@ -304,7 +304,7 @@ class Recovery:
         call.moved = {**call.moved, message.node: message.hops}
         self._moves = call.came = self._moves + 1
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
-        return [Dispatched(call.number, self._dispatcher.move(call, list(nodes), message.executor))]
+        return [Dispatched(self._dispatcher.move(call, list(nodes), message.executor))]
 
     def on_gone(self, message: Gone, now: Millis) -> Effects:
         """A task has ended, and what it gave is lost; or it was sent to an executor that had left by then."""
