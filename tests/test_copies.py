@@ -6,7 +6,16 @@ from msgspec.structs import replace
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor import building
 from cloudburst_runtime.executor.rounds import Tallied, Tally
-from cloudburst_runtime.executor.tasks import Constructed, Leave, Measured, Op, Outcome, Ran, StillRunning
+from cloudburst_runtime.executor.tasks import (
+    Constructed,
+    Leave,
+    Measure,
+    Measured,
+    Op,
+    Outcome,
+    Ran,
+    StillRunning,
+)
 from cloudburst_runtime.messages import (
     Build,
     Built,
@@ -21,7 +30,7 @@ from cloudburst_runtime.messages import (
     WantCopies,
 )
 from cloudburst_runtime.messages import Ran as Counted
-from cloudburst_runtime.scheduler.copies import BUILDS_PER_CORE, PAUSE_MS
+from cloudburst_runtime.scheduler.copies import PAUSE_MS
 from cloudburst_runtime.values import encode
 from tests.scheduling import World, fn, receivers, sent, spawned
 from tests.test_executor_core import BATCH, CHAIN, SINGLE, Bench, executed, messages, one
@@ -33,10 +42,10 @@ BUILD = Build(WANTED, 20_000.0)
 
 
 class Host:
-    """An executor that has loaded ``f``, whose runs take 100 ms and use this share of a processor."""
+    """An executor that has loaded ``f``, whose runs take so long and use this share of a processor."""
 
-    def __init__(self, share=0.0, plan=SINGLE):
-        self.bench, self.share, self.plan = Bench(), share, plan
+    def __init__(self, share=0.0, plan=SINGLE, run_ms=100.0):
+        self.bench, self.share, self.plan, self.run_ms = Bench(), share, plan, run_ms
         self.number, self.used_ms, self.asked = 0, 0.0, []
         self.call()
         self.end(LOAD_MS)
@@ -50,7 +59,7 @@ class Host:
 
     def end(self, load_ms=0.0):
         bench, running = self.bench, list(self.bench.core.running)
-        run_ms = 0.01 if running[0].function.name == "g" else 100.0
+        run_ms = 0.01 if running[0].function.name == "g" else self.run_ms
         bench.now += load_ms + run_ms
         self.used_ms += self.share * run_ms
         outcome = Outcome(encode(1), None, bench.now - run_ms, bench.now, load_ms=load_ms)
@@ -89,22 +98,54 @@ def test_the_quick_functions_of_its_dag_are_to_come_along():
 
 
 def test_batches_get_one_copy_at_a_time():
-    host = Host(plan=BATCH)
-    for _ in range(12):
+    host = Host(plan=BATCH, run_ms=400.0)
+    for _ in range(4):
         host.call(8)
         host.end()
     assert [wanted.count for wanted in host.asked] == [1]
 
 
-@pytest.mark.parametrize(("burst", "pause_ms"), [(1, 0.0), (9, LOAD_MS), (50, LOAD_MS), (2, 0.8 * LOAD_MS)])
-def test_none_is_asked_for_one_call_at_a_time_a_burst_or_calls_that_seldom_meet(burst, pause_ms):
+def bursts(size, pause_ms, count):
     host = Host()
-    for _ in range(20):
-        host.call(burst)
+    for _ in range(count):
+        host.call(size)
         while host.bench.core.running:
             host.end()
         host.bench.now += pause_ms
-    assert host.asked == []
+    return host.asked
+
+
+@pytest.mark.parametrize(
+    ("size", "pause_ms", "count"), [(1, 0.0, 20), (50, 0.0, 1), (9, 3 * LOAD_MS, 20), (2, 0.8 * LOAD_MS, 20)]
+)
+def test_none_is_asked_for_one_call_at_a_time_a_burst_or_calls_that_seldom_meet(size, pause_ms, count):
+    assert bursts(size, pause_ms, count) == []
+
+
+def test_but_for_bursts_that_come_again_and_again():
+    """A cell that was run each second took 820 ms for ever."""
+    assert bursts(9, LOAD_MS, 2)
+
+
+def test_and_for_two_callers_of_what_runs_for_most_of_a_load():
+    """The call that waited had come just after the watch began, which so began anew with each run."""
+    host = Host(run_ms=0.7 * LOAD_MS)
+    host.call(2)
+    for _ in range(3):
+        host.end()
+        host.bench.now += 1.0
+        host.call()
+    assert [wanted.count for wanted in host.asked] == [1]
+
+
+@pytest.mark.parametrize(("running_ms", "is_asked"), [(100.0, False), (300.0, True)])
+def test_a_model_that_reads_the_store_asks_for_help_only_if_it_may_wait_for_something(running_ms, is_asked):
+    """With a reference among its arguments, one of four calls had another executor load it."""
+    host = Host()
+    host.call(3)
+    host.bench.core.runner.mean_run_ms = 100.0
+    host.bench.now += running_ms
+    assert bool(messages(host.bench.take(Measured(0.0, looking=True)), Load)) == is_asked
 
 
 def test_nor_of_a_function_that_waits_for_calls():
@@ -136,7 +177,11 @@ def test_a_builder_has_calls_kept_away_until_it_is_done_and_tells_only_the_node(
     effects = bench.tell("node", BUILD)
     assert (len(executed(effects)), messages(effects)) == (1, [("node", Load(0, "loading f"))])
     assert bench.tell("node", BUILD) == []
-    assert messages(bench.take(Timer(building.TIMER))) == [("node", Load(0, "loading f"))]
+    bench.now += 500.0
+    assert Measure() in bench.take(Timer(building.TIMER))
+    for calling in (False, True):  # which tells the node of a standstill
+        told = Load(0, "loading f", calling=calling)
+        assert messages(bench.take(Measured(0.0, calling=calling))) == [("node", told)]
     assert messages(bench.take(StillRunning("", ""))) == [("node", Doing("loading f"))]
     assert messages(bench.take(Op(bench.core.running[0], 1, "progress", (0.5, "")))) == []
     assert messages(constructed(bench)) == [("node", Built(F)), ("node", Load(0)), ("node", Doing(""))]
@@ -153,6 +198,15 @@ def test_who_is_needed_or_lacks_the_function_refuses():
         assert (executed(effects), messages(effects)) == ([], [("node", Built())])
     lately.now += LOAD_MS
     assert executed(lately.tell("node", BUILD))
+
+
+def test_but_not_for_a_call_that_waits_for_its_input_or_a_model_that_is_seldom_at_work():
+    """In a pool of two there never was a second copy then."""
+    parked, seldom = Bench(), Host(run_ms=1.0).bench
+    parked.call(1, CHAIN, ("e2", "e1"), node=1)
+    seldom.now += 100.0
+    assert parked.core.tasks
+    assert all(executed(bench.tell("node", BUILD)) for bench in (parked, seldom))
 
 
 def test_calls_that_come_all_the_same_are_handed_over_or_run_after_a_failure():
@@ -225,7 +279,7 @@ def test_where_the_pool_cannot_grow_those_are_asked_in_turn_that_seem_idle():
 
 @pytest.mark.parametrize(
     ("said", "new", "asked"),
-    [({}, 2 * BUILDS_PER_CORE, []), ({"places": 3}, 3, []), ({"computing": True}, 0, ["e2"])],
+    [({}, 2, []), ({"places": 1}, 1, []), ({"computing": True}, 0, ["e2"])],
 )
 def test_no_more_build_at_a_time_than_cores_and_memory_allow(said, new, asked):
     world = world_of(3, 32)
@@ -251,6 +305,7 @@ def test_after_a_build_that_went_wrong_there_is_a_pause(how):
     world.hello("e3")
     if how != "never answers":
         world.say("e3", Built(failed=True)) if how == "fails" else world.exit("e3")
+        assert world.say("e2", WANTED) == []
     assert world.say("e1", WANTED) == []
     assert world.lease("c1", "f").placement == [["e1", "e2"]]
     world.wait(2 * PAUSE_MS)
@@ -265,3 +320,5 @@ def test_a_version_that_is_replaced_is_not_copied_and_its_copies_count_for_nothi
     world.say("e3", Built(F))
     assert world.lease("c1", "f").placement == [["e1", "e2"]]
     assert world.say("e1", WANTED) == []
+    world.say("e2", replace(WANTED, functions=[("f", 2)]))
+    assert world.lease("c1", "f").copies == [Copies("f", 2, LOAD_MS, ["e2"])]

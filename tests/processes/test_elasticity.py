@@ -8,6 +8,7 @@ import resource
 import signal
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
@@ -591,3 +592,25 @@ def test_further_executors_come_with_this_package_if_the_first_has_imported_it(t
         assert has("cloudburst_nb", "cloudburst_runtime.shell.client").get(LIMIT) == [uses_it] * 2
         (tmp_path / "done").touch()
         waits.get(LIMIT)
+
+
+def test_the_log_says_why_a_copy_could_not_be_built(tmp_path):
+    class Model:
+        def __init__(self):
+            time.sleep(0.4)
+            (tmp_path / "port").touch(exist_ok=False)
+
+        def run(self, x):
+            time.sleep(0.02)
+            return x
+
+    with runtime(executors_min=1, executors_max=2) as client:
+        model, log = client.function(Model), Path(directory_of(client), "log")
+        assert model(0).get(LIMIT) == 0
+
+        def is_told():
+            cb.wait([model(x) for x in range(3)], timeout=LIMIT)
+            return "no copy of Model" in log.read_text()
+
+        eventually(is_told)
+        assert "FileExistsError" in log.read_text()

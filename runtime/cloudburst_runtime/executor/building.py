@@ -16,7 +16,7 @@ from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.functions import versions_of
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import Constructed, Leave, Outcome, Task
+from cloudburst_runtime.executor.tasks import Constructed, Leave, Measure, Outcome, Task
 from cloudburst_runtime.ids import NODE, Millis, TaskId
 from cloudburst_runtime.messages import Build, Built, FunctionSpec, Header, Load
 
@@ -38,10 +38,10 @@ class Building:
         self._unrecorded: dict[FunctionKey, tuple[Task, Outcome]] = {}
 
     def on_build(self, message: Build, now: Millis) -> Effects:
-        """Begin, unless there are tasks, or have lately been some that could go nowhere else."""
+        """Begin, unless a task runs, or one is about to come that could go nowhere else."""
         wanted = message.wanted
         functions = [each for each in map(self._catalog.use, wanted.functions) if each is not None]
-        is_needed = self._tasks or self._runner.running or now - self._load.loading.ran_at < wanted.load_ms
+        is_needed = self._runner.running or now < self._load.loading.needed_until
         if is_needed or len(functions) < len(wanted.functions):
             return [] if self._task is not None else [Send(NODE, Built())]
         header = Header(NODE, 0, 0, 0, [], floor=wanted.floor, record=wanted.record)
@@ -50,16 +50,20 @@ class Building:
         self._task = self._tasks[task.id] = task
         self._until = now + message.patience_ms
         self._load.helps()
-        return self.on_timer(now) + self._runner.start(task, now)
+        told = [Send(NODE, Load(0, shown.name)), SetTimer(TIMER, now + self._period_ms)]
+        return told + self._runner.start(task, now)
 
     def on_timer(self, now: Millis) -> Effects:
-        """Say again that calls are to stay away. Nothing interrupts an ``__init__`` but the process's end."""
-        if self._task is None or self._task.function is None:
+        """Have it said again that calls are to stay away, and whether it waits for calls of its own.
+
+        Nothing interrupts an ``__init__`` but the process's end.
+        """
+        if self._task is None:
             return []
         if now >= self._until:
             return [Leave()]
-        told = [] if self._runner.queue.count else [Send(NODE, Load(0, self._task.function.name))]
-        return [*told, SetTimer(TIMER, now + self._period_ms)]
+        measure = [] if self._runner.queue.count else [Measure()]  # a queue is reported anyway
+        return [*measure, SetTimer(TIMER, now + self._period_ms)]
 
     def on_constructed(self, event: Constructed, now: Millis) -> Effects:
         """It has ended. What has failed, a call is told that has it tried again."""

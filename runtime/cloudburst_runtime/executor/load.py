@@ -247,7 +247,8 @@ class LoadWatch:
         functions = _waiting(runner)
         if event.calling and set(event.called).isdisjoint(by_name(functions)):
             functions = _waiting(runner, None)  # its calls may be the last ones
-        if not (event.calling or event.looking) and self._is_done_sooner(runner, now):
+        is_overdue = now - runner.since >= max(self._config.pressure_after_ms, 2 * runner.mean_run_ms)
+        if not (event.calling or (event.looking and is_overdue)) and self._is_done_sooner(runner, now):
             return self._calm(runner, now)
         was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, functions)

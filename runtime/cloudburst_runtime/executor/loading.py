@@ -43,13 +43,13 @@ class Loading:
     ----------
     load_ms
         By name and version, how long those took for which that is long.
-    ran_at
-        When one of them has last run.
+    needed_until
+        Until then one of them has run so lately, for how long it took, that its next call is near.
     """
 
     def __init__(self, period_ms: Millis, is_light: Callable[[str, int], bool]) -> None:
         self.load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
-        self.ran_at: Millis = -inf
+        self.needed_until: Millis = -inf
         self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
         self._shared: dict[tuple[str, int], None] = BoundedDict(FUNCTIONS_MAX)
         """Those of which this is a copy, or copies were asked for."""
@@ -58,7 +58,6 @@ class Loading:
         self._since: Millis = 0.0
         self._held_ms: dict[Keys, Millis] = {}
         """For how long the functions of a task have held others up since then."""
-        self._held_at: Millis = -inf
         self._used_ms = self._busy_ms = 0.0
         """What the process had used by then, and for how long anything has run since."""
         self._asking: WantCopies | None = None
@@ -89,28 +88,26 @@ class Loading:
         keys = tuple(filter(self.load_ms.__contains__, versions_of(task)))
         if not keys:
             return []
-        self.ran_at = now
+        load_ms = sum(map(self.load_ms.__getitem__, keys))
+        self.needed_until = now + min(load_ms, (outcome.ended - outcome.started) / HELD_SHARE)
         if not runner.queue.count or now < self._since or name_of(task) in callers:
             return []
-        load_ms, held_at, self._held_at = sum(map(self.load_ms.__getitem__, keys)), self._held_at, now
-        began = max(runner.since, runner.queue.waiting_since)
-        if not self._held_ms or began - held_at >= load_ms:
+        if not self._held_ms:
             self._since, self._held_ms = now, {keys: 0.0}
             return [Tally(for_rounds=False)]
-        self._held_ms[keys] = self._held_ms.get(keys, 0.0) + now - began
+        began = max(runner.since, runner.queue.waiting_since)
+        held_ms = self._held_ms[keys] = self._held_ms.get(keys, 0.0) + now - began
         left_ms = runner.queue.count * (now - runner.since) / len(runner.running)
-        if now - self._since + min(left_ms, load_ms / 2) < load_ms or self._held_ms[keys] < max(
-            self._held_ms.values()
-        ):
+        if now - self._since + min(left_ms, load_ms / 2) < load_ms or held_ms < max(self._held_ms.values()):
             return []
         return self._judge(WantCopies(list(keys), load_ms), task, runner, now)
 
     def _judge(self, wanted: WantCopies, task: Task, runner: Runner, now: Millis) -> list[Any]:
         """Calls wait for as long as a load takes. If that brings copies, the next watch begins with these."""
         held_ms, self._held_ms = sum(self._held_ms.values()), {}
-        late = (
-            each for each in islice(runner.queue, AHEAD_MAX) if each.ready_at > self._since + self._period_ms
-        )
+        is_long = now - runner.since > self._period_ms  # then a burst was all there before the watch began
+        burst_until = self._since + (0.0 if is_long else self._period_ms)
+        late = (each for each in islice(runner.queue, AHEAD_MAX) if each.ready_at > burst_until)
         calls = {each.id[:2] for each in late if self._would_go(each, task, wanted.functions)}
         if not calls or held_ms < HELD_SHARE * (now - self._since):
             return []

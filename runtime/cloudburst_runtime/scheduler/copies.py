@@ -3,7 +3,8 @@
 Law: no call waits for a copy. It is built where there is nothing to do, and is in leases once it is there.
 
 An executor asks when calls keep waiting in it (`executor.loading`). New executors are taken first: they are
-in no lease, and give the memory back when they leave. For what computes there are no more than cores.
+in no lease, and give the memory back when they leave. To build is mostly to compute, so no more do that at a
+time than there are cores; and of what computes when it runs, there are no more copies.
 """
 
 from __future__ import annotations
@@ -18,8 +19,6 @@ from cloudburst_runtime.scheduler.placing import Placing
 from cloudburst_runtime.scheduler.pool import Executor, Pool
 from cloudburst_runtime.scheduler.registry import Registry
 
-BUILDS_PER_CORE = 4
-"""So many are under way at most."""
 PATIENCE_MS, PATIENCE_LOADS = 30_000.0, 10
 """A build hangs that takes this much longer than so many times what was expected."""
 PAUSE_MS = 60_000.0
@@ -58,7 +57,7 @@ class Copying:
             return []
         pool, config = self._pool, self._pool.config
         unused = sum(functions == wanted.functions for functions in self._unused.values())
-        count = min(wanted.count - unused, BUILDS_PER_CORE * config.cores - len(self._orders))
+        count = min(wanted.count - unused, config.cores - len(self._orders))
         count = count if wanted.places is None else min(count, wanted.places - len(self._orders))
         if wanted.computing:
             count = min(count, config.cores - sum(self._has(e, wanted) for e in pool.executors.values()))

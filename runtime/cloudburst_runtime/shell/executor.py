@@ -7,6 +7,7 @@ asked about all the same.
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import itertools
 import os
@@ -67,6 +68,7 @@ from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.lending import Lending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
+from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
@@ -293,6 +295,10 @@ class ExecutorProcess:
         self._sentry.end()
         if self._board.own:
             self._board.wipe()
+        if (why := outcome.failure) is not None:  # there is no call to tell
+            names = ", ".join(each.name for each in task.builds)
+            with contextlib.suppress(OSError), open(os.path.join(self.hub.directory, LOG_NAME), "ab") as log:
+                log.write(f"no copy of {names}: {why.traceback or why.message}\n".encode(errors="replace"))
         self.loop.post(Constructed(outcome))
 
     def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
