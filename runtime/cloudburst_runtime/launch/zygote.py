@@ -54,6 +54,7 @@ from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
 from cloudburst_runtime.shell.ticket import LISTENING
 from cloudburst_runtime.shell.transport import Hub, bind
+from cloudburst_runtime.steady import monotonic
 
 OWNER = "owner"
 PRELOADED = ("numpy", "array")
@@ -434,12 +435,15 @@ class Supervisor:
         return self._wait_for([name], milliseconds)
 
     def _wait_for(self, names: list[str], milliseconds: int) -> bool:
-        for _ in range(milliseconds):
+        until = monotonic() + milliseconds / 1000
+        while True:
+            is_late = monotonic() > until  # before the look: this process may have stood still
             self._reap()
             if not any(name in self.pids for name in names):
                 return True
+            if is_late:
+                return False
             time.sleep(0.001)
-        return False
 
 
 def _preload(modules: Iterable[str]) -> None:
