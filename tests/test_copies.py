@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.effects import Timer
-from cloudburst_runtime.executor import building
+from cloudburst_runtime.executor import building, limits
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.tasks import (
     Constructed,
@@ -221,6 +221,13 @@ def test_calls_that_come_all_the_same_are_handed_over_or_run_after_a_failure():
     assert (one(effects, Built)[1], executed(effects)) == (Built(failed=True), [["c1.2.0.0"]])
 
 
+def test_the_time_out_of_an_earlier_step_may_come_during_a_build():
+    """That ended the thread which reads while user code runs."""
+    bench = Bench()
+    bench.tell("node", BUILD)
+    assert bench.take(Timer(limits.TIMER)) == []
+
+
 def test_one_whose_build_hangs_leaves():
     bench = Bench()
     bench.tell("node", BUILD)
@@ -233,6 +240,8 @@ def test_the_first_recorded_call_tells_how_its_instance_was_built():
     bench.tell("node", replace(BUILD, wanted=replace(WANTED, record=True)))
     bench.core.running[0].built = encode("instance")
     constructed(bench, stdout="built")
+    bench.tell("node", replace(BUILD, wanted=replace(WANTED, functions=[("g", 1)], record=True)))
+    constructed(bench, stdout="another, which is not to push it out")
     steps = []
     for number in (1, 2):
         bench.call(number, record=True)
@@ -275,6 +284,25 @@ def test_where_the_pool_cannot_grow_those_are_asked_in_turn_that_seem_idle():
         assert receivers(world.say("e1", WANTED), Build) == [name]
         world.say(name, Built())
         world.wait(1)
+
+
+def test_where_all_have_a_queue_calls_go_to_those_that_do_not_build():
+    """A call of 2 ms waited for the rest of the build, a second."""
+    world = world_of(2, 2)
+    assert receivers(world.say("e1", WANTED), Build) == ["e2"]
+    world.say("e2", Load(0, "loading f"))
+    world.say("e1", Load(3, "f", ["f"]))
+    assert world.lease("c1", "g").placement == [["e1"]]
+    world.say("e2", Built(F))
+    assert world.lease("c1", "g").placement == [["e1", "e2"]]
+
+
+def test_what_comes_to_wait_behind_a_build_is_handed_over_at_once():
+    """Four calls whose key had come went one by one, each 200 ms after the last."""
+    world = world_of(2, 2)
+    world.say("e1", WANTED)
+    world.wait(1_000)
+    assert sent(world.say("e2", Load(4, "loading f", ["g"])), Shed) == [Shed(["e1"] * 4)]
 
 
 @pytest.mark.parametrize(

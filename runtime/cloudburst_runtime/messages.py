@@ -1837,7 +1837,7 @@ class Build(Wire, tag=176):
 
 
 class Built(Wire, tag=177):
-    """The answer: it has these now. None, if it has refused or ``failed``."""
+    """The answer: it has these now; no function, if it has refused or ``failed``."""
 
     functions: list[tuple[str, int]] = []
     failed: bool = False

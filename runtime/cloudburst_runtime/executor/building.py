@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.functions import versions_of
 from cloudburst_runtime.executor.load import LoadWatch
@@ -23,6 +24,8 @@ from cloudburst_runtime.messages import Build, Built, FunctionSpec, Header, Load
 Effects = list[Any]
 
 TIMER = "building"
+UNRECORDED_MAX = 16
+"""Of so many instances that have had no call yet it is kept how they were built."""
 
 
 class Building:
@@ -35,7 +38,7 @@ class Building:
         self._period_ms = config.avoid_busy_ms / 2
         self._task: Task | None = None
         self._until: Millis = 0.0
-        self._unrecorded: dict[FunctionKey, tuple[Task, Outcome]] = {}
+        self._unrecorded: dict[FunctionKey, tuple[Task, Outcome]] = BoundedDict(UNRECORDED_MAX)
 
     def on_build(self, message: Build, now: Millis) -> Effects:
         """Begin, unless a task runs, or one is about to come that could go nowhere else."""
@@ -74,7 +77,7 @@ class Building:
         if not has_failed and outcome.load_ms:
             self._load.loading.copied(keys, outcome.load_ms)
             if task.header.record:  # then it is one function: such calls are not fused
-                self._unrecorded = {keys[0]: (task, outcome)}
+                self._unrecorded[keys[0]] = (task, outcome)
         return [Send(NODE, Built([] if has_failed else keys, has_failed)), *self._runner.go_past(now)]
 
     def recorded(self, task: Task, outcomes: list[Outcome]) -> list[Outcome]:

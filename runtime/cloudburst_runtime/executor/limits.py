@@ -103,8 +103,7 @@ def _is_over(task: Task) -> bool:
 def is_limited(task: Task) -> bool:
     """Whether it is a step of a DAG, of a function with a time-out."""
     assert task.function is not None
-    assert task.known is not None
-    return task.function.timeout is not None and not task.known.single
+    return task.function.timeout is not None and task.known is not None and not task.known.single
 
 
 def _limit_ms(task: Task) -> Millis:

@@ -31,7 +31,7 @@ class _Order(NamedTuple):
     at: Millis
 
 
-class Copying:
+class Copier:
     """That of one pool."""
 
     def __init__(self, registry: Registry, pool: Pool, placing: Placing) -> None:
@@ -77,6 +77,7 @@ class Copying:
         if order is None:
             return []
         executor.given_at = executor.asked_at = now
+        self._mark(executor.name, building=True)
         pins = self._placing.pin_versions(executor, order.build.wanted.functions)
         return [*pins, Send(executor.name, order.build)]
 
@@ -85,6 +86,7 @@ class Copying:
         if name not in self._orders:
             return
         wanted = self._orders.pop(name).build.wanted
+        self._mark(name, building=False)
         if message.failed:
             self._paused.update(dict.fromkeys(wanted.functions, now + PAUSE_MS))
         elif message.functions == wanted.functions and self._are_latest(wanted):
@@ -106,10 +108,15 @@ class Copying:
 
     def _tidy(self, now: Millis) -> None:
         """An order or its answer may have been lost."""
-        self._orders = {
-            n: each for n, each in self._orders.items() if now < each.at + 2 * each.build.patience_ms
-        }
+        for name, order in list(self._orders.items()):
+            if now >= order.at + 2 * order.build.patience_ms:
+                self.on_built(name, Built(), now)
         self._paused = {key: until for key, until in self._paused.items() if now < until}
+
+    def _mark(self, name: PeerName, building: bool) -> None:
+        if name in self._pool.executors:
+            self._pool.executors[name].building = building
+            self._placing.moved()
 
     def _are_latest(self, wanted: WantCopies) -> bool:
         functions = self._registry.functions

@@ -67,7 +67,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.bequest import TIMER as BEQUEST_TIMER
 from cloudburst_runtime.scheduler.bequest import Bequest
-from cloudburst_runtime.scheduler.copies import Copying
+from cloudburst_runtime.scheduler.copies import Copier
 from cloudburst_runtime.scheduler.events import Effect, Event, Exited, Kill, Spawn, Stop
 from cloudburst_runtime.scheduler.grants import TIMER as PLACES_TIMER
 from cloudburst_runtime.scheduler.grants import Grants
@@ -151,9 +151,9 @@ class SchedulerCore:
         self.leases = Leases(config)
         self.placing = Placing(config, self.registry, self.pool, holders, uniform)
         self.retention = Retention(config.resend_ms, self.registry, self.pool, self.leases)
-        self.copying = Copying(self.registry, self.pool, self.placing)
+        self.copier = Copier(self.registry, self.pool, self.placing)
         self.grants = Grants(
-            config, self.registry, self.pool, self.leases, self.placing, self.retention, self.copying
+            config, self.registry, self.pool, self.leases, self.placing, self.retention, self.copier
         )
         self.broker = Broker(self.placing.able_to_run, config.resend_ms)
         self.clients: dict[PeerName, None] = {}
@@ -369,7 +369,7 @@ class SchedulerCore:
         if executor.phase != READY:
             return []
         self.placing.moved()
-        effects = self.copying.order(executor, now) + self._relieve(now) + self.bequest.offer(now)
+        effects = self.copier.order(executor, now) + self._relieve(now) + self.bequest.offer(now)
         pins = self.placing.welcome(executor)
         if self.pool.starting() and not self.grants.waiting:
             return [*pins, *effects, SetTimer("settle", now + SETTLE_MS)]
@@ -384,10 +384,10 @@ class SchedulerCore:
         return effects + self.standstill.look(self.clients, now)
 
     def _wanted(self, peer: PeerName, message: WantCopies, now: Millis) -> list[Effect]:
-        return self.copying.on_wanted(peer, message, now)
+        return self.copier.on_wanted(peer, message, now)
 
     def _built(self, peer: PeerName, message: Built, now: Millis) -> list[Effect]:
-        self.copying.on_built(peer, message, now)
+        self.copier.on_built(peer, message, now)
         return self.grants.refresh(now)
 
     def _backlog(self, peer: PeerName, message: Backlog, now: Millis) -> list[Effect]:
@@ -411,7 +411,7 @@ class SchedulerCore:
 
     def _ran(self, peer: PeerName, message: Ran, now: Millis) -> list[Effect]:
         self.registry.count(message.runs)
-        self.copying.on_ran(peer)
+        self.copier.on_ran(peer)
         return []
 
     def _relieve(self, now: Millis) -> list[Effect]:
@@ -459,7 +459,7 @@ class SchedulerCore:
         self.leases.undrain(name)
         self.grants.forget(name)
         self.broker.forget(name)
-        self.copying.lose(name, now)
+        self.copier.lose(name, now)
         effects = self.leases.forget(name) + self.pool.remove(name, reason, now, bool(running))
         effects += self.retention.forget(name)
         if executor.seen:

@@ -13,7 +13,7 @@ from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.errors import CloudburstError, NoResources, RuntimeUnavailable
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Lease, Place, Placed
-from cloudburst_runtime.scheduler.copies import Copying
+from cloudburst_runtime.scheduler.copies import Copier
 from cloudburst_runtime.scheduler.events import Effect
 from cloudburst_runtime.scheduler.leases import Leases, Placement
 from cloudburst_runtime.scheduler.placing import Placing
@@ -39,9 +39,9 @@ class Grants:
         leases: Leases,
         placing: Placing,
         retention: Retention,
-        copying: Copying,
+        copier: Copier,
     ) -> None:
-        self._copying = copying
+        self._copier = copier
         self._config = config
         self._registry = registry
         self._pool = pool
@@ -70,7 +70,7 @@ class Grants:
         serial = self._leases.grant(client, planned.plan.number, basis)
         self._retention.leased(client, planned.plan.number)
         placement = self._placing.toward(planned, basis, message.refs)
-        lease = Lease(planned.plan, placement, self._config.policy, serial, self._copying.of(planned.plan))
+        lease = Lease(planned.plan, placement, self._config.policy, serial, self._copier.of(planned.plan))
         return [*dropped, *pins, Send(client, Placed(message.req, lease))]
 
     def refresh(self, now: Millis) -> list[Effect]:

@@ -33,6 +33,7 @@ class Seat(NamedTuple):
     ``regular``: it takes every function; else only the ``functions`` that were brought to it under load.
     ``avoided``: it reported that tasks wait, and gets no new ones while others can take them.
     ``silent``: it reads nothing, and so hands nothing over either.
+    ``building``: it loads a function for no call, which is known to take long.
     """
 
     name: PeerName
@@ -42,6 +43,7 @@ class Seat(NamedTuple):
     avoided: bool = False
     functions: Mapping[str, None] = {}
     silent: bool = False
+    building: bool = False
 
 
 # ---------------------------------------------------------------- one call
@@ -290,7 +292,8 @@ def place(
     else:
         mine = _unreserved(regular, batchers)
     pinned = _in_order(able, [*mine, *brought])
-    return [seat.name for seat in pinned if not seat.avoided] or [seat.name for seat in pinned]
+    free = [seat for seat in pinned if not seat.avoided]
+    return [seat.name for seat in free or [seat for seat in pinned if not seat.building] or pinned]
 
 
 def _own_seat(function: str, regular: list[Seat], batchers: Sequence[str]) -> list[Seat]:

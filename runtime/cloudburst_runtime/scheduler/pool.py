@@ -114,6 +114,8 @@ class Executor:
     """When it was last given waiting tasks: it is not taken for free soon after, unless it says so."""
     asked_at: Millis = 0.0
     """When it was last asked to build (`copies`)."""
+    building: bool = False
+    """Whether it has yet to answer that."""
     share: int = 1
     """How many it is given at a time."""
     takers: set[PeerName] = field(default_factory=set)
@@ -168,7 +170,7 @@ class Pool:
     def seats(self) -> list[Seat]:
         """What placement sees."""
         return [
-            Seat(e.name, e.host, e.gpus, e.regular, _is_shunned(e), e.functions, e.silent)
+            Seat(e.name, e.host, e.gpus, e.regular, _is_shunned(e), e.functions, e.silent, e.building)
             for e in self.ready()
         ]
 
@@ -419,7 +421,7 @@ class Pool:
 
     def _give(self, loaded: Executor, free: Executor, but: list[str], now: Millis) -> int:
         """Note what goes from one to the other, and return how many runs that are."""
-        count = min(max(free.share, _half(loaded, free)), loaded.runs)
+        count = loaded.runs if loaded.building else min(max(free.share, _half(loaded, free)), loaded.runs)
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = now
