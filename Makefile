@@ -61,12 +61,12 @@ $(VENV)/.chromium: $(VENV)/.browser
 # Side by side, as a browser is mostly waited for while it is downloaded, and mypy computes.
 ready: $(VENV)/.chromium lint
 
-# Two files at a time, as half of the tests wait for processes and kernels; in the order of their names, for by their
+# Three files at a time, as half of the tests wait for processes and kernels; in the order of their names, for by their
 # number of tests the slowest would be last, and one by one. A browser wants both processors, but not always: the
 # simulator, which only computes, takes what it leaves.
 test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's need Chromium
 	@$(MAKE) --no-print-directory --jobs 2 ready
-	$(BIN)/python -m pytest -n 2 --dist loadfile --no-loadscope-reorder --ignore tests/browser --ignore tests/test_simulator.py
+	$(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder --ignore tests/browser --ignore tests/test_simulator.py
 	@mkdir -p out; nice -n 19 $(BIN)/python -m pytest tests/test_simulator.py >out/simulator.txt 2>&1 & \
 	  trap "kill $$! 2>/dev/null; exit 130" INT TERM; \
 	  $(BIN)/python -m pytest tests/browser; browser=$$?; \
