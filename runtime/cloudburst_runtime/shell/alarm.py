@@ -23,6 +23,7 @@ from functools import partial
 from typing import Protocol
 
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.shell import unattended
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.threads import new_poll
 
@@ -69,7 +70,7 @@ class Alarm:
             if self._closed:
                 timer.close()
                 return
-            self._ring()
+            unattended.attempt(self._ring)
 
     def close(self) -> None:
         """Never go off again."""

@@ -16,7 +16,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 
-from cloudburst_runtime.shell import threads
+from cloudburst_runtime.shell import threads, unattended
 from cloudburst_runtime.steady import monotonic
 
 AWAY_MS = 25.0
@@ -124,7 +124,7 @@ class Background:
             elif self.attended:
                 self._doze()
             elif self._is_away():
-                read()
+                unattended.attempt(read)
 
     def _start_caller(self) -> None:
         try:

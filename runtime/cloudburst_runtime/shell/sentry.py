@@ -15,7 +15,7 @@ import threading
 import time
 
 from cloudburst_runtime.ids import Millis
-from cloudburst_runtime.shell import threads
+from cloudburst_runtime.shell import threads, unattended
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
@@ -83,7 +83,7 @@ class Sentry:
         assert self._epoll is not None
         while True:
             self._epoll.poll(-1, 1)
-            self._look()
+            unattended.attempt(self._look)
             time.sleep(PAUSE_MS / 1000)
 
     def _look(self) -> None:
