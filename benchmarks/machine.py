@@ -26,7 +26,7 @@ import numpy
 
 from benchmarks import programs, work
 from benchmarks.forks import Forks
-from benchmarks.measure import Probe, all_but, for_each_more, timed
+from benchmarks.measure import Probe, all_but, for_each_more, sparing, timed
 
 MESSAGE = b"x" * 64
 SECONDS = struct.Struct("d")
@@ -173,6 +173,11 @@ for child in children:
         source = numpy.ones(max(1, size // 8))
         targets = itertools.cycle((numpy.zeros_like(source), numpy.zeros_like(source)))
         return timed(lambda: numpy.copyto(next(targets), source))
+
+    def copy_kept(self, size: int) -> Probe:
+        """The same into new memory, which stays in use."""
+        source, kept = numpy.ones(size // 8), []
+        return sparing(timed(lambda: kept.append(source.copy())))
 
     def look_up(self, size: int) -> Probe:
         """A value out of a dict: unpickled, or as a view."""

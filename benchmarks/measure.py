@@ -21,6 +21,7 @@ Probe = Callable[[int, float], list[float]]
 """Takes a block of samples: at most so many, in about so many seconds, at least one."""
 
 WARM_UP_SHARE = 0.2
+SPARING_COUNT_MAX = 4
 
 
 class Figures(NamedTuple):
@@ -211,6 +212,11 @@ def rehearsed(probe: Probe, lead_seconds: float = 0.0) -> Probe:
         return probe(count, seconds)
 
     return block
+
+
+def sparing(probe: Probe) -> Probe:
+    """The same with few samples in a block, for each keeps much memory."""
+    return lambda count, seconds: probe(min(count, SPARING_COUNT_MAX), seconds)
 
 
 def all_but(call: Callable[[], float]) -> Probe:

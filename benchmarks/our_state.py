@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from benchmarks import dags, stores, work
-from benchmarks.measure import Probe, abreast, all_but, timed
+from benchmarks.measure import Probe, abreast, all_but, sparing, timed
 from benchmarks.our_runtime import Call, Runtime
 from benchmarks.writers import Writers
 
@@ -70,6 +70,10 @@ class State(Runtime):
     def put(self, size: int) -> Probe:
         value = work.value_of(size)
         return timed(lambda: self.cb.put(f"value{size}", value))
+
+    def put_kept(self, size: int) -> Probe:
+        value = work.value_of(size)
+        return sparing(timed(lambda: self.cb.put(f"kept{next(self._names)}", value)))
 
     def get(self, size: int) -> Probe:
         self.cb.put(f"value{size}", work.value_of(size))

@@ -25,7 +25,7 @@ from cloudburst_runtime.lattices import LWW, SetLattice
 from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed, Shared
-from cloudburst_runtime.shell import arena_file, backing, copying
+from cloudburst_runtime.shell import arena_file, backing, copying, helping
 from cloudburst_runtime.shell.arena import Arena, Heir, reclaim
 from cloudburst_runtime.shell.backing import Backing
 from cloudburst_runtime.shell.holding import Holding
@@ -455,13 +455,15 @@ def test_who_helps_with_a_copy_that_was_interrupted_writes_into_no_later_value(
         raise KeyboardInterrupt
 
     late: queue.SimpleQueue[Any] = queue.SimpleQueue()
-    monkeypatch.setattr(copying, "_helper", lambda: late)
+    monkeypatch.setattr(helping, "helper", lambda: late)
     monkeypatch.setattr(copying, "HELD_UP_US", float("inf"))
     monkeypatch.setattr(copying, "_patience", copying.Patience())
     with pytest.raises(KeyboardInterrupt):
         arena.shared(encode(np.full(1_000_000, 1.0)), interrupt)
     later = arena.shared(encode(np.full(1_000_000, 2.0)))
-    late.get_nowait()()
+    assert not late.empty()
+    while not late.empty():
+        late.get_nowait()()
     assert later.shared.segment == 1
     assert (decode(later) == 2.0).all()
 

@@ -14,9 +14,11 @@ from typing import Any, ClassVar, Self
 
 import numpy as np
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from cloudburst_runtime.segments import HUGE_BYTES
-from cloudburst_runtime.shell import arena_file, backing
+from cloudburst_runtime.shell import arena_file, backing, helping
 from cloudburst_runtime.shell.backing import MADV_COLLAPSE, MADV_POPULATE_WRITE, Backing, mapped
 
 pytestmark = pytest.mark.skipif(
@@ -44,6 +46,13 @@ class Asked(mmap.mmap):
         if option in self.refused:
             raise OSError(self.refused[option], os.strerror(self.refused[option]))
         super().madvise(option, start, length)
+
+
+@pytest.fixture
+def overheard(monkeypatch: pytest.MonkeyPatch) -> None:
+    """All advice goes by way of the mapping, in its order."""
+    monkeypatch.setattr(backing, "_advise", Asked.madvise)
+    monkeypatch.setattr(helping, "helper", lambda: None)
 
 
 def asked(fd: int, **refused: int) -> Asked:
@@ -139,6 +148,7 @@ def test_what_is_there_stays_when_more_is_wanted(fd: int) -> None:
 
 
 @pytest.mark.parametrize("error", [errno.EINVAL, errno.EAGAIN, errno.ENOMEM, errno.EBUSY])
+@pytest.mark.usefixtures("overheard")
 def test_a_system_that_refuses_huge_pages_gives_others_and_is_not_asked_again(fd: int, error: int) -> None:
     memory = asked(fd, MADV_COLLAPSE=error)
     maker = Backing(fd)
@@ -148,20 +158,43 @@ def test_a_system_that_refuses_huge_pages_gives_others_and_is_not_asked_again(fd
     assert resident(fd) == 2 * -(-8_000_000 // mmap.PAGESIZE) * mmap.PAGESIZE
 
 
+@pytest.mark.usefixtures("overheard")
 def test_an_old_kernel_is_asked_for_memory_in_another_way(fd: int) -> None:
     memory = asked(fd, MADV_COLLAPSE=errno.EINVAL, MADV_POPULATE_WRITE=errno.EINVAL)
     Backing(fd).populate(memory, 0, 8_000_000)
     assert resident(fd) >= 8_000_000
 
 
+@pytest.mark.usefixtures("overheard")
 def test_memory_that_is_not_there_is_said(fd: int) -> None:
     memory = asked(fd, MADV_POPULATE_WRITE=errno.ENOMEM)
     with pytest.raises(OSError, match="memory"):
         Backing(fd).populate(memory, 0, 8_000_000)
 
 
+@pytest.mark.usefixtures("overheard")
 def test_much_is_made_in_stretches(fd: int) -> None:
     memory = asked(fd)
     Backing(fd).populate(memory, 0, LENGTH)
     lengths = [length for option, _, length in memory.asked if option == MADV_POPULATE_WRITE]
     assert max(lengths) < LENGTH / 2
+
+
+@given(st.integers(1, 1 << 32))
+def test_stretches_cover_a_range_and_part_no_huge_page(length: int) -> None:
+    end = 0
+    for at, part in backing.stretches(length):
+        assert (at, at % HUGE_BYTES) == (end, 0)
+        assert 0 < part <= backing.STRETCH_BYTES
+        end += part
+    assert end == length
+
+
+def test_advice_that_the_system_does_not_know_is_done_without(
+    fd: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("MADV_COLLAPSE", "MADV_POPULATE_WRITE"):
+        monkeypatch.setattr(backing, name, 9_999)
+    maker = Backing(fd)
+    assert maker.populate(mapped(fd, LENGTH), 0, LENGTH) == resident(fd) == LENGTH
+    assert not maker.huge

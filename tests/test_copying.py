@@ -15,7 +15,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime.shared import spans
-from cloudburst_runtime.shell import copying
+from cloudburst_runtime.shell import copying, helping
 from cloudburst_runtime.shell.copying import HELPED_BYTES_MIN, LAST_BYTES, Copy
 from cloudburst_runtime.shell.spinning import REST_MS_MIN, Patience
 from tests.processes.watching import eventually
@@ -50,7 +50,7 @@ def test_each_buffer_lies_where_it_is_to_and_nothing_between(lengths: list[int])
 
 @pytest.mark.parametrize("helper", [None, queue.SimpleQueue()], ids=["none", "without a processor"])
 def test_the_caller_does_all_if_nobody_helps(helper, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(copying, "_helper", lambda: helper)
+    monkeypatch.setattr(helping, "helper", lambda: helper)
     (copy, memory), told = copy_of(), []
     copy.into(memory, 0, lambda: told.append(True))
     assert (memory[:] == NOISE[:HELPED_BYTES_MIN], told) == (True, [True])
@@ -61,7 +61,7 @@ def test_who_comes_to_help_after_the_end_writes_nothing(monkeypatch: pytest.Monk
         raise KeyboardInterrupt
 
     late = queue.SimpleQueue()
-    monkeypatch.setattr(copying, "_helper", lambda: late)
+    monkeypatch.setattr(helping, "helper", lambda: late)
     copy, memory = copy_of()
     with pytest.raises(KeyboardInterrupt):
         copy.into(memory, 0, interrupt)
@@ -100,7 +100,7 @@ def test_what_goes_wrong_in_the_other_thread_is_raised_to_the_caller(monkeypatch
         work()
         copy._array = array
 
-    monkeypatch.setattr(copying, "_helper", lambda: SimpleNamespace(put=help_in_vain))
+    monkeypatch.setattr(helping, "helper", lambda: SimpleNamespace(put=help_in_vain))
     copy, memory = copy_of()
     with pytest.raises(TypeError):
         copy.into(memory, 0, lambda: None)
@@ -108,7 +108,7 @@ def test_what_goes_wrong_in_the_other_thread_is_raised_to_the_caller(monkeypatch
 
 def test_who_is_held_up_asks_for_no_help_for_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
     asked, step = queue.SimpleQueue(), 2 * copying.HELD_UP_US
-    monkeypatch.setattr(copying, "_helper", lambda: asked)
+    monkeypatch.setattr(helping, "helper", lambda: asked)
     counts = []
     for began in (0.0, 500 * REST_MS_MIN, 2000 * REST_MS_MIN):
         monkeypatch.setattr(copying, "clock_us", itertools.count(began, step).__next__)

@@ -53,6 +53,14 @@ def in_turn(effort: Effort) -> list[Case]:
 
 
 @cases_of
+def new_memory(effort: Effort) -> list[Case]:
+    """Arrays that all stay, so that no memory is used again: the limit is NumPy's copy into a new array."""
+    size = 8_000_000
+    name, own = f"put of a new key each time, {size_text(size)}", {"only_for": "new memory"}
+    return [Case(GROUP, name, "put_kept", (size,), ("copy_kept", (size,)), peers=False, options=own)]
+
+
+@cases_of
 def counts(effort: Effort) -> list[Case]:
     """A map of counters, as of words: the store does nothing else while it merges one."""
     return [

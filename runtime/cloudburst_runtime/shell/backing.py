@@ -8,6 +8,9 @@ has small pages, whatever the system's settings are, unless it is mapped and a p
 (``MADV_COLLAPSE``, Linux 6.1; refused where an administrator has set ``shmem_enabled`` to ``deny``).
 That works where a mapping and the file agree on where a huge page begins, and ranges that have some memory
 already. Others see the same pages; those whose mapping agrees too need one fault for each.
+
+To get memory takes three times as long as to copy into it, and thirty times on a virtual machine that has to
+ask its host. So two threads do that, and leave the interpreter to others meanwhile.
 """
 
 from __future__ import annotations
@@ -18,17 +21,20 @@ import errno
 import mmap
 import os
 import resource
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.segments import HUGE_BYTES
+from cloudburst_runtime.shell import helping
 from cloudburst_runtime.shell.libc import LIBC
 
 MAP_FIXED = 0x10
 MADV_POPULATE_WRITE = 23
 MADV_COLLAPSE = 25
 STRETCH_BYTES = 1 << 24
-"""Made at a stretch; in between other threads get their turn, and interrupts are seen."""
+"""Made at a stretch; in between interrupts are seen."""
 
 PUNCH_HOLE = 3  # FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE
 PUNCH_BYTES = HUGE_BYTES
@@ -157,28 +163,50 @@ class Backing:
             If there is no memory.
         """
         length = -(-size // mmap.PAGESIZE) * mmap.PAGESIZE
-        for at in range(0, length, STRETCH_BYTES):
-            self._stretch(memory, offset + at, min(STRETCH_BYTES, length - at))
+        helping.share(partial(self._stretch, memory, offset + at, part) for at, part in stretches(length))
         return length
 
     def _stretch(self, memory: mmap.mmap, offset: int, length: int) -> None:
-        if self.huge and length >= HUGE_BYTES:
-            self._collapse(memory, offset, length // HUGE_BYTES * HUGE_BYTES)
-        self._have(memory, offset, length)
+        """It lets go of the interpreter once at most: a thread that computes keeps that for milliseconds."""
+        whole = length // HUGE_BYTES * HUGE_BYTES
+        is_little_left = not whole or (self.huge and self._collapse(memory, offset, whole))
+        self._have(memory.madvise if is_little_left else partial(_advise, memory), offset, length)
 
-    def _collapse(self, memory: mmap.mmap, offset: int, length: int) -> None:
+    def _collapse(self, memory: mmap.mmap, offset: int, length: int) -> bool:
         """Make a range huge pages; once the system has refused that, it is not asked again."""
         for at in range(offset, offset + length, HUGE_BYTES):
-            self._have(memory, at, mmap.PAGESIZE)
+            self._have(memory.madvise, at, mmap.PAGESIZE)
         try:
-            memory.madvise(MADV_COLLAPSE, offset, length)
+            _advise(memory, MADV_COLLAPSE, offset, length)
         except OSError:
             self.huge = False
+            return False
+        return True
 
-    def _have(self, memory: mmap.mmap, offset: int, length: int) -> None:
+    def _have(self, advise: Callable[[int, int, int], None], offset: int, length: int) -> None:
         try:
-            memory.madvise(MADV_POPULATE_WRITE, offset, length)
+            advise(MADV_POPULATE_WRITE, offset, length)
         except OSError as error:
             if error.errno != errno.EINVAL:
                 raise
             os.posix_fallocate(self._fd, offset, length)  # a kernel before 5.14
+
+
+def stretches(length: int) -> list[tuple[int, int]]:
+    """Where each begins, and how long it is: about half for each of two threads, in whole huge pages.
+
+    Examples
+    --------
+    >>> [(at >> 20, part >> 20) for at, part in stretches(39 << 20)]
+    [(0, 10), (10, 10), (20, 10), (30, 9)]
+    """
+    count = 2 * -(-length // (2 * STRETCH_BYTES))
+    step = -(-length // (count * HUGE_BYTES)) * HUGE_BYTES
+    return [(at, min(step, length - at)) for at in range(0, length, step)]
+
+
+def _advise(memory: mmap.mmap, option: int, offset: int, length: int) -> None:
+    """As ``memory.madvise``, which keeps the interpreter."""
+    first = ctypes.c_char.from_buffer(memory, offset)  # while this lives, the mapping cannot be closed
+    if LIBC.madvise(ctypes.byref(first), ctypes.c_size_t(length), option):
+        raise OSError(number := ctypes.get_errno(), os.strerror(number))

@@ -12,15 +12,13 @@ another process the processor of the one that helps. Who is held up so goes on a
 from __future__ import annotations
 
 import mmap
-import os
 import threading
 from collections import deque
 from collections.abc import Callable
-from functools import cache, partial
 from typing import Any
 
 from cloudburst_runtime.imported import imported
-from cloudburst_runtime.shell import threads
+from cloudburst_runtime.shell import helping
 from cloudburst_runtime.shell.spinning import Patience, clock_us
 
 STRETCH_BYTES = 1 << 20
@@ -90,7 +88,7 @@ class Copy:
 
     def _ask_for_help(self) -> None:
         numpy = imported("numpy", "frombuffer")
-        if numpy is not None and (helper := _helper()) is not None:
+        if numpy is not None and (helper := helping.helper()) is not None:
             self._array = numpy.frombuffer(self._memory, numpy.uint8)
             helper.put(self._help)
 
@@ -125,21 +123,3 @@ class Copy:
         if self._array is not None and (took_us := clock_us() - began) > HELD_UP_US:
             self._array = None
             _patience.lost(took_us, began + took_us)
-
-
-@cache
-def _helper() -> threads.Queue[Callable[[], None]] | None:
-    """Where to leave work for the other thread, which is begun now; None if there is to be none."""
-    if len(os.sched_getaffinity(0)) > 1 and not threads.are_green():
-        work: threads.Queue[Callable[[], None]] = threads.Queue()
-        if threads.start(partial(_work_off, work)):
-            return work
-    return None
-
-
-def _work_off(work: threads.Queue[Callable[[], None]]) -> None:
-    while True:
-        work.get()()
-
-
-os.register_at_fork(after_in_child=_helper.cache_clear)

@@ -6,4 +6,4 @@ for which a forked process copies a quarter of a megabyte. Not every system has 
 
 import ctypes
 
-LIBC = ctypes.CDLL(None)
+LIBC = ctypes.CDLL(None, use_errno=True)
