@@ -204,7 +204,7 @@ def test_under_faults_a_late_step_costs_its_call_and_nothing_else(monkeypatch):
     monkeypatch.setattr(
         workload,
         "FunctionSpec",
-        lambda name, *rest, **more: made(name, *rest, timeout=LIMITS.get(name), **more),
+        lambda name, *rest, **more: made(name, *rest, **more | {"timeout": LIMITS.get(name)}),
     )
     late = 0
     for seed in range(16):

@@ -29,6 +29,7 @@ from cloudburst_runtime.sim.run import (
     BLOCKS,
     FILLING,
     KEYED,
+    LIMITS,
     LOADS,
     MANY,
     NESTED,
@@ -62,6 +63,7 @@ BEHIND_SEEDS = 8
 SWAPS_SEEDS = 16
 SIBLINGS_SEEDS = 8
 LOADS_SEEDS = 14
+LIMITS_SEEDS = 8
 URGENT_SEEDS = 12
 ALONE_SEEDS = 32
 BLOCK_SEEDS = 20
@@ -179,6 +181,7 @@ LEVEL_REGRESSIONS = (
     ("nested/roomy", 76),  # a DAG waited for the place of an executor that could not leave before it ended
     ("nested/crowded", 653),  # new callers got the kept executor, for other load had hidden that they wait
     ("filling/stores", 1041),  # a deletion was forgotten before the last store's files were taken over
+    (LIMITS, 77),  # the timer of time-outs ended an executor that built a copy
 )
 
 
@@ -408,6 +411,11 @@ def test_calls_that_go_where_their_functions_are_loaded_are_right_under_every_ki
         check(seed, LOADS)
     assert sum(ran(seed, LOADS).met["slow to load"] for seed in range(LOADS_SEEDS)) > 20
     assert sum(ran(seed, LOADS).met["built for no call"] for seed in range(LOADS_SEEDS)) > 2
+
+
+def test_time_outs_of_functions_end_their_own_calls_alone():
+    for seed in range(LIMITS_SEEDS):
+        check(seed, LIMITS)
 
 
 @pytest.mark.parametrize("first", range(0, SILENT_SEEDS, 8))

@@ -20,6 +20,16 @@ CLIENTS = 3
 LOAD_MS_MAX = (400.0, 2_500.0, 2_500.0)
 COPIES_MAX = (5, 24, 24)
 """So many executors there may be: a few are soon taken by other load, and then they refuse to build."""
+TIMEOUTS = {
+    "slow": 0.26,
+    "left": 0.1,
+    "join": 0.0003,
+    "wins": 0.1,
+    "pick": 0.0002,
+    "batchy": 0.1,
+    "again": 0.01,
+}
+"""In seconds: about what each takes to run, or less than it may take to load."""
 SET_UP_MS = 60_000.0
 SESSIONS_MS = 120_000.0
 REST_MS = 90_000.0
@@ -93,6 +103,12 @@ def drive_loads(world: World) -> list[str]:
     world.load_ms_max = world.random("loads").choice(LOAD_MS_MAX)
     world.config = replace(world.config, executors_max=world.random("copies").choice(COPIES_MAX))
     return _drive(world, fill, [partial(Session.define, name=WIDE, variant=0)])
+
+
+def drive_limits(world: World) -> list[str]:
+    """The same, and some functions have a time-out."""
+    world.timeouts = dict(world.random("limits").sample(list(TIMEOUTS.items()), 3))
+    return drive_loads(world)
 
 
 def drive_urgent(world: World) -> list[str]:

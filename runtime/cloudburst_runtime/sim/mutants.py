@@ -26,7 +26,7 @@ from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.session import Levels
-from cloudburst_runtime.executor.tasks import Op, Ran, Reply, TakenBack, Task
+from cloudburst_runtime.executor.tasks import Op, Outcome, Ran, Reply, TakenBack, Task
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
@@ -91,6 +91,15 @@ class _Yielding(ExecutorCore):
     def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
         self.upcoming = lambda: [[task] for task in self.running]
         return super()._on_reclaim(message, now)
+
+
+class _Strict(ExecutorCore):
+    def _on_outcome(self, task: Task, outcome: Outcome, batch: list[Task], now: Millis) -> Any:
+        is_late = outcome.failure is not None and outcome.failure.kind == "CallTimeout"
+        effects = super()._on_outcome(task, outcome, batch, now)
+        for other in self.runner.queue.take(int(is_late), lambda each: True):
+            effects += super()._on_outcome(other, outcome, [other], now)
+        return effects
 
 
 class _Openhanded(ExecutorCore):
@@ -739,6 +748,9 @@ MUTANTS: dict[str, Mutant] = {
     "client-forgets-steps": Mutant("what has run is made again", client=_OnlyNow, scenario="relief/dags"),
     "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
+    "executor-blames": Mutant(
+        "who waits behind a late step fails", executor=_Strict, scenario="loads/limits"
+    ),
     "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
     "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),
     "executor-begins-behind": Mutant("tasks begin in arrears", executor=_Headlong, scenario="relief/behind"),

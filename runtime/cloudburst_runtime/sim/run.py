@@ -96,8 +96,11 @@ SIBLINGS = "siblings"
 LOADS = "loads"
 """The scenario of functions that take long to load."""
 
+LIMITS = "loads/limits"
+"""The same with functions that have time-outs."""
+
 SILENT = "silent"
-"""The same with executors that read nothing for a while."""
+"""That of many calls, with executors that read nothing for a while."""
 
 RELIEF = "relief"
 """The scenario in which nothing else goes wrong: no call is to begin twice."""
@@ -128,7 +131,7 @@ PARTS = "parts"
 NESTED = "nested"
 """How the names of those begin in which functions wait for calls of their own."""
 
-IN_COMPANY = (MANY, WEBS, PARTS, SIBLINGS, LOADS, SILENT, URGENT, *BEGUN_ONCE)
+IN_COMPANY = (MANY, WEBS, PARTS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
 """Those in which calls travel together."""
 
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
@@ -142,6 +145,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     BACKLOGS: calls.drive_backlogs,
     SIBLINGS: calls.drive_siblings,
     LOADS: calls.drive_loads,
+    LIMITS: calls.drive_limits,
     SILENT: calls.drive_many,
     RELIEF: calls.drive_relief,
     REFERRING: calls.drive_referring,

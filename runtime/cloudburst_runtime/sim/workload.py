@@ -194,11 +194,14 @@ class Session:
 
     def register(self, name: str) -> None:
         """Register a function, or its next version."""
-        op = self._invoke(Act("register", name))
+        timeout = self.world.timeouts.get(name)
+        op = self._invoke(Act("register", name, timeout=timeout))
         batching = name == "batchy"
         retries = FEW_RETRIES.get(name, RETRIES)
         asks = name in ASKING
-        spec = FunctionSpec(name, 0, name.encode(), library=asks, retries=retries, batching=batching)
+        spec = FunctionSpec(
+            name, 0, name.encode(), library=asks, retries=retries, timeout=timeout, batching=batching
+        )
         make = partial(_register, spec)
         self.client.ask(make, lambda answer: self._answered(op, answer, lambda done: done.version))
 

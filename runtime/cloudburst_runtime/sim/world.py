@@ -87,6 +87,8 @@ class World:
         """What went wrong, and how often: the words of `faults`."""
         self.load_ms_max: Millis = 0.0
         """How long a function may take to load."""
+        self.timeouts: dict[str, float] = {}
+        """Of the functions that have one, in seconds."""
         self.network = Network(faults, self.random("net"), self.met)
         self._queue: list[tuple[Millis, int, Callable[..., None], tuple[Any, ...]]] = []
         self._entries = 0
