@@ -173,6 +173,10 @@ class Contender:
         """Read a value of so many bytes, from the client."""
         return None
 
+    def put_and_get(self, kind: str, size: int) -> Probe | None:
+        """Store `work.data_of` this kind and read them, from the client."""
+        return None
+
     def get_among_keys(self, count: int) -> Probe | None:
         """Read one after the other of so many keys with eight bytes each, from the client."""
         return None

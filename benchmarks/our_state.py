@@ -71,6 +71,15 @@ class State(Runtime):
         value = work.value_of(size)
         return timed(lambda: self.cb.put(f"value{size}", value))
 
+    def put_and_get(self, kind: str, size: int) -> Probe:
+        data = work.data_of(kind, size)
+
+        def once() -> int:
+            self.cb.put(kind, data)
+            return len(self.cb.get(kind))
+
+        return timed(once, expect=len(data))
+
     def put_kept(self, size: int) -> Probe:
         value = work.value_of(size)
         return sparing(timed(lambda: self.cb.put(f"kept{next(self._names)}", value)))

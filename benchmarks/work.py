@@ -116,6 +116,15 @@ def value_of(size: int, as_bytes: bool = False) -> Any:
     return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)
 
 
+def data_of(kind: str, size: int) -> Any:
+    """About so many bytes that are no plain array: ``"columns"`` of a table, ``"dates"``, or ``"files"``."""
+    if kind == "columns":
+        return numpy.ones((size // 800, 101))[:, :-1]
+    if kind == "dates":
+        return numpy.arange(size // 8).astype("datetime64[s]")
+    return list(map(numpy.random.default_rng(1).bytes, [32_000] * (size // 32_000)))
+
+
 def new_arrays(size: int) -> list[Any]:
     """Ten arrays of so many bytes, whose sum is `sum_of_arrays`."""
     return [numpy.full(size // 8, float(index)) for index in range(ARRAYS)]

@@ -152,7 +152,13 @@ def test_only_few_parts_are_looked_at() -> None:
 @pytest.mark.parametrize("holder", [list, lambda rows: dict(enumerate(rows))])
 def test_many_objects_of_the_notebook_are_pickled_once(monkeypatch: pytest.MonkeyPatch, holder: Any) -> None:
     row = type("Row", (), {"__module__": "__main__"})
-    monkeypatch.setattr("cloudburst_runtime.values._dumps", lambda *_: pytest.fail("by name, in vain"))
+    monkeypatch.setattr("cloudburst_runtime.by_name.dumps", lambda *_: pytest.fail("by name, in vain"))
     rows = holder(row() for _ in range(FEW + 1))
     assert not has_long(rows)
     assert type(decode(encode(((rows,), {})))[0][0][FEW]) is row
+
+
+def test_mere_data_are_not_searched_for_the_notebooks_code(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda _: pytest.fail("pickled again"))
+    files = [pickle.STACK_GLOBAL + b"__main__" * size for size in range(1_000)]
+    assert decode(encode(files)) == files

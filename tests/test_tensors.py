@@ -82,11 +82,9 @@ def test_the_elements_lie_beside_the_pickle() -> None:
     assert [buffer.nbytes for buffer in value.buffers] == [4_000_000]
 
 
-def test_so_they_do_the_first_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tensors, "met", False)
+def test_so_they_do_beside_an_array() -> None:
     array = np.ones(5000)
     assert len(encode([array, torch.zeros(5000)]).buffers) == 2
-    assert tensors.met
 
 
 def test_pickles_that_a_value_makes_of_its_parts_are_those_of_pytorch() -> None:

@@ -61,6 +61,18 @@ def new_memory(effort: Effort) -> list[Case]:
 
 
 @cases_of
+def other_data(effort: Effort) -> list[Case]:
+    """What pickle by itself has no buffer for."""
+    size = 8_000_000
+    return [
+        Case(
+            GROUP, f"put and get of {kind}, {size_text(size)}", "put_and_get", (kind, size), ("copy", (size,))
+        )
+        for kind in (() if effort.quick else ("columns", "dates", "files"))
+    ]
+
+
+@cases_of
 def counts(effort: Effort) -> list[Case]:
     """A map of counters, as of words: the store does nothing else while it merges one."""
     return [

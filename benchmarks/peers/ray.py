@@ -339,6 +339,10 @@ ray.shutdown()
         kept = self.ray.put(work.value_of(size))
         return timed(lambda: self.ray.get(kept))
 
+    def put_and_get(self, kind: str, size: int) -> Probe:
+        data = work.data_of(kind, size)
+        return timed(lambda: len(self.ray.get(self.ray.put(data))), expect=len(data))
+
     def put_inside(self, size: int) -> Probe:
         return self._inside("put", size)
 

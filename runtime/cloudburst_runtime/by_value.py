@@ -10,11 +10,10 @@ import contextlib
 import copyreg
 import enum
 import io
-import pickle
 import sys
 import threading
 import types
-from collections.abc import Callable, Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from functools import partial
 from typing import Any
 
@@ -29,11 +28,10 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, bytecode, decorated, definitions, guards, inplace, structs, tensors
+from . import annotated, bytecode, decorated, definitions, guards, inplace, structs, tensors, unbuffered
+from .by_name import Collect
 from .config import PYTHON
 from .makeup import Unsteady, travels_by_name
-
-Collect = Callable[[pickle.PickleBuffer], Any]
 
 MAIN = b"__main__"
 STRUCT = type(msgspec.Struct)
@@ -149,7 +147,7 @@ class ValuePickler(Pickler):
     """
 
     def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
-        self.dispatch_table = {}  # one that is a dict is looked into without Python
+        self.dispatch_table = unbuffered.reducers()  # one that is a dict is looked into without Python
         for reducers in reversed(Pickler.dispatch_table.maps):
             self.dispatch_table.update(reducers)
         super().__init__(file, 5, buffer_callback=collect)

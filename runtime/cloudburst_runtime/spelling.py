@@ -15,9 +15,10 @@ from functools import lru_cache, partial
 from itertools import chain
 from typing import Any
 
+from . import unbuffered
 from .imported import imported
 from .streams import DEEP, FEW
-from .tensors import Reducers
+from .unbuffered import Reducers
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""
@@ -31,7 +32,7 @@ NUMBERS = frozenset((type(None), bool, int, float))
 KINDS: dict[type, bytes] = {}
 """NumPy's types that are spelled, and what names the function that makes each; see `learn`."""
 REDUCERS: Reducers = {}
-"""For a pickler's ``dispatch_table``; see `learn`."""
+"""For `by_name.dumps`; see `learn`."""
 
 _SCALARS = "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float32 float64"
 _BEGIN = pickle.PROTO + b"\5"
@@ -121,7 +122,7 @@ def _spell_array(array: Any, parts: list[bytes], buffers: list[memoryview]) -> b
 def _reduced(array_over: Any, array: Any) -> Any:
     """An array as pickle takes objects apart, to be made as one that was spelled."""
     if not _is_plain(array):
-        return array.__reduce_ex__(5)
+        return unbuffered.reduced(array)
     view = array.data
     is_copied = view.nbytes < OUT_OF_BAND_BYTES_MIN and not view.readonly
     data = bytearray(view) if is_copied else pickle.PickleBuffer(array)

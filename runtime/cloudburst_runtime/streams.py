@@ -13,7 +13,7 @@ import pickle
 from collections.abc import Callable, Container, Sequence
 from typing import Any
 
-from . import tensors
+from . import by_name
 
 LONG_BYTES_MIN = 1 << 17
 """From here on the C library takes new memory from the system for each copy, and shared memory is quicker."""
@@ -72,7 +72,7 @@ class File:
         self.write = write
 
 
-def pieces(value: object, collect: Callable[[pickle.PickleBuffer], Any]) -> list[Any]:
+def pieces(value: object, collect: by_name.Collect) -> list[Any]:
     """The pickle of a value as bytes-like objects: what is long at the odd places, and all else at the even.
 
     It takes and raises what ``pickle.dumps`` does with ``buffer_callback``.
@@ -84,7 +84,7 @@ def pieces(value: object, collect: Callable[[pickle.PickleBuffer], Any]) -> list
     [False, True, False]
     """
     written: list[Any] = []
-    tensors.pickler(File(written.append), collect).dump(value)
+    by_name.Pickler(File(written.append), 5, buffer_callback=collect).dump(value)
     found: list[Any] = []
     between: list[Any] = []
     for piece in written:

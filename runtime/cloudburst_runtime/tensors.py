@@ -9,54 +9,10 @@ is out of the ordinary (on a device, sparse, with strides or attributes of its o
 
 from __future__ import annotations
 
-import copyreg
-import io
 import pickle
-from collections.abc import Callable
 from typing import Any
 
 from .imported import imported
-
-Reducers = dict[type, Callable[[Any], Any]]
-_NONE: Reducers = {}
-
-MARK = b"torch._utils"
-"""Where the functions are that PyTorch's own pickles name."""
-
-met = False
-"""Whether this process has sent a tensor: then it is likely to send more."""
-
-
-def are_in(data: bytes) -> bool:
-    """Whether PyTorch has taken tensors apart for this pickle; the next one is to be made by `dumps`.
-
-    Examples
-    --------
-    >>> are_in(pickle.dumps([1, 2]))
-    False
-    """
-    global met
-    met = met or MARK in data
-    return met
-
-
-def dumps(value: object, collect: Callable[[pickle.PickleBuffer], Any], reducers: Reducers = _NONE) -> bytes:
-    """What ``pickle.dumps`` gives, but for tensors, and for the types that have ``reducers``."""
-    file = io.BytesIO()
-    pickler(file, collect, reducers).dump(value)
-    return file.getvalue()
-
-
-def pickler(
-    file: Any, collect: Callable[[pickle.PickleBuffer], Any], reducers: Reducers = _NONE
-) -> pickle.Pickler:
-    """What ``dumps`` writes to a file with."""
-    new = pickle.Pickler(file, 5, buffer_callback=collect)
-    torch = imported("torch", "Tensor")
-    own = {} if torch is None else {torch.Tensor: reduced}
-    if own or reducers:  # for this pickle alone: others, such as those of `torch.save`, are read elsewhere
-        new.dispatch_table = {**reducers, **copyreg.dispatch_table, **own}
-    return new
 
 
 def is_one(value: object) -> bool:

@@ -20,7 +20,7 @@ from typing import Any
 
 import msgspec
 
-from . import arrays, parted, streams, tensors
+from . import arrays, by_name, parted, streams
 from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
@@ -151,10 +151,9 @@ def encode(value: object) -> Value:
         if is_long:
             pieces = streams.pieces(value, _collector(buffers))
             data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
-        elif is_notable:
-            data = tensors.dumps(value, _collector(buffers), REDUCERS)
+            names = NAMED in data
         else:
-            data = _dumps(value, buffers)
+            data, names = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
         return encode_by_value(value)
     except Exception as error:
@@ -165,7 +164,7 @@ def encode(value: object) -> Value:
             except type(error):  # it does that each time
                 return packed
         raise  # a signal handler has raised it, which may be at any time
-    if NAMED in data:  # most arguments name nothing, and there may be hundreds of modules to look for
+    if names:  # most arguments name nothing, and there may be hundreds of modules to look for
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
                 if mark is MAIN or pieces or refers_to(data, BY_VALUE.tops):
@@ -188,15 +187,6 @@ def _in_parts(items: list[Any]) -> Value:
     counts = [0] * len(plain) + [len(each.buffers) for each in values]
     data = parted.of_items(plain + [each.data for each in values], counts)
     return Value(data, buffers or NO_BUFFERS)
-
-
-def _dumps(value: object, buffers: list[memoryview]) -> bytes:
-    if not tensors.met:  # a pickler of its own takes thrice as long, so only who sends tensors has one
-        data = pickle.dumps(value, 5, buffer_callback=_collector(buffers))
-        if "torch" not in sys.modules or not tensors.are_in(data):
-            return data
-        buffers.clear()
-    return tensors.dumps(value, _collector(buffers))
 
 
 def _long(pieces: list[Any], buffers: list[memoryview]) -> Value:

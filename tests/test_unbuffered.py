@@ -1,0 +1,79 @@
+"""Arrays with gaps, and of times, travel beside their pickle, and arrive as they would within it."""
+
+from __future__ import annotations
+
+import copyreg
+import pickle
+import weakref
+from types import SimpleNamespace
+from typing import Any
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cloudburst_runtime.streams import LONG_BYTES_MIN
+from cloudburst_runtime.values import Value, decode, decode_own, encode
+from tests.test_spelling import TYPES, pickled
+
+TABLE = np.arange(60_000).reshape(200, 300)
+ARRAYS = {"columns": TABLE[:, :-1], "backwards": TABLE[::-1], "dates": TABLE.astype("M8[s]")}
+ARRAYS["some spans"] = TABLE.astype("m8[5ms]").T[::2]
+AROUND = {
+    "alone": (lambda array: array, lambda value: value),
+    "arguments": (lambda array: ((1, array), {}), lambda value: value[0][1]),
+    "an object": (lambda array: SimpleNamespace(array=array), lambda value: value.array),
+    "beside bytes": (lambda array: [array, bytes(LONG_BYTES_MIN)], lambda value: value[0]),
+    "beside code": (lambda array: [array, lambda: 1], lambda value: value[0]),
+}
+
+
+@pytest.mark.parametrize("around", AROUND)
+@pytest.mark.parametrize("name", ARRAYS)
+def test_reads_are_views_of_what_is_stored(name: str, around: str) -> None:
+    wrap, find = AROUND[around]
+    stored = encode(wrap(ARRAYS[name])).copied()
+    one, other = find(decode(stored)), find(decode(stored))
+    assert np.shares_memory(one, other)
+    assert not one.flags.writeable
+    np.testing.assert_array_equal(one, ARRAYS[name], strict=True)
+
+
+@given(
+    st.sampled_from([*TYPES, "m8[3D]", ">M8[s]"]),
+    st.tuples(*[st.sampled_from([np.s_[:], np.s_[:], np.s_[1:], np.s_[::2], np.s_[::-1]])] * 3),
+    st.permutations(range(3)),
+    st.booleans(),
+)
+def test_an_owner_gets_what_numpys_pickle_gives(kind: str, cut: Any, axes: list[int], writable: bool) -> None:
+    array = TABLE.reshape(30, 40, 50).astype(kind)[cut].transpose(axes)
+    array.flags.writeable = writable
+    ours, theirs = decode_own(encode(array).copied()), decode_own(pickled(array).copied())
+    np.testing.assert_array_equal(ours, theirs, strict=True)
+    assert (ours.strides, ours.flags.writeable) == (theirs.strides, theirs.flags.writeable)
+
+
+@pytest.mark.parametrize("name", ARRAYS)
+def test_what_was_one_array_stays_one_and_keeps_its_buffer(name: str) -> None:
+    sent = encode([ARRAYS[name]] * 2)
+    (memory,) = map(np.array, sent.buffers)
+    first, second = decode(Value(sent.data, [memoryview(memory)]))
+    held = weakref.ref(memory)
+    del memory
+    assert first is second
+    assert held() is not None
+
+
+@pytest.mark.parametrize("kind", [object, np.dtype("M8[s]", metadata={"zone": "UTC"})])
+def test_what_is_out_of_the_ordinary_is_left_to_numpy(kind: Any) -> None:
+    array = TABLE.astype(kind)[:, 1:]
+    ours, theirs = decode(encode(array)), pickle.loads(pickle.dumps(array, 5))
+    assert (ours.dtype.metadata, ours.tolist()) == (theirs.dtype.metadata, theirs.tolist())
+
+
+@pytest.mark.parametrize("around", AROUND)
+def test_what_a_user_has_registered_goes_first(around: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(copyreg.dispatch_table, np.ndarray, lambda array: (str, ("his",)))
+    wrap, find = AROUND[around]
+    assert find(decode(encode(wrap(ARRAYS["columns"])))) == "his"
