@@ -468,6 +468,10 @@ def test_who_helps_with_a_copy_that_was_interrupted_writes_into_no_later_value(
     assert (decode(later) == 2.0).all()
 
 
+def test_an_arena_that_is_closed_amid_a_write_has_no_room(arena: Arena) -> None:
+    assert arena.shared(encode(np.ones(1_000_000)), arena.close) is None
+
+
 def test_a_file_that_grows_keeps_its_old_views(
     runtime: str, holding: Holding, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -207,6 +207,10 @@ class Arena:
                 return self._give_out(written, lengths)
         except OSError:  # no memory after all
             return None
+        except ValueError:
+            if self._usable:
+                raise
+            return None  # another thread has closed the files
         finally:
             if segment is not None:
                 copy.end()  # should this be interrupted, too, the segment is never used again
