@@ -29,12 +29,12 @@ class Pickler(pickle.Pickler):
     def reducer_override(self, obj: Any) -> Any:
         reducers = self.reducers
         if reducers is None:
-            reducers = self.reducers = _with_tensors(self.of_arrays or unbuffered.reducers())
+            reducers = self.reducers = _reducers(self.of_arrays or unbuffered.reducers())
         return reducers[type(obj)](obj) if type(obj) in reducers else NotImplemented
 
 
-def _with_tensors(of_arrays: Reducers) -> Reducers:
-    """What a user has registered for arrays goes first."""
+def _reducers(of_arrays: Reducers) -> Reducers:
+    """Those of tensors, and of arrays unless the user has registered his own."""
     reducers = of_arrays if copyreg.dispatch_table.keys().isdisjoint(of_arrays) else {}
     torch = imported("torch", "Tensor")
     return reducers if torch is None else {**reducers, torch.Tensor: tensors.reduced}

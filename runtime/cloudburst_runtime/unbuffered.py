@@ -31,7 +31,7 @@ def reduced(array: Any) -> Any:
     if elements.kind not in "mM":
         return (array.copy() if _has_gaps(array) else array).__reduce_ex__(5)
     ticks = array.view("i8")
-    if not ticks.flags.forc or ticks.data.readonly:  # who is given times may write to them
+    if not ticks.flags.forc or ticks.data.readonly:  # as an argument it is writable, as NumPy has it
         ticks = ticks.copy("A")
     return type(array).view, (ticks, elements.str)
 
