@@ -10,10 +10,8 @@ import os
 import signal
 import traceback
 from collections.abc import Callable
-from functools import partial
 from typing import NoReturn
 
-from cloudburst_runtime.shell import unattended
 from cloudburst_runtime.shell.libc import LIBC
 from cloudburst_runtime.shell.threads import LIMITS
 
@@ -97,23 +95,16 @@ def be_expendable() -> None:
 
 def run_child(body: Callable[[], object]) -> NoReturn:
     """Run a child's main function; nothing of the parent's stack may run in it."""
+    status = EXIT_ERROR
     try:
-        fail = partial(_fail, os.dup(2))
+        log = os.dup(2)
         try:
-            unattended.end_by(fail)
             body()
-        except BaseException as error:
-            fail(error)
-        os._exit(0)
+            status = 0
+        except MemoryError:
+            status = EXIT_MEMORY
+            raise
+        except BaseException:
+            os.write(log, traceback.format_exc().encode(errors="replace"))
     finally:
-        os._exit(EXIT_ERROR)
-
-
-def _fail(log: int, error: BaseException) -> NoReturn:
-    """End a child, from any of its threads; an executor's standard error is its calls' by then."""
-    if isinstance(error, MemoryError):
-        os._exit(EXIT_MEMORY)
-    try:
-        os.write(log, "".join(traceback.format_exception(error)).encode(errors="replace"))
-    finally:
-        os._exit(EXIT_ERROR)
+        os._exit(status)

@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator
+from io import FileIO
 
 ROOT = "/sys/fs/cgroup"
 
@@ -41,6 +42,6 @@ def cores() -> int:
 
 def read(path: str) -> str:
     """What stands in a file of the system's; nothing if there is none."""
-    with contextlib.suppress(OSError), open(path, "rb", buffering=0) as file:
+    with contextlib.suppress(OSError), FileIO(path) as file:  # user code may have mocked `open`
         return os.fsdecode(file.read())
     return ""

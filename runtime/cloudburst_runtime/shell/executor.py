@@ -14,9 +14,11 @@ import os
 import signal
 import sys
 import threading
+import traceback
 from collections import deque
 from collections.abc import Callable
 from functools import partial
+from io import FileIO
 from typing import Any, NoReturn, TypeVar
 
 from cloudburst_runtime import inplace, messages
@@ -57,7 +59,7 @@ from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices.wrap import detached, is_view
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
-from cloudburst_runtime.shell import descriptors, heap, holding, interrupts
+from cloudburst_runtime.shell import descriptors, heap, holding, interrupts, unattended
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.board import Board
@@ -211,6 +213,7 @@ class ExecutorProcess:
     def run(self) -> NoReturn:
         """Serve calls until the node is gone or says to leave."""
         self.streams.install()
+        unattended.tell = lambda error: self._log("".join(traceback.format_exception(error)))
         self.sandbox.whereabouts.hear_of_moves()
         sys.breakpointhook = _no_debugger
         signal.signal(INTERRUPT_SIGNAL, self._on_interrupt)
@@ -297,9 +300,12 @@ class ExecutorProcess:
             self._board.wipe()
         if (why := outcome.failure) is not None:  # there is no call to tell
             names = ", ".join(each.name for each in task.builds)
-            with contextlib.suppress(OSError), open(os.path.join(self.hub.directory, LOG_NAME), "ab") as log:
-                log.write(f"no copy of {names}: {why.traceback or why.message}\n".encode(errors="replace"))
+            self._log(f"no copy of {names}: {why.traceback or why.message}\n")
         self.loop.post(Constructed(outcome))
+
+    def _log(self, text: str) -> None:
+        with contextlib.suppress(OSError), FileIO(os.path.join(self.hub.directory, LOG_NAME), "a") as log:
+            log.write(text.encode(errors="replace"))
 
     def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
         """These have run, and would add to what a store is behind with."""

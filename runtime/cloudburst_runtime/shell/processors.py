@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable
+from io import FileIO
 from typing import Any
 
 from cloudburst_runtime.shell.affinity import bind, free
@@ -65,6 +66,6 @@ def on_battery(supplies: str | os.PathLike[str] = "/sys/class/power_supply") -> 
 def _discharges(supply: str) -> bool:
     """Whether this supply is a battery that is being used."""
     if os.path.basename(supply).startswith("BAT"):
-        with contextlib.suppress(OSError), open(os.path.join(supply, "status")) as status:
-            return status.read().strip() == "Discharging"
+        with contextlib.suppress(OSError), FileIO(os.path.join(supply, "status")) as status:
+            return status.read().strip() == b"Discharging"
     return False

@@ -12,6 +12,7 @@ import math
 import os
 import time
 from collections.abc import Iterator, Sequence
+from io import FileIO
 
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell.clock import now_ms
@@ -159,5 +160,5 @@ def _threads(process: int) -> Iterator[tuple[str, float]]:
 
 
 def _read(path: str) -> list[str]:
-    with open(path) as file:
-        return file.read().split()
+    with FileIO(path) as file:  # user code may have mocked `open`
+        return os.fsdecode(file.read()).split()
