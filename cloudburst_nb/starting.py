@@ -106,6 +106,7 @@ def up(
     memory_limit
         Bytes of private memory per executor, 128 MiB or more; beyond it, user code gets a ``MemoryError``.
         For each of the ``threads`` after the first, the 40 MiB that NumPy reserves come on top.
+        So do up to 20 MiB to get out of that error; an executor that keeps these, too, is replaced.
         Where ``/dev/shm`` has no room, large values that it holds or sends count, too.
     seed
         Give each call its own random numbers, for ``random`` and ``numpy.random``, that follow from this

@@ -16,6 +16,7 @@ from cloudburst_runtime.shell.libc import LIBC
 from cloudburst_runtime.shell.threads import LIMITS
 
 EXIT_ERROR, EXIT_MEMORY = 70, 71
+OUT_OF_MEMORY = "it ran out of the memory that it may have"
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
 ORPHANS_MAX = 10_000
@@ -57,7 +58,7 @@ def describe(status: int) -> str:
         return f"killed by {signal.Signals(number).name}{hint}"
     code = os.waitstatus_to_exitcode(status)
     if code == EXIT_MEMORY:
-        return "it ran out of the memory that it may have"
+        return OUT_OF_MEMORY
     return f"exited with status {code}"
 
 

@@ -17,7 +17,6 @@ import gc
 import importlib
 import io
 import os
-import resource
 import signal
 import socket
 import sys
@@ -32,7 +31,9 @@ from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.executor import figures, workers
 from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, TaskId, is_store
 from cloudburst_runtime.launch import sharing
+from cloudburst_runtime.launch.ceiling import Ceiling
 from cloudburst_runtime.launch.children import (
+    OUT_OF_MEMORY,
     adopt_orphans,
     be_expendable,
     become_child,
@@ -46,7 +47,7 @@ from cloudburst_runtime.launch.children import (
 from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
-from cloudburst_runtime.shell.clock import make_clock
+from cloudburst_runtime.shell.clock import make_clock, now_ms
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_STATUS
 from cloudburst_runtime.shell.node import run_node
@@ -67,8 +68,6 @@ FOR_STATE = (
     "cloudburst_runtime.anna.recovery",
 )
 """… and to begin with what is in a ``state_dir``."""
-THREAD_BYTES = 40 << 20
-"""What OpenBLAS reserves for a thread, mostly in vain. Where it cannot, it hangs or ends the process."""
 EXIT_MILLISECONDS_MAX = 20
 """How long a process that closed its sockets takes to be gone."""
 SEE_OUT_MILLISECONDS_MAX = 1_000
@@ -115,6 +114,7 @@ class Supervisor:
         self.reasons: dict[str, str] = {}
         self.slates: dict[str, Slate] = {}
         self.board = Board()
+        self.ceiling = Ceiling(config) if config.executor_memory_bytes else None
         self.undemanded = config.preload_on_demand
         self.gateways_left = GATEWAYS_MAX if config.listen else 0
         self.hub = Hub(directory, Hello(SUPERVISOR, SUPERVISOR, os.getpid()))
@@ -244,9 +244,19 @@ class Supervisor:
             if to_end:
                 return
             self._replace_gateway()
-            for event in self.hub.collect(self.hub.wait(None)):
+            for event in self.hub.collect(self.hub.wait(self._watch_memory())):
                 if not self._handle(event):
                     return
+
+    def _watch_memory(self) -> float | None:
+        """See to executors that have none left; in how many milliseconds that is due again."""
+        if self.ceiling is None:
+            return None
+        if not self.ceiling.wait_ms(now := now_ms()):
+            for pid in self.ceiling.look([self.pids[name] for name in self.slates], now):
+                self.reasons[self.children[pid]] = OUT_OF_MEMORY
+                self._kill(pid)
+        return self.ceiling.wait_ms(now)
 
     def _handle(self, event: Any) -> bool:
         if type(event) is PeerLost:
@@ -329,10 +339,8 @@ class Supervisor:
 
     def _run_executor(self, name: str) -> NoReturn:
         be_expendable()
-        if self.config.executor_memory_bytes:
-            further = min(self.config.threads, os.cpu_count() or 1) - 1
-            limit = self.config.executor_memory_bytes + further * THREAD_BYTES
-            resource.setrlimit(getattr(resource, "RLIMIT_DATA", resource.RLIMIT_AS), (limit, limit))
+        if self.ceiling is not None:
+            self.ceiling.impose()
         try:
             ExecutorProcess(self.directory, name, self.config, self.slates[name], self.board).run()
         except NoThread as error:

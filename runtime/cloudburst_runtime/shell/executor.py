@@ -234,6 +234,8 @@ class ExecutorProcess:
         loans, news = self._lending.loans, self._slate.news
         client = followed = ""
         heap.keep()
+        if self.core.config.executor_memory_bytes:
+            sandbox.reserve.renew()
         while True:
             while not todo:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
@@ -243,6 +245,8 @@ class ExecutorProcess:
             self._slate.unmark()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
+            if sandbox.reserve.is_spent:
+                sandbox.reserve.renew()
             if loans:
                 self._lending.settle()
             if HOLDING.ended:

@@ -102,6 +102,11 @@ def private() -> int:
     return max(1, resident - shared) * mmap.PAGESIZE
 
 
+def limited(pid: int) -> int:
+    """How many bytes of a process count towards its ``memory_limit``; 0 if the system does not tell."""
+    return _machine(cgroups.read(f"/proc/{pid}/status").expandtabs(), "VmData", 0)
+
+
 def _measured() -> tuple[int, int]:
     """`total` and `available`, reading each file once: executors with a queue ask ten times a second."""
     table = cgroups.read("/proc/meminfo")

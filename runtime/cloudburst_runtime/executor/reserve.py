@@ -1,0 +1,42 @@
+"""Memory that is put aside, so that there is some to tell that a function has used up the ``memory_limit``.
+
+Law: to spend it takes no memory. It is never written to: it counts towards the limit, and nowhere else.
+
+What the function has made is still there then, for its exception holds its variables.
+"""
+
+from __future__ import annotations
+
+import mmap
+
+RESERVE_BYTES = 4 << 20
+
+
+class Reserve:
+    """Nothing, until it is first renewed."""
+
+    def __init__(self) -> None:
+        self._memory: mmap.mmap | None = None
+        self.is_spent = False
+
+    def explain(self, error: BaseException) -> None:
+        """Name the limit, if there is one: Python's own ``MemoryError`` has not a word."""
+        if self.is_spent and type(error) is MemoryError and not error.args:
+            error.add_note("an executor has no more than up(memory_limit=…): raise that, or keep less")
+
+    def spend(self) -> None:
+        """Let whoever needs memory have it."""
+        if self._memory is not None:
+            self._memory, self.is_spent = None, True
+
+    def renew(self) -> None:
+        """Put it aside, if that leaves as much again."""
+        try:
+            with _mapped():
+                self._memory, self.is_spent = _mapped(), False
+        except (OSError, MemoryError):
+            self.is_spent = True
+
+
+def _mapped() -> mmap.mmap:
+    return mmap.mmap(-1, RESERVE_BYTES, mmap.MAP_PRIVATE)

@@ -1,0 +1,92 @@
+"""A ``memory_limit`` that small objects use up, to the last byte."""
+
+from __future__ import annotations
+
+import contextlib
+import mmap
+import os
+import resource
+import sys
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb.errors import ExecutorLost
+from tests.processes.watching import eventually
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells what counts")
+
+LIMIT = 60.0
+
+READS = f"""
+def reads(kept=None, number=1_000):
+    {"id(0);" * 99}
+    with open("/dev/null"):
+        while True:
+            number += 1
+            kept = (number, number + 1, number + 2, kept)
+"""
+"""Python has the integers up to 256 ready: so the block begins after more instructions than that."""
+
+
+@pytest.fixture
+def pid(alone):
+    """A function that says which process the only executor is."""
+    with cb.up(executors=(1, 1), memory_limit=128 << 20):
+        yield cb.function(lambda: os.getpid(), name="pid")
+
+
+def fill():
+    kept, number = None, 1_000
+    while True:
+        number += 1
+        kept = (number, number + 1, number + 2, kept)
+
+
+def test_the_call_fails_each_time_and_names_the_limit(pid):
+    before, fills = pid().get(LIMIT), cb.function(fill, retries=0)
+    for _ in range(3):
+        with pytest.raises(MemoryError, match="memory_limit"):
+            fills().get(LIMIT)
+    assert pid().get(LIMIT) == before
+
+
+def test_a_class_that_uses_it_up_when_it_is_built_fails_so(pid):
+    @cb.function(retries=0)
+    class Model:
+        def __init__(self):
+            fill()
+
+        def run(self):
+            return 1
+
+    with pytest.raises(MemoryError):
+        Model.bind()().get(LIMIT)
+
+
+def test_a_function_gets_out_of_its_own_with_and_the_limit_is_as_before(pid):
+    scope = {}
+    exec(READS, scope)
+    executor = pid().get(LIMIT)
+    before = resource.prlimit(executor, resource.RLIMIT_DATA)
+    reads = cb.function(scope["reads"], retries=0)
+    for _ in range(3):
+        with pytest.raises(MemoryError):
+            reads().get(LIMIT)
+    eventually(lambda: resource.prlimit(executor, resource.RLIMIT_DATA) == before)
+
+
+def test_an_executor_that_keeps_all_that_it_is_given_is_replaced(pid):
+    @cb.function(retries=0)
+    def insists():
+        _, most = resource.getrlimit(resource.RLIMIT_DATA)
+        resource.setrlimit(resource.RLIMIT_DATA, (most, most))  # as after eight seconds
+        kept = []
+        while True:
+            with contextlib.suppress(OSError, MemoryError):
+                kept.append(mmap.mmap(-1, 1 << 16, mmap.MAP_PRIVATE))
+
+    before = pid().get(LIMIT)
+    with pytest.raises(ExecutorLost, match="out of the memory"):
+        insists().get(LIMIT)
+    assert pid().get(LIMIT) != before
