@@ -25,6 +25,7 @@ from typing import Protocol
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell import unattended
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.libc import KEEPING
 from cloudburst_runtime.shell.threads import new_poll
 
 CLOCK_MONOTONIC = 1
@@ -89,9 +90,8 @@ class _SystemTimer:
     """Linux's timers that are descriptors."""
 
     def __init__(self) -> None:
-        library = ctypes.PyDLL(None)  # it keeps the interpreter while it sets a timer, which takes no time
-        self._settime = library.timerfd_settime
-        self._fd = library.timerfd_create(CLOCK_MONOTONIC, os.O_CLOEXEC)
+        self._settime = KEEPING.timerfd_settime
+        self._fd = KEEPING.timerfd_create(CLOCK_MONOTONIC, os.O_CLOEXEC)
         if self._fd < 0:
             raise OSError(errno.EMFILE, "the system has no timer left: too many files are open")
         self._when = (ctypes.c_long * 4)()  # an interval of 0 s 0 ns, and then when

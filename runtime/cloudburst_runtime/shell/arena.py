@@ -27,6 +27,7 @@ from cloudburst_runtime.shared import Shared, spans
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.arena_file import Line
 from cloudburst_runtime.shell.backing import Backing, mapped, to_map
+from cloudburst_runtime.shell.brief import CALLS
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
@@ -220,7 +221,10 @@ class Arena:
     def _take(self, size: int) -> Segment | None:
         if self._pool is None:
             self._open()
-        return None if self._pool is None else self._pool.take(size)
+        began = monotonic()
+        segment = None if self._pool is None else self._pool.take(size)
+        CALLS.note(began)
+        return segment
 
     def _open(self) -> None:
         if self._add_file():

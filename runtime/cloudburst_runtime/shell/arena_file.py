@@ -31,6 +31,8 @@ import zlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from cloudburst_runtime.shell.brief import CALLS
+
 ROOT = "/dev/shm"
 LINK = "runtime"
 FURTHER = "+"
@@ -237,7 +239,7 @@ def usage_at_most(arena: str) -> tuple[int, int]:
 
 def read_line(fd: int, segment: int) -> Line:
     """A segment's line; zeroes for a segment that never was."""
-    data = os.pread(fd, _line.size, segment * _line.size)
+    data = CALLS.pread(fd, _line.size, segment * _line.size)
     return Line(*_line.unpack(data)[:3])
 
 
@@ -252,7 +254,7 @@ def lines(fd: int) -> Iterator[tuple[int, Line]]:
 
 def write_line(fd: int, segment: int, line: Line) -> None:
     """Write a segment's line; the caller has its exclusive lock."""
-    os.pwrite(fd, _line.pack(*line, 0), segment * _line.size)
+    CALLS.pwrite(fd, _line.pack(*line, 0), segment * _line.size)
 
 
 def lock(fd: int, segment: int, kind: int, count: int = 1) -> bool:
@@ -265,7 +267,7 @@ def lock(fd: int, segment: int, kind: int, count: int = 1) -> bool:
     """
     assert _SETLK is not None
     try:
-        fcntl.fcntl(fd, _SETLK, _lock.pack(kind, os.SEEK_SET, segment, count, 0))
+        CALLS.fcntl(fd, _SETLK, _lock.pack(kind, os.SEEK_SET, segment, count, 0))
     except (BlockingIOError, PermissionError):  # both mean this
         return False
     return True

@@ -28,7 +28,7 @@ from typing import Any
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.segments import HUGE_BYTES
 from cloudburst_runtime.shell import helping
-from cloudburst_runtime.shell.libc import LIBC
+from cloudburst_runtime.shell.libc import LIBC, failure
 
 MAP_FIXED = 0x10
 MADV_POPULATE_WRITE = 23
@@ -209,4 +209,4 @@ def _advise(memory: mmap.mmap, option: int, offset: int, length: int) -> None:
     """As ``memory.madvise``, which keeps the interpreter."""
     first = ctypes.c_char.from_buffer(memory, offset)  # while this lives, the mapping cannot be closed
     if LIBC.madvise(ctypes.byref(first), ctypes.c_size_t(length), option):
-        raise OSError(number := ctypes.get_errno(), os.strerror(number))
+        raise failure()

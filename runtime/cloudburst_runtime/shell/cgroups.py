@@ -11,7 +11,8 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator
-from io import FileIO
+
+from cloudburst_runtime.shell import brief
 
 ROOT = "/sys/fs/cgroup"
 
@@ -42,6 +43,6 @@ def cores() -> int:
 
 def read(path: str) -> str:
     """What stands in a file of the system's; nothing if there is none."""
-    with contextlib.suppress(OSError), FileIO(path) as file:  # user code may have mocked `open`
-        return os.fsdecode(file.read())
+    with contextlib.suppress(OSError):
+        return os.fsdecode(brief.contents(path))
     return ""

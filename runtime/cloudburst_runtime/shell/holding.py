@@ -25,8 +25,10 @@ from typing import Any
 
 from cloudburst_runtime.shared import Installed, Shared, spans
 from cloudburst_runtime.shell import arena_file, backing, threads
+from cloudburst_runtime.shell.brief import CALLS
 from cloudburst_runtime.shell.descriptors import is_shortage
 from cloudburst_runtime.shell.returning import Returning, prune
+from cloudburst_runtime.steady import monotonic
 
 RELEASED_MAX = 100_000
 """So many segments that were let go of are remembered; `returning` forgets them every second or two."""
@@ -182,6 +184,7 @@ class Holding:
     def hold(self, shared: Shared) -> Hold | None:
         """Hold what ``shared`` names; None if it is no longer there, or cannot be reached."""
         with self._lock:
+            began = monotonic()
             try:
                 mapped = self._arenas.get(shared.arena) or self._open(shared.arena)
                 if not mapped.acquire(shared.segment, shared.generation):
@@ -193,6 +196,7 @@ class Holding:
             end.mapped, end.segment, end.generation = mapped, shared.segment, shared.generation
             end.bell = weakref.ref(hold, self.bell.put)
             self._ends.add(end)
+            CALLS.note(began)
             return hold
 
     def settle(self) -> None:
