@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pickle
 import sys
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -12,14 +13,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, has_long, load, pieces, pieces_in
-from cloudburst_runtime.values import Value, decode, decode_own, encode
+from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, pieces_in, stands_out
+from cloudburst_runtime.values import Value, decode, decode_own, encode, with_ends_apart
 
 LONG = bytes(range(256)) * (LONG_BYTES_MIN // 256)
-
-
-def kept(_: pickle.PickleBuffer) -> bool:
-    return True
 
 
 @given(st.binary(min_size=1), st.lists(st.integers(1, 40)), st.lists(st.integers(1, 40)))
@@ -61,9 +58,27 @@ def test_long_values_come_back_as_they_were(value: Any) -> None:
         assert type(there) is type(value)
 
 
-def test_what_is_long_is_not_copied() -> None:
-    assert any(buffer.obj is LONG for buffer in encode(((1, {"image": LONG}), {})).buffers)
-    assert any(piece is LONG for piece in pieces([LONG], kept))
+@pytest.mark.parametrize(
+    "value",
+    [((1, {"image": LONG}), {}), SimpleNamespace(image=LONG), [*range(99), LONG], [lambda: 1, LONG]],
+    ids=["an argument", "in an object", "behind many", "beside code"],
+)
+def test_what_is_long_is_not_copied(value: Any) -> None:
+    assert any(buffer.obj is LONG for buffer in encode(value).buffers)
+
+
+def test_a_frame_as_long_as_the_text_before_it_is_searched_for_names() -> None:
+    file = streams.File()
+    for piece in (pickle.BINBYTES + len(LONG).to_bytes(4, "little"), LONG, frame := LONG[::-1]):
+        file.write(piece)
+    assert file.getvalue().endswith(frame)
+
+
+def test_calls_that_differ_at_their_ends_have_all_large_pieces_in_common() -> None:
+    model = SimpleNamespace(before=[0.5] * 50_000, image=LONG, after=[1.5] * 50_000)
+    one, other = (with_ends_apart(encode((n, model, n)), LONG_BYTES_MIN) for n in (1, 2))
+    assert sum(len(a) for a, b in zip(one.buffers, other.buffers, strict=True) if a != b) < 15_000
+    assert decode(other) == (2, model, 2)
 
 
 def test_what_is_read_is_no_view_of_the_pieces() -> None:
@@ -144,9 +159,8 @@ def test_what_it_says_of_names_is_no_name() -> None:
 def test_only_few_parts_are_looked_at() -> None:
     endless: list[Any] = []
     endless.append(endless)
-    assert not has_long(endless)
-    assert not has_long([LONG] * (FEW + 1))
-    assert load(*pieces([LONG, None], kept)) == [LONG, None]
+    assert not stands_out(endless, [bytes])
+    assert not stands_out([None] + [LONG] * FEW, [bytes])
 
 
 @pytest.mark.parametrize("holder", [list, lambda rows: dict(enumerate(rows))])
@@ -154,7 +168,6 @@ def test_many_objects_of_the_notebook_are_pickled_once(monkeypatch: pytest.Monke
     row = type("Row", (), {"__module__": "__main__"})
     monkeypatch.setattr("cloudburst_runtime.by_name.dumps", lambda *_: pytest.fail("by name, in vain"))
     rows = holder(row() for _ in range(FEW + 1))
-    assert not has_long(rows)
     assert type(decode(encode(((rows,), {})))[0][0][FEW]) is row
 
 

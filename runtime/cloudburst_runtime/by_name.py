@@ -6,13 +6,13 @@ Law: that holds for this pickle alone. Others, such as those of ``torch.save``, 
 from __future__ import annotations
 
 import copyreg
-import io
 import pickle
 from collections.abc import Callable
 from typing import Any
 
 from . import tensors, unbuffered
 from .imported import imported
+from .streams import File
 from .unbuffered import Reducers
 
 Collect = Callable[[pickle.PickleBuffer], Any]
@@ -40,7 +40,7 @@ def _reducers(of_arrays: Reducers) -> Reducers:
     return reducers if torch is None else {**reducers, torch.Tensor: tensors.reduced}
 
 
-def dumps(value: object, collect: Collect, of_arrays: Reducers | None = None) -> tuple[bytes, bool]:
+def dumps(value: object, collect: Collect, of_arrays: Reducers | None = None) -> tuple[File, bool]:
     """The pickle, and whether it names anything: to search a long one takes longer than to make it.
 
     Examples
@@ -48,9 +48,9 @@ def dumps(value: object, collect: Collect, of_arrays: Reducers | None = None) ->
     >>> dumps({"__main__": [b"a"]}, bool)[1], dumps([range(3)], bool)[1]
     (False, True)
     """
-    file = io.BytesIO()
+    file = File()
     pickler = Pickler(file, 5, buffer_callback=collect)
     if of_arrays:
         pickler.of_arrays = of_arrays
     pickler.dump(value)
-    return file.getvalue(), pickler.reducers is not None
+    return file, pickler.reducers is not None

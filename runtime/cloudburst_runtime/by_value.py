@@ -157,10 +157,10 @@ class ValuePickler(Pickler):
         self._defined_bytes = 0
 
     @classmethod
-    def dumps(cls, value: object, collect: Collect | None = None, own: type | None = None) -> bytes:
+    def dumps(cls, value: object, own: type | None = None) -> bytes:
         """The pickle of a value; ``own``: it is the definition of this class."""
         file = io.BytesIO()
-        cls(file, collect, own).dump(value)
+        cls(file, None, own).dump(value)
         return file.getvalue()
 
     def reducer_override(self, obj: Any) -> Any:
@@ -237,10 +237,10 @@ def _as_raised(error: BaseException) -> Any:
     return inplace.raised, reduced[:2], attributes, None, None, inplace.complete
 
 
-def dumps_by_value(value: object, collect: Collect | None = None) -> bytes:
-    """The pickle of a value, its code by value where need be; large buffers go to ``collect``, if given."""
+def dumps_by_value(value: object) -> bytes:
+    """The pickle of a value, its code by value where need be."""
     file = io.BytesIO()
-    Pickler(file, 5, buffer_callback=collect).dump(value)
+    Pickler(file, 5).dump(value)
     return file.getvalue()
 
 

@@ -14,10 +14,10 @@ import pickle
 import struct
 from collections.abc import Iterable, Mapping
 from itertools import accumulate
+from types import SimpleNamespace
 from typing import Any, TypeVar, final
 
 from . import arrays
-from .streams import File
 
 T = TypeVar("T")
 Index = int | str
@@ -86,7 +86,7 @@ def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
             raise pickle.PicklingError
         written.append(data)
 
-    pickler, count = _PlainPickler(File(write), 5), 0
+    pickler, count = _PlainPickler(SimpleNamespace(write=write), 5), 0
     with contextlib.suppress(pickle.PicklingError, RecursionError):
         for item in items:
             pickler.dump(item)

@@ -9,43 +9,29 @@ sent from, and once more where it is read.
 
 from __future__ import annotations
 
+import io
 import pickle
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Container, Sequence
 from typing import Any
-
-from . import by_name
 
 LONG_BYTES_MIN = 1 << 17
 """From here on the C library takes new memory from the system for each copy, and shared memory is quicker."""
 PIECES_MAX = 15
-"""In more pieces a pickle is not sent."""
+"""A pickle that would have more is sent in one."""
 
 FEW = 8
 """Longer tuples, lists and dicts are not gone through."""
 DEEP = 3
 """How deep to look: arguments are in a tuple in a tuple."""
 
-_LONG = frozenset((bytes, str, bytearray))
 _LOOKED_INTO = frozenset((tuple, list, dict))
-
-
-def has_long(value: Any) -> bool:
-    """Whether there is a long text or bytes object in a value, as far as that is quickly found out.
-
-    Examples
-    --------
-    >>> has_long(({"name": "a", "image": bytes(LONG_BYTES_MIN)},)), has_long(["a", "b"])
-    (True, False)
-    """
-    return stands_out(value, ())
+_write = io.BytesIO.write
 
 
 def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int = DEEP) -> bool:
-    """Whether a value `has_long`, an object of one of these types, or many objects of which the first is of
-    a class in this module: most have none of it, and one look. Of many, the first alone is looked at."""
+    """Whether a value has an object of one of these types, or many objects of which the first is of a class
+    in this module: most have none of it, and one look. Of many, the first alone is looked at."""
     kind = type(value)
-    if kind in _LONG:
-        return len(value) >= LONG_BYTES_MIN
     if kind not in _LOOKED_INTO or not depth:
         return kind in kinds
     if len(value) > FEW:
@@ -55,50 +41,51 @@ def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int 
         return type(first) in kinds or (bool(module) and getattr(type(first), "__module__", None) == module)
     for part in value.values() if kind is dict else value:  # each value that is sent comes by here
         kind = type(part)
-        if kind in _LONG:
-            if len(part) >= LONG_BYTES_MIN:
-                return True
-        elif (part and stands_out(part, kinds, module, depth - 1)) if kind in _LOOKED_INTO else kind in kinds:
+        if (part and stands_out(part, kinds, module, depth - 1)) if kind in _LOOKED_INTO else kind in kinds:
             return True
     return False
 
 
-class File:
-    """What a pickler writes to."""
-
-    __slots__ = ("write",)
-
-    def __init__(self, write: Callable[[Any], object]) -> None:
-        self.write = write
-
-
-def pieces(value: object, collect: by_name.Collect) -> list[Any]:
-    """The pickle of a value as bytes-like objects: what is long at the odd places, and all else at the even.
-
-    It takes and raises what ``pickle.dumps`` does with ``buffer_callback``.
+class File(io.BytesIO):
+    """What a pickler writes to. Its value is all but the long texts and bytes, which name nothing.
 
     Examples
     --------
-    >>> image = bytes(LONG_BYTES_MIN)
-    >>> [piece is image for piece in pieces(["a", image], lambda buffer: True)]
+    >>> image, file = bytes(LONG_BYTES_MIN), File()
+    >>> pickle.dump(["a", image], file, 5)
+    >>> [piece is image for piece in file.pieces()]
     [False, True, False]
     """
-    written: list[Any] = []
-    by_name.Pickler(File(written.append), 5, buffer_callback=collect).dump(value)
-    found: list[Any] = []
-    between: list[Any] = []
-    for piece in written:
-        if len(piece) >= LONG_BYTES_MIN and between and _announces(between[-1], len(piece)):
-            found += b"".join(between), piece
-            between = []
-        else:
-            between.append(piece)
-    return [*found, b"".join(between)]
 
+    long: list[tuple[int, Any]] | None = None
+    """What was left out, and where."""
 
-def _announces(before: Any, size: int) -> bool:
-    """Whether what was written ends with the length of a text or bytes object; else a frame follows."""
-    return bytes(before[-8:]).endswith((size.to_bytes(8, "little"), size.to_bytes(8, "little")[:4]))
+    def write(self, piece: Any, /) -> int:
+        """Take a frame, or what lies between two."""
+        if len(piece) < LONG_BYTES_MIN or not self._announces(len(piece)):
+            return _write(self, piece)
+        if self.long is None:
+            self.long = []
+        self.long.append((self.tell(), piece))
+        return len(piece)
+
+    def _announces(self, size: int) -> bool:
+        """Whether the last that was written is the length of a text or bytes object; else a frame follows."""
+        if self.long and self.long[-1][0] == self.tell():
+            return False
+        self.seek(-8, io.SEEK_END)
+        length = size.to_bytes(8, "little")
+        return self.read().endswith((length, length[:4]))
+
+    def pieces(self) -> list[Any]:
+        """The whole pickle, as bytes-like objects."""
+        rest, start = memoryview(self.getvalue()), 0
+        found: list[Any] = []
+        for end, piece in self.long or ():
+            found += rest[start:end], piece
+            start = end
+        found.append(rest[start:])
+        return found if len(found) <= PIECES_MAX else [b"".join(found)]
 
 
 # ---------------------------------------------------------------- as the buffers of a value
@@ -137,7 +124,8 @@ def load(*pieces: Any, buffers: Sequence[Any] = ()) -> Any:
 
     Examples
     --------
-    >>> load(*pieces({"n": 3}, lambda buffer: True))
+    >>> data = pickle.dumps({"n": 3})
+    >>> load(data[:5], data[5:])
     {'n': 3}
     """
     if len(pieces) == 1:

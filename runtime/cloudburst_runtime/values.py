@@ -21,7 +21,7 @@ from typing import Any
 import msgspec
 
 from . import arrays, by_name, parted, streams
-from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
+from .by_value import BY_VALUE, MAIN, Pickler, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
 from .makeup import Unsteady
@@ -30,10 +30,8 @@ from .parted import Parts
 from .segments import HUGE_BYTES
 from .shared import Shared
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, learn, spelled
-from .streams import LONG_BYTES_MIN, has_long, stands_out
+from .streams import LONG_BYTES_MIN, File, stands_out
 
-NAMED = pickle.STACK_GLOBAL[0]
-"""The byte that is in every pickle, of protocol 4 or later, that refers to something by name."""
 Numbers = tuple[float | None, ...]
 """Arguments that are `NUMBERS`: nobody can change them."""
 REFUSALS = (pickle.PicklingError, AttributeError, TypeError, RecursionError)
@@ -142,18 +140,11 @@ def encode(value: object) -> Value:
     is_notable = stands_out(value, KINDS, "__main__")
     if is_notable and (found := spelled(value)) is not None:
         return _whole(*found)
-    is_long = is_notable and has_long(value)
-    if is_notable and not is_long and stands_out(value, (), "__main__"):
+    if is_notable and stands_out(value, (), "__main__"):
         return encode_by_value(value)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
-    pieces: list[Any] = []
     try:
-        if is_long:
-            pieces = streams.pieces(value, _collector(buffers))
-            data = b"".join(pieces[::2])  # the others are texts and bytes, which name nothing
-            names = NAMED in data
-        else:
-            data, names = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None)
+        file, names = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
         return encode_by_value(value)
     except Exception as error:
@@ -164,13 +155,14 @@ def encode(value: object) -> Value:
             except type(error):  # it does that each time
                 return packed
         raise  # a signal handler has raised it, which may be at any time
+    data = file.getvalue()
     if names:  # most arguments name nothing, and there may be hundreds of modules to look for
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
-                if mark is MAIN or pieces or refers_to(data, BY_VALUE.tops):
+                if mark is MAIN or file.long or refers_to(data, BY_VALUE.tops):
                     return encode_by_value(value)
                 break  # modules are often called as something that is in many values
-    return _long(pieces, buffers) if pieces else _whole(data, buffers)
+    return _long(file.pieces(), buffers) if file.long else _whole(data, buffers)
 
 
 def _whole(data: bytes, buffers: list[memoryview]) -> Value:
@@ -191,8 +183,6 @@ def _in_parts(items: list[Any]) -> Value:
 
 def _long(pieces: list[Any], buffers: list[memoryview]) -> Value:
     """A long pickle: its pieces are buffers themselves, which go by way of shared memory."""
-    if len(pieces) > streams.PIECES_MAX:
-        pieces = [b"".join(pieces)]
     return Value(streams.stream(len(pieces), len(buffers)), [memoryview(piece) for piece in pieces] + buffers)
 
 
@@ -209,7 +199,7 @@ def in_buffers(value: Value) -> Value:
 
 
 def with_ends_apart(value: Value, bytes_min: int) -> Value:
-    """The same value, with a pickle that is one piece and has so much between its ends cut in three: small
+    """The same value, with the ends of its pickle cut off the pieces that have so much besides: small
     arguments stand before or behind a large one.
 
     Examples
@@ -218,13 +208,15 @@ def with_ends_apart(value: Value, bytes_min: int) -> Value:
     >>> len(value.buffers), decode(value)[-1]
     (3, 99998)
     """
-    if streams.pieces_in(value.data) != 1:
+    count = streams.pieces_in(value.data)
+    if not count:
         return value
-    whole, *others = value.buffers
-    end = (len(whole) // END_BYTES - 1) * END_BYTES
-    if end - END_BYTES < bytes_min:
-        return value
-    return _long([whole[:END_BYTES], whole[END_BYTES:end], whole[end:]], others)
+    pieces = value.buffers[:count]
+    if (end := (len(last := pieces[-1]) // END_BYTES - 1) * END_BYTES) - END_BYTES >= bytes_min:
+        pieces[-1:] = last[:end], last[end:]
+    if len(first := pieces[0]) - END_BYTES >= bytes_min:
+        pieces[:1] = first[:END_BYTES], first[END_BYTES:]
+    return value if len(pieces) == count else _long(pieces, value.buffers[count:])
 
 
 def encode_numbers(args: tuple[Any, ...]) -> Value:
@@ -267,10 +259,11 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            return _whole(ValuePickler.dumps(value, _collector(buffers)), buffers)
+            ValuePickler(file := File(), _collector(buffers), None).dump(value)
         except Unsteady:
             buffers.clear()
-        return _whole(dumps_by_value(value, _collector(buffers)), buffers)
+            Pickler(file := File(), 5, buffer_callback=_collector(buffers)).dump(value)
+    return _long(file.pieces(), buffers) if file.long else _whole(file.getvalue(), buffers)
 
 
 def decode(value: Value) -> Any:
