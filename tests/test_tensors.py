@@ -7,6 +7,8 @@ from typing import Any
 
 import numpy as np
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from cloudburst_runtime import tensors
 from cloudburst_runtime.streams import LONG_BYTES_MIN
@@ -123,4 +125,28 @@ def test_a_model_answers_as_before() -> None:
 
 
 def test_classes_derived_from_tensors_are_left_alone() -> None:
-    assert not tensors.is_one(torch.nn.Parameter(torch.ones(3)))
+    assert tensors.reducer(torch.nn.Parameter) is None
+
+
+@given(
+    st.tuples(*[st.sampled_from([np.s_[:], np.s_[1:], np.s_[::2], np.s_[3:4]])] * 3),
+    st.permutations(range(3)),
+)
+def test_a_view_takes_only_its_own_elements_along(cut: Any, axes: list[int]) -> None:
+    view = torch.rand(20, 30, 40)[cut].permute(axes)
+    value = encode(view)
+    assert value.nbytes < view.nbytes + 300
+    assert torch.equal(decode(value.frozen()), view)
+
+
+def test_images_keep_their_channels_last() -> None:
+    images = torch.rand(2, 3, 40, 50).to(memory_format=torch.channels_last)
+    assert facts(decode(encode(images).frozen())) == facts(images)
+
+
+def test_one_element_of_a_column_can_be_sent() -> None:
+    assert decode(encode(torch.ones(1, 9)[:, 2])).tolist() == [1]
+
+
+def test_what_is_expanded_is_not_written_out() -> None:
+    assert encode(torch.ones(9).expand(99_999, 9)).nbytes < 2_000

@@ -1,4 +1,4 @@
-"""Arrays with gaps, and of times, travel beside their pickle, and arrive as they would within it."""
+"""Arrays with gaps, of times, and of derived classes travel beside their pickle, and arrive as within it."""
 
 from __future__ import annotations
 
@@ -20,6 +20,16 @@ from tests.test_spelling import TYPES, pickled
 TABLE = np.arange(60_000).reshape(200, 300)
 ARRAYS = {"columns": TABLE[:, :-1], "backwards": TABLE[::-1], "dates": TABLE.astype("M8[s]")}
 ARRAYS["some spans"] = TABLE.astype("m8[5ms]").T[::2]
+ARRAYS["records with times"] = TABLE.view("M8[s],2i4")
+ARRAYS["some records"] = TABLE.view("i8,i8")[::2]
+DERIVED = {
+    "masked": lambda array: np.ma.array(array, mask=np.arange(array.size).reshape(array.shape) % 3 == 0),
+    "masked, with a filling": lambda array: np.ma.array(array, fill_value=array[0, 1]),
+    "mapped": lambda array: array.view(np.memmap),
+    "matrix": lambda array: array.view(np.matrix),
+    "recarray": lambda array: array.view(np.recarray),
+}
+ARRAYS |= {name: make(TABLE) for name, make in DERIVED.items()}
 AROUND = {
     "alone": (lambda array: array, lambda value: value),
     "arguments": (lambda array: ((1, array), {}), lambda value: value[0][1]),
@@ -57,12 +67,36 @@ def test_an_owner_gets_what_numpys_pickle_gives(kind: str, cut: Any, axes: list[
 @pytest.mark.parametrize("name", ARRAYS)
 def test_what_was_one_array_stays_one_and_keeps_its_buffer(name: str) -> None:
     sent = encode([ARRAYS[name]] * 2)
-    (memory,) = map(np.array, sent.buffers)
-    first, second = decode(Value(sent.data, [memoryview(memory)]))
-    held = weakref.ref(memory)
-    del memory
+    memories = [*map(np.array, sent.buffers)]
+    first, second = decode(Value(sent.data, [*map(memoryview, memories)]))
+    held = [*map(weakref.ref, memories)]
+    del memories
     assert first is second
-    assert held() is not None
+    assert held
+    assert all(each() is not None for each in held)
+
+
+def facts(array: Any) -> Any:
+    mask = np.ma.getmask(array)
+    own = [str(getattr(array, name, "none")) for name in ("fill_value", "filename", "hardmask")]
+    kinds = type(array), array.dtype, array.dtype.type, array.flags.writeable, mask.flags.writeable
+    return kinds, own, array.shape, np.asarray(array).tobytes(), mask.tobytes()
+
+
+@given(
+    st.sampled_from([*DERIVED]),
+    st.sampled_from(["f8", "i2", ">f4", "U5", "M8[s]", "i4,f8", "M8[D],i2"]),
+    st.tuples(*[st.sampled_from([np.s_[:], np.s_[1:], np.s_[::-1]])] * 2),
+    st.permutations(range(2)),
+    st.booleans(),
+)
+def test_derived_classes_arrive_as_by_their_own_pickles(
+    name: str, kind: str, cut: Any, axes: list[int], writable: bool
+) -> None:
+    array = DERIVED[name](TABLE.astype(kind))[cut].transpose(axes)
+    array.flags.writeable = writable
+    ours, theirs = decode_own(encode(array).copied()), decode_own(pickled(array).copied())
+    assert facts(ours) == facts(theirs)
 
 
 @pytest.mark.parametrize("kind", [object, np.dtype("M8[s]", metadata={"zone": "UTC"})])

@@ -10,10 +10,8 @@ import pickle
 from collections.abc import Callable
 from typing import Any
 
-from . import tensors, unbuffered
-from .imported import imported
+from .reducers import Reducer, reducer
 from .streams import File
-from .unbuffered import Reducers
 
 Collect = Callable[[pickle.PickleBuffer], Any]
 
@@ -21,27 +19,23 @@ Collect = Callable[[pickle.PickleBuffer], Any]
 class Pickler(pickle.Pickler):
     """For one value. It has no ``__init__``, which would take as long as to pickle a small one."""
 
-    of_arrays: Reducers | None = None
-    """In place of those of `unbuffered`."""
-    reducers: Reducers | None = None
-    """None as long as there were only numbers, texts, bytes and Python's own containers."""
+    reducers: dict[type, Reducer | None] | None = None
+    """By type; None as long as there were only numbers, texts, bytes and Python's own containers."""
 
     def reducer_override(self, obj: Any) -> Any:
-        reducers = self.reducers
+        reducers, kind = self.reducers, type(obj)
         if reducers is None:
-            reducers = self.reducers = _reducers(self.of_arrays or unbuffered.reducers())
-        return reducers[type(obj)](obj) if type(obj) in reducers else NotImplemented
+            reducers = self.reducers = {type: None}
+        if kind not in reducers:
+            reducers[kind] = reducer(kind)
+        reduce = reducers[kind]
+        return NotImplemented if reduce is None else reduce(obj)
 
 
-def _reducers(of_arrays: Reducers) -> Reducers:
-    """Those of tensors, and of arrays unless the user has registered his own."""
-    reducers = of_arrays if copyreg.dispatch_table.keys().isdisjoint(of_arrays) else {}
-    torch = imported("torch", "Tensor")
-    return reducers if torch is None else {**reducers, torch.Tensor: tensors.reduced}
-
-
-def dumps(value: object, collect: Collect, of_arrays: Reducers | None = None) -> tuple[File, bool]:
+def dumps(value: object, collect: Collect, of_arrays: dict[type, Reducer] | None = None) -> tuple[File, bool]:
     """The pickle, and whether it names anything: to search a long one takes longer than to make it.
+
+    ``of_arrays``: in place of `reducer`, for a value that is known to have something of NumPy's.
 
     Examples
     --------
@@ -50,7 +44,7 @@ def dumps(value: object, collect: Collect, of_arrays: Reducers | None = None) ->
     """
     file = File()
     pickler = Pickler(file, 5, buffer_callback=collect)
-    if of_arrays:
-        pickler.of_arrays = of_arrays
+    if of_arrays and copyreg.dispatch_table.keys().isdisjoint(of_arrays):
+        pickler.reducers = {**of_arrays}
     pickler.dump(value)
     return file, pickler.reducers is not None

@@ -28,10 +28,11 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, bytecode, decorated, definitions, guards, inplace, structs, tensors, unbuffered
+from . import annotated, bytecode, decorated, definitions, guards, inplace, structs
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import Unsteady, travels_by_name
+from .reducers import reducer
 
 MAIN = b"__main__"
 STRUCT = type(msgspec.Struct)
@@ -114,7 +115,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if reduced is NotImplemented:
             if isinstance(obj, BaseException):
                 return _as_raised(obj)
-            return tensors.reduced(obj) if tensors.is_one(obj) else reduced
+            return reduced if (reduce := reducer(type(obj))) is None else reduce(obj)
         if isinstance(obj, STRUCT):
             return structs.reduced(obj)
         if type(reduced) is tuple and len(reduced) == 6 and reduced[5] is _class_setstate:
@@ -147,7 +148,7 @@ class ValuePickler(Pickler):
     """
 
     def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
-        self.dispatch_table = unbuffered.reducers()  # one that is a dict is looked into without Python
+        self.dispatch_table = {}  # one that is a dict is looked into without Python
         for reducers in reversed(Pickler.dispatch_table.maps):
             self.dispatch_table.update(reducers)
         super().__init__(file, 5, buffer_callback=collect)
@@ -170,6 +171,9 @@ class ValuePickler(Pickler):
         if not issubclass(kind, (type, types.FunctionType)):
             reduced = super().reducer_override(obj)
             if reduced is NotImplemented:
+                self._ordinary.add(kind)
+            elif (reduce := reducer(kind)) is not None:
+                self.dispatch_table[kind] = reduce
                 self._ordinary.add(kind)
             return reduced
         if kind is types.FunctionType and obj in _MAKERS:

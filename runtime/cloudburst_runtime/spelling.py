@@ -17,8 +17,8 @@ from typing import Any
 
 from . import unbuffered
 from .imported import imported
+from .reducers import Reducer
 from .streams import DEEP, FEW
-from .unbuffered import Reducers
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""
@@ -31,7 +31,7 @@ NUMBERS = frozenset((type(None), bool, int, float))
 """Types whose pickle has neither names nor buffers."""
 KINDS: dict[type, bytes] = {}
 """NumPy's types that are spelled, and what names the function that makes each; see `learn`."""
-REDUCERS: Reducers = {}
+REDUCERS: dict[type, Reducer] = {}
 """For `by_name.dumps`; see `learn`."""
 
 _SCALARS = "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float32 float64"

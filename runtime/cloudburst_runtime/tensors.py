@@ -4,39 +4,37 @@ Law: PyTorch is never imported before somebody has a tensor. What is made shares
 
 By itself a tensor is pickled as the file that ``torch.save`` would write, with all of the memory that it is
 a view of: several copies on the way, and one row of a table of embeddings takes the whole table along. What
-is out of the ordinary (on a device, sparse, with strides or attributes of its own) goes that way still.
+is out of the ordinary (on a device, sparse, expanded, with attributes of its own) goes that way still.
 """
 
 from __future__ import annotations
 
 import pickle
+from collections.abc import Callable
 from typing import Any
 
 from .imported import imported
 
-
-def is_one(value: object) -> bool:
-    """Whether it is a tensor, and of no class derived from that.
-
-    Examples
-    --------
-    >>> is_one(3)
-    False
-    """
-    torch = imported("torch", "Tensor")
-    return torch is not None and type(value) is torch.Tensor
+Sizes = tuple[int, ...]
 
 
-def reduced(tensor: Any) -> Any:
-    """A tensor as pickle takes objects apart."""
+def reducer(kind: type) -> Callable[[Any], Any] | None:
+    """As `reducers.reducer`, of a class of PyTorch's."""
+    return _reduced if kind.__name__ == "Tensor" else None
+
+
+def _reduced(tensor: Any) -> Any:
     torch = imported("torch", "frombuffer")
     if torch is None or not _is_plain(tensor, torch):
         return tensor.__reduce_ex__(5)
-    elements = tensor.detach().reshape(-1).view(torch.uint8).numpy()
-    return made, (pickle.PickleBuffer(elements), tensor.dtype, tuple(tensor.shape), tensor.requires_grad)
+    dense = tensor.detach()
+    if not dense.is_contiguous() and not _is_dense(dense):
+        dense = dense.clone()  # its axes keep their order
+    elements = pickle.PickleBuffer(dense.as_strided([dense.numel()], [1]).view(torch.uint8).numpy())
+    return made, (elements, tensor.dtype, tuple(tensor.shape), tensor.requires_grad, dense.stride())
 
 
-def made(elements: Any, kind: Any, shape: tuple[int, ...], requires_grad: bool) -> Any:
+def made(elements: Any, kind: Any, shape: Sizes, requires_grad: bool, strides: Sizes = ()) -> Any:
     """The tensor. PyTorch has none that is read-only: it would write to memory that is, so it is copied."""
     import torch  # type: ignore[import-not-found, unused-ignore]
 
@@ -44,16 +42,21 @@ def made(elements: Any, kind: Any, shape: tuple[int, ...], requires_grad: bool) 
         import numpy  # which has large copies in huge pages
 
         elements = numpy.array(memoryview(elements))
-    tensor = torch.frombuffer(elements, dtype=kind).reshape(shape)
+    flat = torch.frombuffer(elements, dtype=kind)
+    tensor = flat.as_strided(shape, strides) if strides else flat.reshape(shape)
     return tensor.requires_grad_() if requires_grad else tensor
+
+
+def _is_dense(tensor: Any) -> bool:
+    """Whether it is in one piece in some order of its axes."""
+    return bool(tensor.permute(sorted(range(tensor.ndim), key=tensor.stride, reverse=True)).is_contiguous())
 
 
 def _is_plain(tensor: Any, torch: Any) -> bool:
     return (
         tensor.device.type == "cpu"
         and tensor.layout is torch.strided
-        and tensor.numel() > 0
-        and tensor.is_contiguous()
-        and not (tensor.is_quantized or tensor.is_conj() or tensor.is_neg())
+        and not (tensor.is_nested or tensor.is_quantized or tensor.is_conj() or tensor.is_neg())
+        and 0 < tensor.numel() * tensor.element_size() <= tensor.untyped_storage().nbytes()
         and not (vars(tensor) or tensor._backward_hooks)
     )

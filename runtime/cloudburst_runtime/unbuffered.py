@@ -1,4 +1,4 @@
-"""Large arrays that NumPy would write into their pickle: those with gaps, as ``X[:, :-1]``, and of times.
+"""Large arrays that NumPy would write into their pickle: with gaps, of times, of its derived classes.
 
 Law: their elements are a buffer, as those of other arrays are; they arrive with the type, shape and order
 that NumPy's own pickle gives them.
@@ -8,36 +8,71 @@ Within a pickle they are copied several times on their way, and again by each re
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
-from .imported import imported
 from .segments import SHARED_BYTES_MIN
 
-Reducers = dict[type, Callable[[Any], Any]]
 
-
-def reducers() -> Reducers:
-    """For a pickler's ``dispatch_table``."""
-    numpy = imported("numpy", "ndarray")
-    return {} if numpy is None else {numpy.ndarray: reduced}
+def reducer(kind: type) -> Callable[[Any], Any] | None:
+    """As `reducers.reducer`, of a class of NumPy's."""
+    return _BY_NAME.get(kind.__name__)
 
 
 def reduced(array: Any) -> Any:
-    """Any array as pickle takes objects apart."""
-    elements = array.dtype
-    if array.nbytes < SHARED_BYTES_MIN or not _is_simple(elements):
+    """Any plain array as pickle takes objects apart."""
+    if not _is_worth_it(array):
         return array.__reduce_ex__(5)
-    if elements.kind not in "mM":
+    elements = array.dtype
+    if not _has_times(elements):
         return (array.copy() if _has_gaps(array) else array).__reduce_ex__(5)
-    ticks = array.view("i8")
-    if not ticks.flags.forc or ticks.data.readonly:  # as an argument it is writable, as NumPy has it
-        ticks = ticks.copy("A")
-    return type(array).view, (ticks, elements.str)
+    raw = _plain(array.view(f"V{elements.itemsize}" if elements.names else "i8"))
+    return type(array).view, (raw, elements if elements.names else elements.str)
+
+
+def _derived(array: Any) -> Any:
+    """A class that has nothing of its own in its pickle."""
+    if not _is_worth_it(array):
+        return array.__reduce_ex__(5)
+    plain = _plain(array)
+    return type(plain).view, (plain, array.dtype, type(array))
+
+
+def _masked(array: Any) -> Any:
+    numpy = sys.modules["numpy"]
+    if not _is_worth_it(array) or array.dtype.names or array.baseclass is not numpy.ndarray:
+        return array.__reduce_ex__(5)
+    parts = _plain(array), _plain(numpy.ma.getmaskarray(array))
+    return partial(numpy.ma.MaskedArray, fill_value=array._fill_value), parts  # to ask for it would set it
+
+
+_BY_NAME = {"ndarray": reduced, "MaskedArray": _masked}
+_BY_NAME |= dict.fromkeys(("memmap", "matrix", "recarray"), _derived)
+
+
+def _plain(array: Any) -> Any:
+    """Of no derived class, in one piece, and writable, as NumPy has such an argument."""
+    plain = sys.modules["numpy"].asarray(array)
+    is_read_only = plain.__array_interface__["data"][1]  # the flag may warn
+    return plain.copy("A") if is_read_only or not plain.flags.forc else plain
+
+
+def _is_worth_it(array: Any) -> bool:
+    return array.nbytes >= SHARED_BYTES_MIN and _is_simple(array.dtype)
 
 
 def _is_simple(elements: Any) -> bool:
-    return elements.kind in "biufcmMSU" and elements.isnative and not (elements.metadata or elements.names)
+    if elements.metadata:
+        return False
+    if elements.names:
+        return elements.kind == "V" and all(_is_simple(elements[name].base) for name in elements.names)
+    return elements.kind in "biufcmMSU" and bool(elements.isnative)
+
+
+def _has_times(elements: Any) -> bool:
+    return elements.kind in "mM" or any(_has_times(elements[name].base) for name in elements.names or ())
 
 
 def _has_gaps(array: Any) -> bool:
