@@ -20,8 +20,22 @@ from tests.packing import MODEL, cell, elsewhere
 from tests.test_growth import bytecodes
 
 CLASSES = """
-    import collections, dataclasses, enum, math, typing
+    import abc, collections, dataclasses, datetime, enum, functools, logging, math, pathlib, re, typing
+    from numpy import mean, sqrt
     RATE = 2
+    WORD, LOG, ROOT = re.compile("a+"), logging.getLogger("shop"), sqrt(2)
+
+    class Shape(abc.ABC):
+        @abc.abstractmethod
+        def tell(self, how: collections.abc.Callable[[int], str]): ...
+
+    @dataclasses.dataclass
+    class Settings(Shape):
+        path: pathlib.Path = pathlib.Path("data")
+        since: datetime.datetime = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
+        def tell(self, how): LOG.info(WORD.match("a"), mean([ROOT]), sqrt(4))
+        @functools.cached_property
+        def rate(self): return RATE
 
     def scaled(x, by=1, *, plus=0):
         return RATE * by * x + plus
@@ -79,7 +93,7 @@ def told(pickles: list[bytes], steps: str, folder: Path) -> Any:
     return elsewhere(pickle.dumps(pickles), f"(read := lambda n: pickle.loads(f[n]), {steps})[-1]", folder)
 
 
-@pytest.mark.parametrize("text", VALUES)
+@pytest.mark.parametrize("text", [*VALUES, "Settings()"])
 def test_a_class_is_not_pickled_again_with_each_object(notebook: dict[str, Any], text: str) -> None:
     value = eval(text, notebook)
     usual(value)
@@ -88,10 +102,11 @@ def test_a_class_is_not_pickled_again_with_each_object(notebook: dict[str, Any],
     assert type(decode(encode(value))) is type(value)
 
 
+@pytest.mark.parametrize("texts", [VALUES, ["Settings()"]])
 def test_who_has_never_seen_the_classes_reads_them_and_sends_them_on_as_they_came(
-    notebook: dict[str, Any], tmp_path: Path
+    notebook: dict[str, Any], tmp_path: Path, texts: list[str]
 ) -> None:
-    values = [eval(text, notebook) for text in VALUES]
+    values = [eval(text, notebook) for text in texts]
     sent = usual(values)
     encoded = "__import__('cloudburst_runtime.values').values.encode(read(0)).data"
     shown, back = told([sent], f"{encoded}, (repr(read(0)), {encoded})", tmp_path)
@@ -126,6 +141,22 @@ def test_what_is_changed_goes_with_the_next_object(
     exec(change, notebook)
     steps = f"read(0), read(0), item := read(1).items[0], {question}"
     assert told([before, encode(order).data], steps, tmp_path) == answer
+
+
+@pytest.mark.parametrize(
+    ("change", "question"),
+    [
+        ("RATE = 5", "item.rate == 5"),
+        ("Settings.rate.func = lambda self: 7", "item.rate == 7"),
+        ("Shape.register(range)", "issubclass(range, type(item).__base__)"),
+    ],
+)
+def test_so_it_does_of_abstract_classes_and_cached_properties(
+    notebook: dict[str, Any], tmp_path: Path, change: str, question: str
+) -> None:
+    before = usual(settings := notebook["Settings"]())
+    exec(change, notebook)
+    assert told([before, encode(settings).data], f"read(0), item := read(1), {question}", tmp_path)
 
 
 def test_so_does_a_new_name(notebook: dict[str, Any], tmp_path: Path) -> None:

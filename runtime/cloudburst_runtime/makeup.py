@@ -8,6 +8,7 @@ Texts and tuples may become two, as they do with any class that is imported; unl
 
 from __future__ import annotations
 
+import abc
 import builtins
 import dataclasses
 import dis
@@ -17,6 +18,7 @@ import sys
 import types
 import typing
 from collections.abc import Iterable
+from functools import cached_property
 from itertools import chain, pairwise, repeat
 from operator import attrgetter, is_
 from typing import Any
@@ -37,6 +39,16 @@ _CONSTANTS = frozenset(
         type(dataclasses.MISSING),  # since Python 3.15 that of all sentinels, which go by their names
     )
 )
+_CONSTANTS_OF = {
+    "re": ("Pattern",),
+    "pathlib": ("PosixPath", "PurePosixPath"),
+    "datetime": ("date", "datetime", "time", "timedelta", "timezone"),
+    "decimal": ("Decimal",),
+    "fractions": ("Fraction",),
+    "logging": ("Logger", "RootLogger"),
+    "numpy": ("ufunc", "_ArrayFunctionDispatcher", "float32", "float64", "int32", "int64"),
+}
+"""Further types, by packages that need not be imported: nobody can change these, or they go by name."""
 _FROZEN_DICT = getattr(builtins, "frozendict", None)
 """Since Python 3.15; each field of a dataclass has one."""
 _WRAPPERS = frozenset((property, staticmethod, classmethod))
@@ -51,7 +63,8 @@ _BOOK_NAMES = frozenset(
     )
 )
 """Under which names."""
-_NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__"))
+_OF_ANNOTATIONS = ("typing", "types", "collections.abc")
+_NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__", "_abc_impl"))
 _REACH_ANYTHING = frozenset(("globals", "eval", "exec"))
 _SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
 _SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
@@ -111,6 +124,8 @@ class Makeup:
         self._seen: dict[tuple[int, int], Any] = {}
         self._modules: int | None = None
         """How many there were, if it names one: what is imported of a package goes along."""
+        self._registrations: object = None
+        """How many there were with any abstract class, if it reaches one: those with that would go along."""
         self._class(cls)
         self._parts = self._look()
         if len(self._parts) > PARTS_MAX:
@@ -123,6 +138,7 @@ class Makeup:
             len(parts) == len(self._parts)
             and all(map(is_, parts, self._parts))
             and self._modules in (None, len(sys.modules))
+            and self._registrations in (None, abc.get_cache_token())
         )
 
     def _look(self) -> list[Any]:
@@ -162,9 +178,19 @@ class Makeup:
         elif kind in _WRAPPERS or kind.__module__ == "dataclasses" or kind.__name__ == "_tuplegetter":
             self._holders.append(part)
             self._books(gc.get_referents(part))
+        else:
+            self._object(part, kind)
+
+    def _object(self, part: Any, kind: type) -> None:
+        """Of a class in the standard library, or in NumPy."""
+        if kind.__name__ in _CONSTANTS_OF.get(str(kind.__module__).partition(".")[0], ()):
+            self._all([getattr(part, "tzinfo", None)])
+        elif kind is cached_property:
+            self._holders.append(vars(part))
+            self._all([part.func])
         elif kind is typing.TypeVar:
             self._all([part.__bound__, part.__constraints__])
-        elif kind.__module__ in ("typing", "types") and typing.get_origin(part) is not None:
+        elif kind.__module__ in _OF_ANNOTATIONS and typing.get_origin(part) is not None:
             self._all([getattr(part, name, None) for name in ("__origin__", "__args__", "__metadata__")])
         else:
             raise Unsteady
@@ -181,10 +207,14 @@ class Makeup:
                 self._all([part])
 
     def _class(self, cls: type) -> None:
-        if type(cls) not in (type, enum.EnumType) or cls in self._within:
+        if type(cls) not in (type, enum.EnumType, abc.ABCMeta) or cls in self._within:
             raise Unsteady
         if cls in self._classes:
             return
+        if type(cls) is abc.ABCMeta:
+            self._registrations = self._registrations or abc.get_cache_token()
+            if abc._get_dump(cls)[0]:  # type: ignore[attr-defined]
+                raise Unsteady
         self._classes.append(cls)
         self._within.append(cls)
         self._all([cls.__bases__, *annotated.annotations_of(cls).values()])
