@@ -14,6 +14,8 @@ import pickle
 from collections.abc import Container, Sequence
 from typing import Any
 
+from .uncollected import uncollected
+
 LONG_BYTES_MIN = 1 << 17
 """From here on the C library takes new memory from the system for each copy, and shared memory is quicker."""
 PIECES_MAX = 15
@@ -129,8 +131,8 @@ def load(*pieces: Any, buffers: Sequence[Any] = ()) -> Any:
     {'n': 3}
     """
     if len(pieces) == 1:
-        return pickle.loads(pieces[0], buffers=buffers)
-    return pickle.Unpickler(_Reader(pieces), buffers=buffers).load()
+        return uncollected(lambda: pickle.loads(pieces[0], buffers=buffers))
+    return uncollected(pickle.Unpickler(_Reader(pieces), buffers=buffers).load)
 
 
 class _Reader:
