@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import dataclasses
 import time
+from collections import UserDict
 from typing import Any
 
 import numpy
@@ -116,12 +117,21 @@ def value_of(size: int, as_bytes: bool = False) -> Any:
     return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)
 
 
+KINDS = "columns", "dates", "a masked array", "bytes in an object", "nested records", "files"
+
+
 def data_of(kind: str, size: int) -> Any:
-    """About so many bytes that are no plain array: ``"columns"`` of a table, ``"dates"``, or ``"files"``."""
+    """About so many bytes that are no plain array, of one of `KINDS`."""
     if kind == "columns":
         return numpy.ones((size // 800, 101))[:, :-1]
     if kind == "dates":
         return numpy.arange(size // 8).astype("datetime64[s]")
+    if kind == "a masked array":
+        return numpy.ma.masked_less(numpy.arange(size // 9), 1_000)
+    if kind == "bytes in an object":
+        return UserDict(image=numpy.random.default_rng(1).bytes(size))
+    if kind == "nested records":
+        return [{"id": n, "tags": [str(n), "new"], "place": {"at": [0.5, n]}} for n in range(size // 48)]
     return list(map(numpy.random.default_rng(1).bytes, [32_000] * (size // 32_000)))
 
 

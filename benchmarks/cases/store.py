@@ -6,6 +6,7 @@ from typing import Any
 
 from benchmarks.case import Case, Effort, cases_of, messages_limit
 from benchmarks.cases.arrays import size_text
+from benchmarks.work import KINDS
 
 GROUP = "Store"
 SIZES = (8, 1_000, 64_000, 1_000_000, 8_000_000, 64_000_000)
@@ -68,7 +69,7 @@ def other_data(effort: Effort) -> list[Case]:
         Case(
             GROUP, f"put and get of {kind}, {size_text(size)}", "put_and_get", (kind, size), ("copy", (size,))
         )
-        for kind in (() if effort.quick else ("columns", "dates", "files"))
+        for kind in (() if effort.quick else KINDS)
     ]
 
 
