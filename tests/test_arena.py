@@ -25,7 +25,7 @@ from cloudburst_runtime.lattices import LWW, SetLattice
 from cloudburst_runtime.lattices.wrap import delta, is_lost, is_shared, reveal
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.shared import Installed, Shared
-from cloudburst_runtime.shell import arena_file, backing, copying, helping
+from cloudburst_runtime.shell import arena_file, backing, brief, copying, helping
 from cloudburst_runtime.shell.arena import Arena, Heir, reclaim
 from cloudburst_runtime.shell.backing import Backing
 from cloudburst_runtime.shell.holding import Holding
@@ -711,3 +711,12 @@ def test_what_is_copied_for_want_of_numpy_is_not_kept(arena: Arena, monkeypatch:
         [view] = shared.views()
         assert (view[-1], shared.views()[0].obj is view.obj) == (7, False)
     assert shared.views() is shared.views()
+
+
+def test_writer_and_holder_notice_when_they_are_held_up(
+    arena: Arena, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    threads: list[int] = []
+    monkeypatch.setattr(brief.CALLS, "note", lambda began: threads.append(threading.get_ident()))
+    put(arena, 1)
+    assert threads.count(threading.get_ident()) == 2

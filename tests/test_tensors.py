@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime import tensors
+from cloudburst_runtime import reducers, tensors
 from cloudburst_runtime.streams import LONG_BYTES_MIN
 from cloudburst_runtime.values import decode, decode_own, encode, encode_by_value
 
@@ -125,7 +125,7 @@ def test_a_model_answers_as_before() -> None:
 
 
 def test_classes_derived_from_tensors_are_left_alone() -> None:
-    assert tensors.reducer(torch.nn.Parameter) is None
+    assert reducers.reducer(type("Tensor", (torch.Tensor,), {})) is None
 
 
 @given(
@@ -137,6 +137,10 @@ def test_a_view_takes_only_its_own_elements_along(cut: Any, axes: list[int]) -> 
     value = encode(view)
     assert value.nbytes < view.nbytes + 300
     assert torch.equal(decode(value.frozen()), view)
+
+
+def test_one_that_was_stored_without_strides_is_read() -> None:
+    assert tensors.made(bytearray(6), torch.uint8, (2, 3), False).stride() == (3, 1)
 
 
 def test_images_keep_their_channels_last() -> None:

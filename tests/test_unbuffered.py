@@ -80,7 +80,7 @@ def facts(array: Any) -> Any:
     mask = np.ma.getmask(array)
     own = [str(getattr(array, name, "none")) for name in ("fill_value", "filename", "hardmask")]
     kinds = type(array), array.dtype, array.dtype.type, array.flags.writeable, mask.flags.writeable
-    return kinds, own, array.shape, np.asarray(array).tobytes(), mask.tobytes()
+    return kinds, own, array.shape, array.strides, np.asarray(array).tobytes(), mask.tobytes()
 
 
 @given(

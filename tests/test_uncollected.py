@@ -61,6 +61,15 @@ def test_a_child_that_is_forked_meanwhile_collects_as_ever() -> None:
     assert before == there
 
 
+@generations
+def test_what_is_set_meanwhile_stays() -> None:
+    assert told("uncollected(lambda: gc.set_threshold(5_000, 20, 30)); print(*gc.get_threshold())") == [
+        5_000,
+        20,
+        30,
+    ]
+
+
 def test_all_is_as_before_after_a_failure_within_another_pause() -> None:
     before = gc.get_threshold()
     with pytest.raises(ZeroDivisionError):

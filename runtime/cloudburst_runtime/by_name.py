@@ -25,7 +25,7 @@ class Pickler(pickle.Pickler):
     def reducer_override(self, obj: Any) -> Any:
         reducers, kind = self.reducers, type(obj)
         if reducers is None:
-            reducers = self.reducers = {type: None}
+            reducers = self.reducers = {type: None}  # nearly each object names its class
         if kind not in reducers:
             reducers[kind] = reducer(kind)
         reduce = reducers[kind]

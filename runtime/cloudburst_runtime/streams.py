@@ -19,7 +19,7 @@ from .uncollected import uncollected
 LONG_BYTES_MIN = 1 << 17
 """From here on the C library takes new memory from the system for each copy, and shared memory is quicker."""
 PIECES_MAX = 15
-"""A pickle that would have more is sent in one."""
+"""A `File` that would have more gives one."""
 
 FEW = 8
 """Longer tuples, lists and dicts are not gone through."""

@@ -43,7 +43,7 @@ def made(elements: Any, kind: Any, shape: Sizes, requires_grad: bool, strides: S
 
         elements = numpy.array(memoryview(elements))
     flat = torch.frombuffer(elements, dtype=kind)
-    tensor = flat.as_strided(shape, strides) if strides else flat.reshape(shape)
+    tensor = flat.as_strided(shape, strides) if strides else flat.reshape(shape)  # as once stored
     return tensor.requires_grad_() if requires_grad else tensor
 
 

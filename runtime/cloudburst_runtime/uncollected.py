@@ -38,14 +38,19 @@ def uncollected(make: Callable[[], T]) -> T:
     young, middle, old = gc.get_threshold()
     if old in (0, NEVER) or young > YOUNG_MAX:  # 0: this Python has no such generation
         return make()
-    if _aged != gc.get_count()[2] > old:
+    aged = gc.get_count()[2]
+    if aged > old and aged != _aged:  # else none is due, or Python has just found it not worth while
         _catch_up(young)
     _usual, _aged = old, gc.get_count()[2]
     try:
         gc.set_threshold(young, middle, NEVER)
         return make()
     finally:
-        gc.set_threshold(young, middle, old)  # the first thing: an interrupt is seen only after a call
+        try:
+            _resume()
+        except BaseException:  # an interrupt
+            _resume()
+            raise
 
 
 def _catch_up(young: int) -> list[set[None]]:
@@ -54,10 +59,11 @@ def _catch_up(young: int) -> list[set[None]]:
     return [set() for _ in range(young + 2)]
 
 
-def _after_fork() -> None:
+def _resume() -> None:
+    """What user code has set meanwhile stays."""
     young, middle, old = gc.get_threshold()
     if old == NEVER:
         gc.set_threshold(young, middle, _usual)
 
 
-os.register_at_fork(after_in_child=_after_fork)
+os.register_at_fork(after_in_child=_resume)

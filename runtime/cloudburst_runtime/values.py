@@ -199,8 +199,8 @@ def in_buffers(value: Value) -> Value:
 
 
 def with_ends_apart(value: Value, bytes_min: int) -> Value:
-    """The same value, with the ends of its pickle cut off the pieces that have so much besides: small
-    arguments stand before or behind a large one.
+    """The same value, with the head and the tail of its pickle as pieces of their own, where that leaves
+    ``bytes_min`` in one piece: small arguments stand before or behind a large one.
 
     Examples
     --------
@@ -212,7 +212,9 @@ def with_ends_apart(value: Value, bytes_min: int) -> Value:
     if not count:
         return value
     pieces = value.buffers[:count]
-    if (end := (len(last := pieces[-1]) // END_BYTES - 1) * END_BYTES) - END_BYTES >= bytes_min:
+    last = pieces[-1]
+    end = (len(last) // END_BYTES - 1) * END_BYTES
+    if end - END_BYTES >= bytes_min:
         pieces[-1:] = last[:end], last[end:]
     if len(first := pieces[0]) - END_BYTES >= bytes_min:
         pieces[:1] = first[:END_BYTES], first[END_BYTES:]

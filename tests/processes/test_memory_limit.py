@@ -16,7 +16,7 @@ from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells what counts")
 
-LIMIT = 60.0
+PATIENCE = 60.0
 
 READS = f"""
 def reads(kept=None, number=1_000):
@@ -44,11 +44,11 @@ def fill():
 
 
 def test_the_call_fails_each_time_and_names_the_limit(pid):
-    before, fills = pid().get(LIMIT), cb.function(fill, retries=0)
+    before, fills = pid().get(PATIENCE), cb.function(fill, retries=0)
     for _ in range(3):
         with pytest.raises(MemoryError, match="memory_limit"):
-            fills().get(LIMIT)
-    assert pid().get(LIMIT) == before
+            fills().get(PATIENCE)
+    assert pid().get(PATIENCE) == before
 
 
 def test_a_class_that_uses_it_up_when_it_is_built_fails_so(pid):
@@ -61,18 +61,18 @@ def test_a_class_that_uses_it_up_when_it_is_built_fails_so(pid):
             return 1
 
     with pytest.raises(MemoryError):
-        Model.bind()().get(LIMIT)
+        Model.bind()().get(PATIENCE)
 
 
 def test_a_function_gets_out_of_its_own_with_and_the_limit_is_as_before(pid):
     scope = {}
     exec(READS, scope)
-    executor = pid().get(LIMIT)
+    executor = pid().get(PATIENCE)
     before = resource.prlimit(executor, resource.RLIMIT_DATA)
     reads = cb.function(scope["reads"], retries=0)
     for _ in range(3):
         with pytest.raises(MemoryError):
-            reads().get(LIMIT)
+            reads().get(PATIENCE)
     eventually(lambda: resource.prlimit(executor, resource.RLIMIT_DATA) == before)
 
 
@@ -86,7 +86,7 @@ def test_an_executor_that_keeps_all_that_it_is_given_is_replaced(pid):
             with contextlib.suppress(OSError, MemoryError):
                 kept.append(mmap.mmap(-1, 1 << 16, mmap.MAP_PRIVATE))
 
-    before = pid().get(LIMIT)
+    before = pid().get(PATIENCE)
     with pytest.raises(ExecutorLost, match="out of the memory"):
-        insists().get(LIMIT)
-    assert pid().get(LIMIT) != before
+        insists().get(PATIENCE)
+    assert pid().get(PATIENCE) != before

@@ -21,7 +21,7 @@ class Reserve:
 
     def explain(self, error: BaseException) -> None:
         """Name the limit, if there is one: Python's own ``MemoryError`` has not a word."""
-        if self.is_spent and type(error) is MemoryError and not error.args:
+        if self.is_spent and type(error) is MemoryError and not (error.args or vars(error)):
             error.add_note("an executor has no more than up(memory_limit=…): raise that, or keep less")
 
     def spend(self) -> None:

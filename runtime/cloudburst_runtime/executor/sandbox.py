@@ -450,6 +450,7 @@ class Sandbox:
             loaded = self._load(function)
         except (Exception, SystemExit) as error:
             self.reserve.spend()
+            self.reserve.explain(error)
             failure, ended = failures.failure_of(error, function.name, OWN_FILES), monotonic() * 1000.0
             self._setbacks[key] = setbacks.after(setback, self.tasks[0], failure, began, ended)
             raise

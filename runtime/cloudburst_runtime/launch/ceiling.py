@@ -46,10 +46,11 @@ class Ceiling:
     def look(self, pids: list[int], now: Millis) -> list[int]:
         """Give more to those that are full, and take it back once it is not needed; who is beyond help."""
         self._due = now + LOOK_MS
-        return [pid for pid in pids if not self._has_room(pid)]
+        return [pid for pid in pids if not self._make_room(pid)]
 
-    def _has_room(self, pid: int) -> bool:
-        if taken := memory.limited(pid):
+    def _make_room(self, pid: int) -> bool:
+        """False if it has none, and is to get no more."""
+        if taken := memory.data_bytes(pid):
             with contextlib.suppress(OSError):  # it has ended
                 soft, hard = resource.prlimit(pid, resource.RLIMIT_DATA)
                 if hard != self._hard or soft < self._soft:  # user code's own
@@ -58,6 +59,6 @@ class Ceiling:
                     return False
                 if taken > soft - FULL_BYTES:
                     resource.prlimit(pid, resource.RLIMIT_DATA, (min(hard, taken + GRACE_BYTES), hard))
-                elif soft > self._soft > taken + GRACE_BYTES:
+                elif soft > self._soft and taken < self._soft - GRACE_BYTES:
                     resource.prlimit(pid, resource.RLIMIT_DATA, (self._soft, hard))
         return True

@@ -75,7 +75,7 @@ CALLS = Calls()
 
 
 def contents(path: str) -> bytes:
-    """All of a file. That is seldom needed, and always keeps the interpreter."""
+    """All of a file. It always keeps the interpreter: none is read for each value."""
     fd, data = _open(os.fsencode(path), os.O_RDONLY | os.O_CLOEXEC), b""
     try:
         while more := _read(fd, READ_BYTES, len(data)):

@@ -11,8 +11,9 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator
+from io import FileIO
 
-from cloudburst_runtime.shell import brief
+from cloudburst_runtime.imported import imported
 
 ROOT = "/sys/fs/cgroup"
 
@@ -43,6 +44,10 @@ def cores() -> int:
 
 def read(path: str) -> str:
     """What stands in a file of the system's; nothing if there is none."""
+    brief = imported("cloudburst_runtime.shell.brief", "contents")  # a start is not to wait for `ctypes`
     with contextlib.suppress(OSError):
-        return os.fsdecode(brief.contents(path))
+        if brief is not None:
+            return os.fsdecode(brief.contents(path))
+        with FileIO(path) as file:  # user code may have mocked `open`
+            return os.fsdecode(file.read())
     return ""

@@ -102,7 +102,7 @@ def private() -> int:
     return max(1, resident - shared) * mmap.PAGESIZE
 
 
-def limited(pid: int) -> int:
+def data_bytes(pid: int) -> int:
     """How many bytes of a process count towards its ``memory_limit``; 0 if the system does not tell."""
     return _machine(cgroups.read(f"/proc/{pid}/status").expandtabs(), "VmData", 0)
 
