@@ -720,3 +720,12 @@ def test_writer_and_holder_notice_when_they_are_held_up(
     monkeypatch.setattr(brief.CALLS, "note", lambda began: threads.append(threading.get_ident()))
     put(arena, 1)
     assert threads.count(threading.get_ident()) == 2
+
+
+@pytest.mark.parametrize(("count", "size", "arrays"), [(3, 250_000, 0), (7, 200_000, 0), (7, 600_000, 3)])
+def test_some_long_bytes_in_an_object_lie_once(arena: Arena, count: int, size: int, arrays: int) -> None:
+    files = [bytes([n]) * size for n in range(count)]
+    model = SimpleNamespace(files=files, arrays=[np.full(80_000, n) for n in range(arrays)])
+    given = [arena.apart(encode((n, model))) for n in range(20)]
+    assert [(n, each.files) for n, each in map(decode, given)] == [(n, files) for n in range(20)]
+    assert arena_file.usage(arena._files[0].arena)[0] < 2 * encode(model).nbytes

@@ -16,6 +16,7 @@ import pickle
 import sys
 import types
 from collections.abc import Callable, Iterator
+from itertools import groupby
 from typing import Any
 
 import msgspec
@@ -200,7 +201,8 @@ def in_buffers(value: Value) -> Value:
 
 def with_ends_apart(value: Value, bytes_min: int) -> Value:
     """The same value, with the head and the tail of its pickle as pieces of their own, where that leaves
-    ``bytes_min`` in one piece: small arguments stand before or behind a large one.
+    ``bytes_min`` in one piece: small arguments stand before or behind a large one. Pieces that have so much
+    only together become one.
 
     Examples
     --------
@@ -211,14 +213,23 @@ def with_ends_apart(value: Value, bytes_min: int) -> Value:
     count = streams.pieces_in(value.data)
     if not count:
         return value
-    pieces = value.buffers[:count]
+    pieces: list[memoryview] = []
+    for is_small, group in groupby(value.buffers[:count], lambda piece: len(piece) < bytes_min):
+        run = list(group)
+        pieces += [memoryview(b"".join(run))] if is_small and sum(map(len, run)) >= bytes_min else run
     last = pieces[-1]
     end = (len(last) // END_BYTES - 1) * END_BYTES
     if end - END_BYTES >= bytes_min:
         pieces[-1:] = last[:end], last[end:]
     if len(first := pieces[0]) - END_BYTES >= bytes_min:
         pieces[:1] = first[:END_BYTES], first[END_BYTES:]
-    return value if len(pieces) == count else _long(pieces, value.buffers[count:])
+    return value if len(pieces) == count == 1 else _long(pieces, value.buffers[count:])
+
+
+def in_one_piece(value: Value) -> Value:
+    """The same value, with a copy of its pickle if that has several."""
+    count = streams.pieces_in(value.data)
+    return _long([b"".join(value.buffers[:count])], value.buffers[count:]) if count > 1 else value
 
 
 def encode_numbers(args: tuple[Any, ...]) -> Value:

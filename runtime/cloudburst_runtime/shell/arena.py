@@ -34,7 +34,7 @@ from cloudburst_runtime.shell.memory import check, spare
 from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, Seen, runs_of
 from cloudburst_runtime.shell.returning import bury, discard
 from cloudburst_runtime.steady import monotonic
-from cloudburst_runtime.values import Value, with_ends_apart
+from cloudburst_runtime.values import Value, in_one_piece, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
 """What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
@@ -147,6 +147,9 @@ class Arena:
         None if there is nothing to part, or no room."""
         cut = with_ends_apart(value, APART_BYTES_MIN)
         runs = runs_of(cut.buffers) if self._usable else []
+        if len(runs) > PARTS_MAX:
+            cut = with_ends_apart(in_one_piece(value), APART_BYTES_MIN)
+            runs = runs_of(cut.buffers)
         if not 1 < len(runs) <= PARTS_MAX:
             return None
         whole = self._seen(value).find(value.buffers)  # the first of many calls got them in one segment
