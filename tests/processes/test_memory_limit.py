@@ -51,6 +51,19 @@ def test_the_call_fails_each_time_and_names_the_limit(pid):
     assert pid().get(PATIENCE) == before
 
 
+def test_what_has_cycles_is_gone_before_the_next_call(pid):
+    @cb.function(retries=0)
+    def grows():
+        root = []
+        while True:
+            root.append([root, "x" * (200 + len(root) % 2)])
+
+    takes = cb.function(lambda: len(bytearray(10 << 20)) >> 20, name="takes", retries=0)
+    with pytest.raises(MemoryError):
+        grows().get(PATIENCE)
+    assert takes().get(PATIENCE) == 10
+
+
 def test_a_class_that_uses_it_up_when_it_is_built_fails_so(pid):
     @cb.function(retries=0)
     class Model:

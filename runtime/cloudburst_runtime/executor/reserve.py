@@ -7,6 +7,7 @@ What the function has made is still there then, for its exception holds its vari
 
 from __future__ import annotations
 
+import gc
 import mmap
 
 RESERVE_BYTES = 4 << 20
@@ -17,21 +18,25 @@ class Reserve:
 
     def __init__(self) -> None:
         self._memory: mmap.mmap | None = None
-        self.is_spent = False
+        self.is_spent = self._was_short = False
 
     def explain(self, error: BaseException) -> None:
         """Name the limit, if there is one: Python's own ``MemoryError`` has not a word."""
         if self.is_spent and type(error) is MemoryError and not (error.args or vars(error)):
             error.add_note("an executor has no more than up(memory_limit=…): raise that, or keep less")
 
-    def spend(self) -> None:
-        """Let whoever needs memory have it."""
+    def spend(self, error: BaseException) -> None:
+        """Let whoever needs memory have it, whatever was raised: it may stand for a ``MemoryError``."""
+        self._was_short |= issubclass(type(error), MemoryError) or type(error.__context__) is MemoryError
         if self._memory is not None:
             self._memory, self.is_spent = None, True
 
     def renew(self) -> None:
         """Put it aside, if that leaves as much again."""
         try:
+            if self._was_short:  # what has cycles would stay, and no object be made that starts a collection
+                self._was_short = False
+                gc.collect()
             with _mapped():
                 self._memory, self.is_spent = _mapped(), False
         except (OSError, MemoryError):

@@ -336,7 +336,7 @@ class Sandbox:
 
     def _failure(self, error: BaseException, task: Task, started: float) -> Failure:
         """What it means that the function of a task, begun then, has raised this."""
-        self.reserve.spend()  # whatever it is: user code may have made another exception of a MemoryError
+        self.reserve.spend(error)
         assert task.function is not None
         name = task.function.name
         if isinstance(error, Interrupted):
@@ -449,7 +449,7 @@ class Sandbox:
         try:
             loaded = self._load(function)
         except (Exception, SystemExit) as error:
-            self.reserve.spend()
+            self.reserve.spend(error)
             self.reserve.explain(error)
             failure, ended = failures.failure_of(error, function.name, OWN_FILES), monotonic() * 1000.0
             self._setbacks[key] = setbacks.after(setback, self.tasks[0], failure, began, ended)
