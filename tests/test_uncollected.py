@@ -12,6 +12,7 @@ import pytest
 from cloudburst_runtime.uncollected import uncollected
 
 generations = pytest.mark.skipif(not gc.get_threshold()[2], reason="this Python has no oldest generation")
+amid_c = pytest.mark.skipif(sys.version_info >= (3, 12), reason="this Python collects nothing amid C code")
 
 BEGIN = """
 import gc, os, pickle, weakref
@@ -26,7 +27,7 @@ def told(script: str) -> list[int]:
     return [*map(int, subprocess.check_output(command, timeout=120).split())]
 
 
-@generations
+@amid_c
 def test_nobody_goes_through_all_objects_meanwhile() -> None:
     ours, plain = told("""
         value = encode([[] for _ in range(600_000)])
@@ -39,7 +40,7 @@ def test_nobody_goes_through_all_objects_meanwhile() -> None:
     assert ours == 0 < plain
 
 
-@generations
+@amid_c
 def test_values_with_cycles_do_not_pile_up() -> None:
     alive = told("""
         graph = [set(), *([] for _ in range(300_000))]

@@ -4,7 +4,8 @@ Law: afterwards garbage is collected as before, also in a process that was forke
 
 Python does that whenever there are a quarter more; for nested lists and dicts it takes several times as long
 as to unpickle them. The young ones are still looked at: put off until they have left the processor's caches,
-that made a list of tuples take half as long again.
+that made a list of tuples take half as long again. From 3.12 on, Python collects only while Python code runs,
+as that of a ``__setstate__``: mere data gain nothing there.
 """
 
 from __future__ import annotations
