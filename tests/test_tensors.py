@@ -143,6 +143,10 @@ def test_one_that_was_stored_without_strides_is_read() -> None:
     assert tensors.made(bytearray(6), torch.uint8, (2, 3), False).stride() == (3, 1)
 
 
+def test_it_is_no_view_there() -> None:
+    assert not decode(encode(torch.ones(3, 4, requires_grad=True).T)).detach_().requires_grad
+
+
 def test_images_keep_their_channels_last() -> None:
     images = torch.rand(2, 3, 40, 50).to(memory_format=torch.channels_last)
     assert facts(decode(encode(images).frozen())) == facts(images)

@@ -69,11 +69,17 @@ def test_what_was_one_array_stays_one_and_keeps_its_buffer(name: str) -> None:
     sent = encode([ARRAYS[name]] * 2)
     memories = [*map(np.array, sent.buffers)]
     first, second = decode(Value(sent.data, [*map(memoryview, memories)]))
-    held = [*map(weakref.ref, memories)]
+    held = weakref.ref(memories[0])
     del memories
     assert first is second
-    assert held
-    assert all(each() is not None for each in held)
+    assert held() is not None
+
+
+def test_what_is_computed_from_a_stored_masked_array_can_be_written_to() -> None:
+    stored = encode(ARRAYS["masked"]).copied()
+    negative = -decode(stored)
+    negative[0, 0] = 1
+    assert (negative[0, 0], decode(stored).mask[0, 0]) == (1, True)
 
 
 def facts(array: Any) -> Any:

@@ -44,6 +44,7 @@ def made(elements: Any, kind: Any, shape: Sizes, requires_grad: bool, strides: S
         elements = numpy.array(memoryview(elements))
     flat = torch.frombuffer(elements, dtype=kind)
     tensor = flat.as_strided(shape, strides) if strides else flat.reshape(shape)  # as once stored
+    tensor = tensor.detach()  # a view refuses `detach_`
     return tensor.requires_grad_() if requires_grad else tensor
 
 

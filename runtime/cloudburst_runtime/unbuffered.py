@@ -44,7 +44,8 @@ def _masked(array: Any) -> Any:
     numpy = sys.modules["numpy"]
     if not _is_worth_it(array) or array.dtype.names or array.baseclass is not numpy.ndarray:
         return array.__reduce_ex__(5)
-    parts = _plain(array), _plain(numpy.ma.getmaskarray(array))
+    # A mask of another type is copied where it is read: `-x` shares that of `x`, and has to be writable.
+    parts = _plain(array), _plain(numpy.ma.getmaskarray(array)).view("u1")
     return partial(numpy.ma.MaskedArray, fill_value=array._fill_value), parts  # to ask for it would set it
 
 
