@@ -84,3 +84,11 @@ def test_no_other_thread_gets_a_turn_while_it_is_kept(calls, fds, request):
         brief.contents("/proc/self/statm")
     assert not turns
     other.join()
+
+
+def test_what_user_code_has_mocked_for_a_while_is_not_kept(calls, fds, monkeypatch):
+    with monkeypatch.context() as patched:
+        patched.setattr(os, "pread", None)
+        patched.setattr(os, "pwrite", None)
+        calls.keep_until(0.0)
+    assert (calls.pwrite(fds[0], b"a", 0), calls.pread(fds[1], 1, 0)) == (1, b"a")

@@ -13,6 +13,7 @@ import ctypes
 import os
 from collections.abc import Callable
 from fcntl import fcntl
+from os import pread, pwrite  # now: user code may mock them later
 from typing import Any
 
 from cloudburst_runtime.shell.libc import KEEPING, failure
@@ -66,8 +67,8 @@ class Calls:
     def keep_until(self, second: float) -> None:
         """Keep the interpreter up to the first `note` after that; 0: let go of it."""
         self._until = second
-        self.pread: Callable[[int, int, int], bytes] = _read if second else os.pread
-        self.pwrite: Callable[[int, bytes, int], int] = _write if second else os.pwrite
+        self.pread: Callable[[int, int, int], bytes] = _read if second else pread
+        self.pwrite: Callable[[int, bytes, int], int] = _write if second else pwrite
         self.fcntl: Callable[[int, int, bytes], object] = _fcntl if second else fcntl
 
 
