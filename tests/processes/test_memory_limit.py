@@ -12,11 +12,9 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost
-from tests.processes.watching import eventually
+from tests.processes.watching import PATIENCE, eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells what counts")
-
-PATIENCE = 60.0
 
 READS = f"""
 def reads(kept=None, number=1_000):

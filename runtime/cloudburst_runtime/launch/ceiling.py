@@ -1,6 +1,7 @@
 """The ``memory_limit`` of executors, which gives way a little.
 
-Law: no executor stays without any memory for longer than `LOOK_MS`; none has over `GRACE_BYTES_MAX` too much.
+Law: no executor stays without any memory for longer than `LOOK_MS`; none has more than its limit, its
+reserve and `GRACE_BYTES_MAX`.
 
 To carry an exception through a ``with`` or ``finally``, CPython needs memory for one integer. Without that it
 tries again for ever, and neither a signal nor another thread gets a turn: help has to come from outside.
@@ -24,6 +25,16 @@ FULL_BYTES = 1 << 18
 """With less than this left, the C library's heap may be unable to grow."""
 GRACE_BYTES, GRACE_BYTES_MAX = 2 << 20, 16 << 20
 """So much more is given to one that is full: at each look, and in all."""
+
+
+def allowance(taken: int, allowed: int, usual: int) -> int | None:
+    """How many bytes an executor may have from now on; None if it is full, and is to get no more."""
+    most = usual + GRACE_BYTES_MAX
+    if taken > most - FULL_BYTES:
+        return None
+    if taken > allowed - FULL_BYTES:
+        return min(most, taken + GRACE_BYTES)
+    return usual if taken < usual - GRACE_BYTES else allowed
 
 
 class Ceiling:
@@ -55,10 +66,9 @@ class Ceiling:
                 soft, hard = resource.prlimit(pid, resource.RLIMIT_DATA)
                 if hard != self._hard or soft < self._soft:  # user code's own
                     return True
-                if taken > hard - FULL_BYTES:
+                allowed = allowance(taken, soft, self._soft)
+                if allowed is None:
                     return False
-                if taken > soft - FULL_BYTES:
-                    resource.prlimit(pid, resource.RLIMIT_DATA, (min(hard, taken + GRACE_BYTES), hard))
-                elif soft > self._soft and taken < self._soft - GRACE_BYTES:
-                    resource.prlimit(pid, resource.RLIMIT_DATA, (self._soft, hard))
+                if allowed != soft:
+                    resource.prlimit(pid, resource.RLIMIT_DATA, (allowed, hard))
         return True
