@@ -156,14 +156,19 @@ def encode(value: object) -> Value:
             except type(error):  # it does that each time
                 return packed
         raise  # a signal handler has raised it, which may be at any time
-    data = file.getvalue()
     if names:  # most arguments name nothing, and there may be hundreds of modules to look for
+        data = file.getvalue()
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
                 if mark is MAIN or file.long or refers_to(data, BY_VALUE.tops):
                     return encode_by_value(value)
                 break  # modules are often called as something that is in many values
-    return _long(file.pieces(), buffers) if file.long else _whole(data, buffers)
+    return _written(file, buffers)
+
+
+def _written(file: File, buffers: list[memoryview]) -> Value:
+    """The value of what a pickler has written."""
+    return _long(file.pieces(), buffers) if file.long else _whole(file.getvalue(), buffers)
 
 
 def _whole(data: bytes, buffers: list[memoryview]) -> Value:
@@ -276,7 +281,7 @@ def _encoded_by_value(value: object) -> Value:
         except Unsteady:
             buffers.clear()
             Pickler(file := File(), 5, buffer_callback=_collector(buffers)).dump(value)
-    return _long(file.pieces(), buffers) if file.long else _whole(file.getvalue(), buffers)
+    return _written(file, buffers)
 
 
 def decode(value: Value) -> Any:
