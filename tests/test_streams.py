@@ -161,6 +161,7 @@ def test_only_few_parts_are_looked_at() -> None:
     endless.append(endless)
     assert not stands_out(endless, [bytes])
     assert not stands_out([None] + [LONG] * FEW, [bytes])
+    assert decode(encode([LONG, None])) == [LONG, None]
 
 
 @pytest.mark.parametrize("holder", [list, lambda rows: dict(enumerate(rows))])

@@ -125,6 +125,7 @@ def test_a_model_answers_as_before() -> None:
 
 
 def test_classes_derived_from_tensors_are_left_alone() -> None:
+    assert reducers.reducer(torch.nn.Parameter) is None
     assert reducers.reducer(type("Tensor", (torch.Tensor,), {})) is None
 
 
