@@ -184,7 +184,7 @@ def encode_arguments(
     The argument that cannot travel is named in the error.
     """
     try:
-        value = encode((args, kwargs))
+        value = encode((args, kwargs), len(args) + len(kwargs) > 1)  # other calls may get one of them
         return settled(value) if value.buffers else value
     except SerializationError:
         known = runtimes.state.known.get(name)

@@ -31,7 +31,7 @@ def told(script: str) -> list[int]:
 def test_nobody_goes_through_all_objects_meanwhile() -> None:
     ours, plain = told("""
         value = encode([[] for _ in range(600_000)])
-        for load in decode, lambda value: pickle.loads(value.buffers[0]):
+        for load in decode, lambda value: pickle.loads(b"".join(value.buffers)):
             gc.collect()
             before = gc.get_stats()[2]["collections"]
             load(value)

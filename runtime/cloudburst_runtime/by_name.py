@@ -6,14 +6,40 @@ Law: that holds for this pickle alone. Others, such as those of ``torch.save``, 
 from __future__ import annotations
 
 import copyreg
+import io
 import pickle
 from collections.abc import Callable
 from typing import Any
 
+from . import marshalled
+from .marshalled import FRAME_BYTES
 from .reducers import Reducer, reducer
 from .streams import File
 
 Collect = Callable[[pickle.PickleBuffer], Any]
+
+BEGUN_BYTES = 2 * FRAME_BYTES
+"""Only a value that has filled so much is looked at for `marshalled`: the many others pay nothing for it."""
+_write = io.BytesIO.write
+
+
+class _Overtaken(Exception):
+    """The pickler need not go on: the argument stands for its value."""
+
+
+class _File(File):
+    """Stops the pickler of a value that `marshalled` takes."""
+
+    value: object = None
+
+    def write(self, piece: Any, /) -> int:
+        if len(piece) < FRAME_BYTES:
+            return _write(self, piece)
+        if self.value is not None and self.tell() >= BEGUN_BYTES and not self.long:
+            value, self.value = self.value, None
+            if (written := marshalled.whole(value)) is not None:
+                raise _Overtaken(written)
+        return super().write(piece)
 
 
 class Pickler(pickle.Pickler):
@@ -32,19 +58,27 @@ class Pickler(pickle.Pickler):
         return NotImplemented if reduce is None else reduce(obj)
 
 
-def dumps(value: object, collect: Collect, of_arrays: dict[type, Reducer] | None = None) -> tuple[File, bool]:
+def dumps(
+    value: object, collect: Collect, of_arrays: dict[type, Reducer] | None = None, alike: bool = False
+) -> tuple[File, bool]:
     """The pickle, and whether it names anything: to search a long one takes longer than to make it.
 
     ``of_arrays``: in place of `reducer`, for a value that is known to have something of NumPy's.
+    ``alike``: see `values.encode`.
 
     Examples
     --------
     >>> dumps({"__main__": [b"a"]}, bool)[1], dumps([range(3)], bool)[1]
     (False, True)
     """
-    file = File()
+    file = _File()
+    if not alike:
+        file.value = value
     pickler = Pickler(file, 5, buffer_callback=collect)
     if of_arrays and copyreg.dispatch_table.keys().isdisjoint(of_arrays):
         pickler.reducers = {**of_arrays}
-    pickler.dump(value)
+    try:
+        pickler.dump(value)
+    except _Overtaken as overtaken:
+        pickle.dump(overtaken.args[0], file := _File(), 5)
     return file, pickler.reducers is not None
