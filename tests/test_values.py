@@ -528,3 +528,11 @@ def test_a_very_large_message_is_not_in_memory_twice() -> None:
     value = in_a_message([np.ones(ALIGNED_BYTES_MAX // 8), np.ones(1_000)], bytearray)
     message = np.frombuffer(value.buffers[0].obj, "B")
     assert all(np.shares_memory(array, message) for array in (*decode(value.readable()), *decode_own(value)))
+
+
+@pytest.mark.parametrize("odd", [None, True, b"b", 2**63 - 1, 2**63, -(2**63) - 1, -0.0, (), (1,)], ids=repr)
+def test_many_tuples_have_the_bytes_that_each_has(odd: object) -> None:
+    pairs = [("to", n) for n in range(9)]
+    for many in [*pairs, ("be", odd)], [*pairs, odd], [*"abc", 1, 2, odd]:
+        assert all_canonical(many) == [canonical(each) for each in many]
+        assert [*map(from_canonical, all_canonical(many))] == many

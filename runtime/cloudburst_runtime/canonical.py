@@ -9,6 +9,8 @@ from __future__ import annotations
 import contextlib
 import math
 from collections.abc import Collection, Iterable
+from itertools import chain, repeat
+from operator import add
 from typing import Any
 
 import msgspec
@@ -60,7 +62,7 @@ def canonical(value: object) -> bytes:
 
 
 def all_canonical(values: Iterable[Any]) -> list[bytes]:
-    """`canonical` of each; of mere texts or mere whole numbers, in a third of the time.
+    """`canonical` of each; of texts and whole numbers, or of tuples of these, in a third of the time.
 
     Examples
     --------
@@ -68,11 +70,24 @@ def all_canonical(values: Iterable[Any]) -> list[bytes]:
     True
     """
     many = list(values)
-    kinds = set(map(type, many)) if len(many) > _FEW else None
-    if kinds == {str} or (kinds == {int} and min(many) >= -(2**63) and max(many) < 2**63):
+    if len(many) > _FEW:
         with contextlib.suppress(UnicodeEncodeError):  # one by one, it is said which is wrong
-            return list(map(_canonical_encoder.encode, many))
+            if _need_no_tags(many):
+                return list(map(_canonical_encoder.encode, many))
+            if set(map(type, many)) == {tuple} and _need_no_tags([*chain.from_iterable(many)]):
+                return list(map(_canonical_encoder.encode, map(add, repeat(("t",)), many)))
     return list(map(canonical, many))
+
+
+def _need_no_tags(many: list[Any]) -> bool:
+    """Whether `_tagged` is sure to leave each as it is."""
+    kinds = set(map(type, many))
+    if float in kinds or not kinds <= _BARE:
+        return False
+    if int not in kinds:
+        return True
+    whole = many if len(kinds) == 1 else [each for each in many if type(each) is int]
+    return bool(min(whole) >= -(2**63) and max(whole) < 2**63)
 
 
 def from_canonical(data: bytes) -> Any:
@@ -141,7 +156,10 @@ def _untagged(tagged: Any) -> Any:
     if kind == "i":
         return int(parts[0], 16)
     if kind == "t":
-        return tuple(_all_untagged(parts))
+        for part in parts:
+            if type(part) not in _BARE:
+                return tuple(_all_untagged(parts))
+        return tuple(parts)
     if kind == "s":
         return frozenset(from_canonical(part) for part in parts)
     raise ValueError(kind)
