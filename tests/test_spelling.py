@@ -201,3 +201,14 @@ def test_many_objects_of_the_notebook_beside_many_arrays_are_pickled_once(
     row = type("Row", (), {"__module__": "__main__"})
     value: Any = ([row() for _ in range(99)], [np.ones(2) for _ in range(99)])
     assert encode(value) is value
+
+
+@given(st.lists(scalars() | st.text("a\0é😀", max_size=3).map(np.str_), min_size=FEW + 1))
+def test_many_scalars_come_back_bit_for_bit(many: list[Any]) -> None:
+    many.append(np.frombuffer(b"\1\0\x80\x7f", "f4")[0])  # a signalling NaN
+    ours, own = decode(encode(many)), pickle.loads(pickle.dumps(many))
+    assert list(map(pickle.dumps, ours)) == list(map(pickle.dumps, own))
+
+
+def test_many_scalars_have_no_type_of_elements_with_them() -> None:
+    assert b"dtype" not in encode([np.str_("a"), np.float32(1), *np.arange(20)]).data

@@ -9,12 +9,13 @@ import copyreg
 from collections.abc import Callable
 from typing import Any
 
-from . import arrow, tensors, unbuffered
+from . import arrow, scalars, tensors, unbuffered
 
 Reducer = Callable[[Any], Any]
 
 _BY_MODULE: dict[str, Callable[[type], Reducer | None]] = {
-    **dict.fromkeys(("numpy", "numpy.ma", "numpy.ma.core", "numpy.rec"), unbuffered.reducer),
+    "numpy": lambda kind: unbuffered.reducer(kind) or scalars.reducer(kind),
+    **dict.fromkeys(("numpy.ma", "numpy.ma.core", "numpy.rec"), unbuffered.reducer),
     "torch": tensors.reducer,
     "pyarrow.lib": arrow.reducer,
 }

@@ -18,6 +18,7 @@ from typing import Any
 from . import unbuffered
 from .imported import imported
 from .reducers import Reducer
+from .scalars import FLOATS, INTEGERS
 from .streams import DEEP, FEW
 
 OUT_OF_BAND_BYTES_MIN = 4096
@@ -34,7 +35,7 @@ KINDS: dict[type, bytes] = {}
 REDUCERS: dict[type, Reducer] = {}
 """For `by_name.dumps`; see `learn`."""
 
-_SCALARS = "bool_ int8 int16 int32 int64 uint8 uint16 uint32 uint64 float32 float64"
+_SCALARS = "bool_", *INTEGERS, *FLOATS
 _BEGIN = pickle.PROTO + b"\5"
 _ARRAY = pickle.GLOBAL + b"numpy\nfrombuffer\n"
 _ENDS: dict[type, bytes] = {tuple: pickle.TUPLE, list: pickle.LIST, dict: pickle.DICT}
@@ -43,9 +44,8 @@ _ENDS: dict[type, bytes] = {tuple: pickle.TUPLE, list: pickle.LIST, dict: pickle
 def learn() -> None:
     """Fill `KINDS` and `REDUCERS`, if NumPy is imported."""
     numpy = imported("numpy", "ndarray")
-    names = _SCALARS.split()
-    if all(hasattr(numpy, name) for name in names):
-        scalars = {getattr(numpy, name): pickle.GLOBAL + f"numpy\n{name}\n".encode() for name in names}
+    if all(hasattr(numpy, name) for name in _SCALARS):
+        scalars = {getattr(numpy, name): pickle.GLOBAL + f"numpy\n{name}\n".encode() for name in _SCALARS}
         REDUCERS[numpy.ndarray] = partial(_reduced, numpy.frombuffer)
         KINDS.update(scalars | {numpy.ndarray: _ARRAY})
 
