@@ -6,6 +6,7 @@ the connection is used for is not known here.
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, Self
 
 from cloudburst_nb import runtimes
@@ -112,16 +113,20 @@ class Connection:
     def shutdown(self) -> None:
         """Stop the runtime, whoever started it, and disconnect.
 
+        By a ``unix:`` address this waits for its end, ten seconds at most, and gives a ``RuntimeWarning`` if
+        a store had to be killed before it had written all to the ``state_dir``.
+
         Examples
         --------
         >>> address = cb.up(executors=2, detach=True).address
         >>> cb.connect(address).shutdown()
         """
         self._wait_for_keys()
-        self._shell.ask(messages.Shutdown)
-        self._end(f"the runtime at {self.address} was taken down: call cb.up() to start a new one")
-        if isinstance(self._shell.where, str):
-            runtimes.wait_for_end(self._shell.where)
+        where = self._shell.where
+        with runtimes.seen_out(where) if isinstance(where, str) and not self._owned else nullcontext():
+            self._shell.ask(messages.Shutdown)
+            self._end(f"the runtime at {self.address} was taken down: call cb.up() to start a new one")
+        if isinstance(where, str):
             with self._shell.in_one_piece():
                 self._shell.leave_memory()
 

@@ -8,11 +8,12 @@ connects to the runtime that this is an executor of: ``cb.get`` in a cloud funct
 from __future__ import annotations
 
 import atexit
+import contextlib
 import os
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from cloudburst_nb.capturing import definition_of
@@ -228,12 +229,17 @@ def end(client: Connection, why: str) -> None:
                 restarts.end()
 
 
-def wait_for_end(directory: str) -> None:
-    """A runtime was told to stop: if it is a child of this process, see it out."""
-    for runtime in list(state.detached):
-        if runtime.directory == directory:
-            state.detached.remove(runtime)
-            runtime.stop()
+@contextlib.contextmanager
+def seen_out(directory: str) -> Iterator[None]:
+    """Around telling a runtime of this host to stop, which may be a child of this process: waits for that."""
+    from cloudburst_runtime.launch import local  # who only connects does not need it
+
+    child = next((runtime for runtime in state.detached if runtime.directory == directory), None)
+    with local.seen_out(directory) if child is None else contextlib.nullcontext():
+        yield
+    if child is not None and child in state.detached:
+        state.detached.remove(child)
+        child.stop()
 
 
 def forget_after_fork() -> None:

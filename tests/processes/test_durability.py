@@ -12,6 +12,7 @@ import signal
 import subprocess
 import sys
 import time
+import warnings
 from pathlib import Path
 
 import lmdb
@@ -468,6 +469,21 @@ def test_the_owner_is_told_of_a_store_that_had_to_be_killed_at_the_end(tmp_path,
     with pytest.warns(RuntimeWarning, match='durability="memory" may be lost'):
         cb.down()
     assert nothing_left(directory)
+
+
+@pytest.mark.parametrize("is_stuck", [False, True])
+def test_the_command_down_waits_for_the_stores_and_tells_of_them(tmp_path, is_stuck) -> None:
+    directory = directory_of(client := cb.up(executors=1, stores=2, state_dir=tmp_path / "state"))
+    eventually(lambda: settled(client, "node", "s2"))
+    if is_stuck:
+        os.kill(pid_of(directory, "s2"), signal.SIGSTOP)
+    command = [sys.executable, "-m", "cloudburst_nb.cli", "down", client.address]
+    told = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True).stderr
+    has_ended = not os.path.exists(directory)
+    with warnings.catch_warnings(action="ignore"):  # the owner is told, too
+        client.down()
+    assert has_ended
+    assert told.count(local.UNSAVED) == is_stuck
 
 
 def test_a_function_says_of_each_put_whether_it_waits_for_the_disk(tmp_path: Path) -> None:

@@ -19,13 +19,15 @@ import sys
 import time
 import uuid
 import warnings
+from collections.abc import Iterator
+from typing import TextIO
 
 import msgspec
 
 from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import arena_file
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_STATUS
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_MARK, UNSAVED_STATUS
 from cloudburst_runtime.steady import monotonic
 
 START_SECONDS_MAX = 30.0
@@ -79,7 +81,7 @@ class LocalRuntime:
                 self._process.wait()
         arena_file.remove_runtime(self.directory)
         if self._process.returncode == UNSAVED_STATUS:
-            warnings.warn_explicit(UNSAVED, RuntimeWarning, "cloudburst", 1)
+            _warn(UNSAVED)
 
     def let_go(self) -> None:
         """Be no owner, whose end the runtime would wait for: in a forked child, or of one that is to stay."""
@@ -87,6 +89,30 @@ class LocalRuntime:
             with contextlib.suppress(OSError):
                 self._process.stdin.close()
         self._process.returncode = 0  # it is no child of this process
+
+
+@contextlib.contextmanager
+def seen_out(directory: str) -> Iterator[None]:
+    """Around telling a runtime to stop that is another's: waits and warns as `LocalRuntime.stop` does."""
+    with contextlib.ExitStack() as stack:
+        try:
+            lock = stack.enter_context(open(os.path.join(directory, LOCK_NAME)))
+        except OSError:  # it has ended already
+            lock = None
+        yield
+        if lock is None:
+            return
+        until = monotonic() + 2 * STOP_SECONDS_MAX
+        while _is_held(lock) and monotonic() < until:
+            time.sleep(0.002)
+        if _is_held(lock):
+            _warn(f"the runtime in {directory} was told to stop, and still runs as process {lock.read()}")
+        elif lock.read().endswith(UNSAVED_MARK):
+            _warn(UNSAVED)
+
+
+def _warn(text: str) -> None:
+    warnings.warn_explicit(text, RuntimeWarning, "cloudburst", 1)
 
 
 def _kill_family(pid: int) -> None:
@@ -281,11 +307,16 @@ def _is_alive(directory: str) -> bool:
     """Whether a supervisor holds the directory's lock."""
     try:
         with open(os.path.join(directory, LOCK_NAME)) as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return True
+            return _is_held(lock)
     except OSError:
         return False
+
+
+def _is_held(lock: TextIO) -> bool:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
     return False
 
 

@@ -49,7 +49,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import make_clock, now_ms
 from cloudburst_runtime.shell.executor import ExecutorProcess
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_STATUS
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_MARK, UNSAVED_STATUS
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
@@ -132,6 +132,9 @@ class Supervisor:
             self._serve()
         finally:
             is_saved = self._end()
+        if not is_saved:
+            with contextlib.suppress(OSError):
+                print(end=UNSAVED_MARK, file=self.lock, flush=True)
         os._exit(0 if is_saved else UNSAVED_STATUS)
 
     def _claim_state(self) -> None:

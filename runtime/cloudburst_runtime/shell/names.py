@@ -14,6 +14,8 @@ DATA_NAME = "data.mdb"
 
 UNSAVED_STATUS = 3
 """What a supervisor exits with that had to kill a store before it had written all to the ``state_dir``."""
+UNSAVED_MARK = " unsaved"
+"""What it then adds to its lock's file, which is removed by then: for those who are not its parent."""
 
 SCHEME = "unix:"
 """Before the directory: the address of a runtime on this host."""
