@@ -184,7 +184,7 @@ def encode_arguments(
     The argument that cannot travel is named in the error.
     """
     try:
-        value = encode((args, kwargs), len(args) + len(kwargs) > 1)  # other calls may get one of them
+        value = encode((args, kwargs), same_bytes=True)  # what many calls get lies there once (`repeats`)
         return settled(value) if value.buffers else value
     except SerializationError:
         known = runtimes.state.known.get(name)

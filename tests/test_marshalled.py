@@ -5,7 +5,7 @@ from __future__ import annotations
 import array
 import collections
 import http
-import marshal
+import itertools
 import pickle
 import sys
 from typing import Any
@@ -86,7 +86,8 @@ def test_cycles_stay() -> None:
     assert got[MANY] is got
 
 
-def test_not_each_way_to_a_shared_part_is_gone() -> None:
+def test_the_check_gives_up_on_a_part_shared_many_times() -> None:
+    """Else it would not end."""
     tree: list[Any] = []
     for _ in range(45):
         tree = [tree, tree]
@@ -102,12 +103,33 @@ def test_what_is_too_deep_is_said_to_be() -> None:
         encode(words(deep))
 
 
-def test_pickle_keeps_what_it_is_as_quick_with() -> None:
-    image = bytes(20_000_000)
-    for data in words()[:40_000], [n / 3 for n in range(MANY)], words()[:99] * 9_999, (words(), image):
-        value = encode(data)
-        assert not is_marshalled(value)
-    assert any(buffer.obj is image for buffer in value.buffers)
+def with_settings(first: Any) -> Any:
+    return {"words": words(), "first": first} | {f"setting {n}": n for n in range(20)}
+
+
+FOR_PICKLE = {
+    "few": lambda: words()[:40_000],
+    "numbers": lambda: [n / 3 for n in range(MANY)],
+    "the same texts again and again": lambda: words()[:99] * 9_999,
+    "numbers that are in two places": lambda: list(itertools.pairwise(range(2 * MANY))),
+    "interned texts": lambda: list(map(sys.intern, words())),
+    "a set": lambda: with_settings(set(range(MANY))),
+    "an image": lambda: with_settings(bytes(20_000_000)),
+}
+
+
+@pytest.mark.parametrize("name", FOR_PICKLE)
+def test_pickle_keeps_what_it_is_better_at(name: str) -> None:
+    assert not is_marshalled(encode(FOR_PICKLE[name]()))
+
+
+def test_what_a_signal_handler_raises_is_not_taken_for_a_cycle(monkeypatch: pytest.MonkeyPatch) -> None:
+    def handler(*_: object) -> None:
+        raise ValueError("the user's")
+
+    monkeypatch.setattr(marshalled, "call", handler)
+    with pytest.raises(ValueError, match="the user's"):
+        encode(with_settings(None))
 
 
 def test_nothing_gets_in_between_the_check_and_the_writing() -> None:
@@ -133,31 +155,11 @@ def test_nothing_gets_in_between_the_check_and_the_writing() -> None:
     assert written is not None
 
 
-def test_an_argument_beside_others_has_the_same_bytes_in_each_call() -> None:
+def test_what_many_calls_get_has_the_same_bytes_in_each() -> None:
     data = words()
-    calls = [encode_arguments("f", (data, data[at]), {}) for at in (30_000, 60_000)]
-    first, second = (bytes(with_ends_apart(value, 1_000).buffers[1]) for value in calls)
+    calls = [encode_arguments("f", ((data, data[at]),), {}) for at in (30_000, 60_000)]
+    first, second = (hash(bytes(with_ends_apart(value, 1_000).buffers[1])) for value in calls)
     assert first == second
-    assert is_marshalled(encode_arguments("f", (data,), {}))
-
-
-@pytest.mark.parametrize("order", "CF")
-def test_texts_in_an_array(order: Any) -> None:
-    texts = np.array(words(None), object).reshape((2, -1), order=order)
-    value = encode([texts, texts])
-    got, again = decode(value)
-    assert is_marshalled(value)
-    assert got is again
-    assert (got.tolist(), got.strides, got.flags.writeable) == (texts.tolist(), texts.strides, True)
-    _held = texts[1, 500]
-    assert encode([texts, texts]).buffers == value.buffers
-
-
-def test_a_list_in_such_an_array_stays_one_with_that_beside_it() -> None:
-    texts = np.array(words(None), object)
-    texts[MANY] = []
-    got, beside = decode(encode([texts, texts[MANY]]))
-    assert got[MANY] is beside
 
 
 def test_this_python_reads_what_3_11_has_left_on_a_disk() -> None:
@@ -165,4 +167,5 @@ def test_this_python_reads_what_3_11_has_left_on_a_disk() -> None:
         "5b080000007bda0161a902e901000000e70000000000000440307200000000f502000000"
         "c3a9f30100000062ec030000000000000000044e543c01000000e903000000"
     )
-    assert marshal.loads(bytes.fromhex(kept)) == [{"a": (1, 2.5)}, "a", "é", b"b", 2**40, None, True, {3}]
+    got = decode(encode(marshalled.Marshalled(bytes.fromhex(kept))))
+    assert got == [{"a": (1, 2.5)}, "a", "é", b"b", 2**40, None, True, {3}]

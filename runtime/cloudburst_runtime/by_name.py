@@ -28,12 +28,12 @@ class _Overtaken(Exception):
 
 
 class _File(File):
-    """Stops the pickler of a value that `marshalled` takes."""
+    """Stops the pickler of a value that `marshalled` takes; not after long bytes, which that would copy."""
 
     value: object = None
 
     def write(self, piece: Any, /) -> int:
-        if len(piece) < FRAME_BYTES:
+        if len(piece) < FRAME_BYTES:  # as `File` would: small values are spared the call
             return _write(self, piece)
         if self.value is not None and self.tell() >= BEGUN_BYTES and not self.long:
             value, self.value = self.value, None
@@ -59,12 +59,12 @@ class Pickler(pickle.Pickler):
 
 
 def dumps(
-    value: object, collect: Collect, of_arrays: dict[type, Reducer] | None = None, alike: bool = False
+    value: object, collect: Collect, of_arrays: dict[type, Reducer] | None = None, same_bytes: bool = False
 ) -> tuple[File, bool]:
     """The pickle, and whether it names anything: to search a long one takes longer than to make it.
 
     ``of_arrays``: in place of `reducer`, for a value that is known to have something of NumPy's.
-    ``alike``: see `values.encode`.
+    ``same_bytes``: see `values.encode`.
 
     Examples
     --------
@@ -72,7 +72,7 @@ def dumps(
     (False, True)
     """
     file = _File()
-    if not alike:
+    if not same_bytes:
         file.value = value
     pickler = Pickler(file, 5, buffer_callback=collect)
     if of_arrays and copyreg.dispatch_table.keys().isdisjoint(of_arrays):
@@ -80,5 +80,6 @@ def dumps(
     try:
         pickler.dump(value)
     except _Overtaken as overtaken:
-        pickle.dump(overtaken.args[0], file := _File(), 5)
+        file = _File()
+        pickle.dump(overtaken.args[0], file, 5)
     return file, pickler.reducers is not None

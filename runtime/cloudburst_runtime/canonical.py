@@ -62,7 +62,7 @@ def canonical(value: object) -> bytes:
 
 
 def all_canonical(values: Iterable[Any]) -> list[bytes]:
-    """`canonical` of each; of texts and whole numbers, or of tuples of these, in a third of the time.
+    """`canonical` of each; of texts and whole numbers, or of tuples of these, without a call for each.
 
     Examples
     --------
@@ -82,7 +82,7 @@ def all_canonical(values: Iterable[Any]) -> list[bytes]:
 def _need_no_tags(many: list[Any]) -> bool:
     """Whether `_tagged` is sure to leave each as it is."""
     kinds = set(map(type, many))
-    if float in kinds or not kinds <= _BARE:
+    if float in kinds or not kinds <= _BARE:  # there is to be one zero, and one nan
         return False
     if int not in kinds:
         return True
@@ -156,7 +156,7 @@ def _untagged(tagged: Any) -> Any:
     if kind == "i":
         return int(parts[0], 16)
     if kind == "t":
-        for part in parts:
+        for part in parts:  # most tuples are flat, and are spared two calls
             if type(part) not in _BARE:
                 return tuple(_all_untagged(parts))
         return tuple(parts)

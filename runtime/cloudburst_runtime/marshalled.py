@@ -1,7 +1,7 @@
 """Values of very many texts, tuples, lists and dicts: `marshal` writes them, within a pickle.
 
-Law: what is read is what pickle would have made, and what was one object is one. Whether a value is written
-so decides only how long that takes.
+Law: what is read is what pickle would have made, and what was one object is one. An estimate chooses the way;
+that the value may take it is checked of all its parts.
 
 Pickle notes each such object in a table, in case it meets it again; once the table has outgrown the
 processor's caches, that is five sixths of its time. `marshal` notes only those with a second reference. So
@@ -13,8 +13,9 @@ from __future__ import annotations
 import marshal
 import pickle
 import sys
+from collections.abc import Iterator
 from functools import partial
-from itertools import chain, islice, repeat
+from itertools import chain, count, islice, repeat
 from operator import call
 from types import SimpleNamespace
 from typing import Any, NoReturn
@@ -23,14 +24,24 @@ VERSION = 4
 """The format that Python has since 3.4. Values are kept on disks, so it does not follow the latest."""
 NOTED_MIN = 80_000
 """Pickle is as quick with fewer objects in its table."""
-STEPS_MAX = 8
-"""For each of these. A step is to write any object, or `STEP_BYTES` of a text; here it is done twice."""
+STEPS_PER_NOTED_MAX = 8
+"""To note an object takes pickle about so many steps. Here each step is taken twice."""
 STEP_BYTES = 16
+"""A step is to write any object, or so much of a text."""
+INTERNED_STEPS = 40
+"""`marshal` interns a text again where it is read, and in Python 3.12 it stays there for good."""
 FRAME_BYTES = 1 << 16
 """A pickler writes to its file whenever it has so much."""
-SAMPLES, LOOKS, DEEP = 8, 32, 12
-"""An estimate looks at so many items of a container, about so many in all; deeper may be a cycle."""
 
+FIELDS_MAX, SAMPLES = 64, 5
+"""Up to so many items may each be of another kind, and all are looked at; of more, a few."""
+LOOKS_MAX, DEPTH_MAX = 1_000, 12
+"""An estimate that would need more is given up."""
+COMMON_REFERENCES_MIN = 1_000
+"""Objects with so many are few: the names of fields, small numbers."""
+
+_INTERNED = b"tAZ"
+"""How `marshal` begins such a text, but for the highest bit."""
 _NUMBERS = frozenset((type(None), bool, int, float))
 _TEXTS = frozenset((str, bytes))
 _CONTAINERS = frozenset((tuple, list, dict))
@@ -64,7 +75,7 @@ def whole(value: Any) -> Marshalled | None:
     steps = _steps_if_worth_it(value)
     if not steps:
         return None
-    check = _Check(2 * steps * STEP_BYTES // FRAME_BYTES)
+    check = _Check(2 * steps * STEP_BYTES // FRAME_BYTES)  # the estimate may be too low
     both: list[Any] = [partial(check.dump, value), partial(marshal.dumps, value, VERSION)]
     try:
         _, data = map(call, both)  # with no Python between them, no thread adds what was not checked
@@ -75,14 +86,6 @@ def whole(value: Any) -> Marshalled | None:
             raise  # a signal handler's
         return None
     return Marshalled(data)
-
-
-def flat(items: list[Any]) -> Marshalled | list[Any]:
-    """What stands for a new list of what another container has, anywhere in a pickle: if that is only texts
-    and numbers, which may become two. Each has a second reference, so the bytes are always the same."""
-    if _steps_if_worth_it(items, holders=2) and (_NUMBERS | _TEXTS).issuperset(map(type, items)):
-        return Marshalled(marshal.dumps(items, VERSION))
-    return items
 
 
 def _refuse(*_: object) -> NoReturn:
@@ -96,46 +99,58 @@ class _Check(pickle.Pickler):
     reducer_override = _refuse
 
     def __init__(self, frames_max: int) -> None:
+        # No method: until the limit is passed, no Python is to run (see `whole`).
         nowhere = SimpleNamespace(write=partial(next, chain(repeat(0, frames_max), iter(_refuse, None))))
         super().__init__(nowhere, 4)  # at this protocol a bytearray names its class
         self.fast = True
 
 
-def _steps_if_worth_it(value: object, holders: int = 1) -> int:
-    """Else 0. ``holders``: so many containers have each of its items."""
+def _steps_if_worth_it(value: object) -> int:
+    """About how many steps the value takes; 0 if pickle is better at it."""
     try:
-        noted, steps = _estimate(value, LOOKS, DEEP)
+        noted, steps = _estimate(value, count(), DEPTH_MAX)
     except _Unfit:
         return 0
-    needed = max(NOTED_MIN, steps / STEPS_MAX)
+    needed = max(NOTED_MIN, steps / STEPS_PER_NOTED_MAX)
     # One large item among the samples may make far more of it than there are objects in this process.
-    return int(steps) if noted * holders >= needed and sys.getallocatedblocks() >= needed else 0
+    return int(steps) if noted >= needed and sys.getallocatedblocks() >= needed else 0
 
 
-def _estimate(value: Any, looks: int, depth: int) -> tuple[float, float]:
+def _estimate(value: Any, looks: Iterator[int], depth: int) -> tuple[float, float]:
     """About how many objects within a container pickle would note, and how many steps it takes."""
-    if type(value) not in _CONTAINERS or not depth:
+    if type(value) not in _CONTAINERS or not depth:  # nor sets, which `marshal` sorts
         raise _Unfit
-    sample = _sample(value, min(SAMPLES, looks))
-    if not sample:
-        return 0, 0
+    is_long = len(value) > FIELDS_MAX
+    sample = _sample(value, SAMPLES if is_long else FIELDS_MAX)
+    counts = [*map(sys.getrefcount, sample)]  # before the loop refers to them
     noted, steps = 0.0, float(len(sample))
-    looks = max(1, looks // max(1, sum(type(item) in _CONTAINERS and bool(item) for item in sample)))
-    for item, references in zip(sample, [*map(sys.getrefcount, sample)], strict=True):
-        if type(item) in _NUMBERS:
-            continue
-        is_text = type(item) in _TEXTS
-        within, more = (0, len(item) / STEP_BYTES) if is_text else _estimate(item, looks, depth - 1)
-        share = 1 / max(1, references - _OWN_REFERENCES)
-        noted += share + within * (share if len(value) > SAMPLES else 1)  # a few are held by variables, too
-        steps += more
-    times = len(value) * (2 if type(value) is dict else 1) / len(sample)
+    for item, counted in zip(sample, counts, strict=True):
+        if next(looks) > LOOKS_MAX:
+            raise _Unfit
+        references = max(1, counted - _OWN_REFERENCES)
+        is_rare = references < COMMON_REFERENCES_MIN
+        if type(item) in _NUMBERS:  # `marshal` notes these, too
+            steps += STEPS_PER_NOTED_MAX if is_rare and references > 1 else 0
+        elif type(item) in _TEXTS:
+            noted += 1 / references
+            steps += len(item) / STEP_BYTES + (INTERNED_STEPS if is_rare and _is_interned(item) else 0)
+        else:
+            within, more = _estimate(item, looks, depth - 1)
+            # Further references to a field are mostly variables, and no further places in the value.
+            noted += 1 / references + (within / references if is_long else within)
+            steps += more
+    times = len(value) * (2 if type(value) is dict else 1) / max(1, len(sample))
     return noted * times, steps * times
 
 
-def _sample(value: Any, count: int) -> list[Any]:
-    """Up to so many items; of a dict the last, with their keys."""
+def _is_interned(text: str | bytes) -> bool:
+    return len(text) < FRAME_BYTES and marshal.dumps(text, VERSION)[0] & 0x7F in _INTERNED
+
+
+def _sample(value: Any, most: int) -> list[Any]:
+    """Up to so many items, of a dict with their keys. From the end, which the check would come to last."""
     if type(value) is dict:
-        entries = chain.from_iterable(map(reversed, [value.items()]))  # begun and ended without Python
-        return [*chain.from_iterable(islice(entries, count))]
-    return [*value[:: -((len(value) - 1) // count + 1 | 1)]]
+        entries = chain.from_iterable(map(reversed, [value.items()]))  # no thread changes it amid these
+        return [*chain.from_iterable(islice(entries, most))]
+    stride = ((len(value) - 1) // most + 1) | 1  # odd, for two kinds may take turns
+    return [*value[::-stride]]

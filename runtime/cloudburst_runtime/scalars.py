@@ -2,8 +2,8 @@
 
 Law: they arrive as from NumPy's own pickle, bit for bit.
 
-That imports a module for each, and has a type of elements for each text. Whoever goes through an array, or
-draws from one, has many of them.
+That pickle imports a module for each, and has a type of elements for each text. Whoever goes through an
+array, or draws from one, has many of them.
 """
 
 from __future__ import annotations

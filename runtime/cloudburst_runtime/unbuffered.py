@@ -13,7 +13,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from . import marshalled
 from .segments import SHARED_BYTES_MIN
 
 
@@ -25,19 +24,12 @@ def reducer(kind: type) -> Callable[[Any], Any] | None:
 def reduced(array: Any) -> Any:
     """Any plain array as pickle takes objects apart."""
     if not _is_worth_it(array):
-        has_many_objects = array.size >= marshalled.NOTED_MIN and array.dtype.kind == "O"
-        return _of_objects(array) if has_many_objects else array.__reduce_ex__(5)
+        return array.__reduce_ex__(5)
     elements = array.dtype
     if not _has_times(elements):
         return (array.copy() if _has_gaps(array) else array).__reduce_ex__(5)
     raw = _plain(array.view(f"V{elements.itemsize}" if elements.names else "i8"))
     return type(array).view, (raw, elements if elements.names else elements.str)
-
-
-def _of_objects(array: Any) -> Any:
-    """These can be no buffer. Mostly they are texts, as in a column of a data frame."""
-    make, empty, (*form, items) = array.__reduce__()
-    return make, empty, (*form, marshalled.flat(items))
 
 
 def _derived(array: Any) -> Any:

@@ -117,10 +117,10 @@ def is_lost(value: Value | None) -> bool:
     return value is not None and value.shared is not None and value.shared.held is None
 
 
-def encode(value: object, alike: bool = False) -> Value:
+def encode(value: object, same_bytes: bool = False) -> Value:
     """Encode one value. Its buffers are the memory of its arrays: who does not send them at once copies them.
 
-    ``alike``: a large part of it may be in other values, too, and is to have the same bytes there.
+    ``same_bytes``: a large part of it may be in other values, too, and is to be recognised by its bytes.
 
     Raises
     ------
@@ -147,7 +147,7 @@ def encode(value: object, alike: bool = False) -> Value:
         return encode_by_value(value)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
     try:
-        file, names = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None, alike)
+        file, names = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None, same_bytes)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
         return encode_by_value(value)
     except Exception as error:
