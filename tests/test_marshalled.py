@@ -123,6 +123,11 @@ def test_pickle_keeps_what_it_is_better_at(name: str) -> None:
     assert not is_marshalled(encode(FOR_PICKLE[name]()))
 
 
+def test_an_image_beside_them_is_not_copied() -> None:
+    image = bytes(20_000_000)
+    assert any(buffer.obj is image for buffer in encode((words(), image)).buffers)
+
+
 def test_what_a_signal_handler_raises_is_not_taken_for_a_cycle(monkeypatch: pytest.MonkeyPatch) -> None:
     def handler(*_: object) -> None:
         raise ValueError("the user's")

@@ -68,6 +68,7 @@ def test_an_owner_gets_what_numpys_pickle_gives(kind: str, cut: Any, axes: list[
 def test_what_was_one_array_stays_one_and_keeps_its_buffer(name: str) -> None:
     sent = encode([ARRAYS[name]] * 2)
     memories = [*map(np.array, sent.buffers)]
+    assert len(memories) == (2 if name.startswith("masked") else 1)
     first, second = decode(Value(sent.data, [*map(memoryview, memories)]))
     held = weakref.ref(memories[0])
     del memories

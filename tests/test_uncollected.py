@@ -28,9 +28,10 @@ def told(script: str) -> list[int]:
 
 
 @amid_c
-def test_nobody_goes_through_all_objects_meanwhile() -> None:
-    ours, plain = told("""
-        value = encode([[] for _ in range(600_000)])
+@pytest.mark.parametrize("same_bytes", [True, False], ids=["pickled", "marshalled"])
+def test_nobody_goes_through_all_objects_meanwhile(same_bytes: bool) -> None:
+    ours, plain = told(f"""
+        value = encode([[] for _ in range(600_000)], same_bytes={same_bytes})
         for load in decode, lambda value: pickle.loads(b"".join(value.buffers)):
             gc.collect()
             before = gc.get_stats()[2]["collections"]

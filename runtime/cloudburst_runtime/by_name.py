@@ -19,7 +19,7 @@ from .streams import File
 Collect = Callable[[pickle.PickleBuffer], Any]
 
 BEGUN_BYTES = 2 * FRAME_BYTES
-"""Only a value that has filled so much is looked at for `marshalled`: the many others pay nothing for it."""
+"""Only a value that has filled so much is looked at for `marshalled`: the many others are not sampled."""
 _write = io.BytesIO.write
 
 

@@ -486,6 +486,13 @@ def test_the_command_down_waits_for_the_stores_and_tells_of_them(tmp_path, is_st
     assert told.count(local.UNSAVED) == is_stuck
 
 
+def test_who_waits_in_vain_for_the_end_is_told_which_process_still_runs(monkeypatch) -> None:
+    directory = directory_of(cb.up(executors=1))
+    told = pytest.warns(RuntimeWarning, match=f"still runs as process {supervisor_of(directory)}$")
+    with monkeypatch.context() as patched, told, local.seen_out(directory):
+        patched.setattr(local, "STOP_SECONDS_MAX", 0.01)
+
+
 def test_a_function_says_of_each_put_whether_it_waits_for_the_disk(tmp_path: Path) -> None:
     @cb.function
     def put(cloudburst, key: str, durability: str | None) -> object:  # type: ignore[no-untyped-def]
