@@ -127,7 +127,7 @@ FULL = Effort(
     seconds=0.08,
     row_seconds=3.0,
     lives=3,
-    idle_seconds=10.0,  # the slowest timer that a call leaves is in it, and no single wake-up decides
+    idle_seconds=3.0,
     calm_seconds=300.0,
     rounds_min=3,
 )
