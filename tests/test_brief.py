@@ -13,7 +13,7 @@ from functools import partial
 
 import pytest
 
-from cloudburst_runtime.shell import arena_file, brief
+from cloudburst_runtime.shell import arena_file, brief, usage
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the locks are Linux's")
 
@@ -82,6 +82,7 @@ def test_no_other_thread_gets_a_turn_while_it_is_kept(calls, fds, request):
         arena_file.write_line(fds[0], 1, arena_file.Line(1, 2, 3))
         arena_file.read_line(fds[0], 1)
         brief.contents("/proc/self/statm")
+        usage.surplus_ms()
     assert not turns
     other.join()
 

@@ -12,9 +12,9 @@ import math
 import os
 import time
 from collections.abc import Iterator, Sequence
-from io import FileIO
 
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.shell import brief
 from cloudburst_runtime.shell.clock import now_ms
 
 STORE_MS = 1.0
@@ -160,5 +160,4 @@ def _threads(process: int) -> Iterator[tuple[str, float]]:
 
 
 def _read(path: str) -> list[str]:
-    with FileIO(path) as file:  # user code may have mocked `open`
-        return os.fsdecode(file.read()).split()
+    return os.fsdecode(brief.contents(path)).split()
