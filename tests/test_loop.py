@@ -205,6 +205,28 @@ def test_who_looks_again_and_again_reads_in_place_of_the_background_thread(loop:
     eventually(lambda: readers[-1] == "background", lambda: peer.send("c1", Done(3)))
 
 
+@pytest.mark.parametrize("is_all", [True, False])
+def test_a_wait_goes_on_after_a_chore_that_was_all_there_was_to_do(
+    loop: Loop, acted: list[str], is_all: bool
+) -> None:
+    core = loop.core = Echo()
+
+    def chore() -> bool:
+        acted.append("chore")
+        loop.set_timer(SetTimer("later", now_ms() + 5))
+        loop.hub.wake()
+        return is_all
+
+    assert loop.wait(lambda: bool(core.events), now_ms(), chore=chore) is is_all
+    assert acted == ["chore"]
+
+
+def test_no_chore_holds_up_what_has_come_at_the_deadline(loop: Loop) -> None:
+    core = loop.core = Echo()
+    loop.set_timer(SetTimer("now", now_ms()))
+    assert loop.wait(lambda: bool(core.events), now_ms(), chore=pytest.fail)
+
+
 @pytest.mark.parametrize("looks", [True, False])
 def test_a_wait_may_begin_anywhere_in_another_one(
     loop: Loop, peer: Hub, monkeypatch: pytest.MonkeyPatch, looks: bool

@@ -450,6 +450,25 @@ def test_a_gpu_function_runs_where_there_is_one():
         assert cb.function(gpu=True, name="on_gpu")(lambda: 5)().get(LIMIT) == 5
 
 
+@pytest.mark.parametrize(("nbytes", "told"), [(0, "amid its wait"), (100_000_000, "away")])
+def test_an_executor_at_rest_wakes_its_background_thread_only_if_it_has_grown(tmp_path, nbytes, told):
+    def leave(path, nbytes):
+        import traceback
+
+        from cloudburst_runtime.shell import heap
+
+        def give_back():
+            waits = any(frame.name == "wait" for frame in traceback.extract_stack())
+            path.write_text("amid its wait" if waits else "away")
+
+        heap.give_back, give_back.kept = give_back, b"x" * nbytes
+
+    (path := tmp_path / "told").touch()
+    with runtime(executors_min=1):
+        cb.function(leave)(path, nbytes).get(LIMIT)
+        eventually(lambda: path.read_text() == told)
+
+
 def test_a_runtime_at_rest_sleeps():
     def spent(pids):
         ticks = 0

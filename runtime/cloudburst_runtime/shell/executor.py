@@ -231,14 +231,14 @@ class ExecutorProcess:
         gc.collect()
         gc.freeze()
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
-        loans, news = self._lending.loans, self._slate.news
+        loans, news, chore = self._lending.loans, self._slate.news, self._rest_briefly
         client = followed = ""
         heap.keep()
         if self.core.config.executor_memory_bytes:
             sandbox.reserve.renew()
         while True:
             while not todo:
-                if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager):  # type: ignore[arg-type]
+                if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager, chore):  # type: ignore[arg-type]
                     self._rest(now_ms())
             client, before = todo[0][0].id.client, client
             self._run_next(self._take_next() if news[0] else todo.popleft())
@@ -443,6 +443,13 @@ class ExecutorProcess:
             self._rests_at = None
             self._garbage.give_back()
         self._tell_if_due(now)
+
+    def _rest_briefly(self) -> bool:
+        """The same while nobody else reads, unless more is to follow, or garbage may have slow finalizers."""
+        if self.counter.due is not None or self._garbage.has_grown():
+            return False
+        self._rest(now_ms())
+        return True
 
     def _tell_if_due(self, now: Millis) -> None:
         if self.counter.due is not None and now >= self.counter.due:

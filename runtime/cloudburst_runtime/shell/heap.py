@@ -56,15 +56,18 @@ class Garbage:
     def __init__(self) -> None:
         self._least = memory.private()
 
+    def has_grown(self) -> bool:
+        """Whether the process has, since the last `give_back`; if not, the next one is brief."""
+        return memory.private() > self._least + max(WORTH_BYTES, self._least // 4)
+
     def give_back(self) -> None:
-        """At rest: give back all that is free; garbage too, if the process has grown since the last time."""
+        """At rest: give back all that is free; garbage too, if the process `has_grown` even so."""
         give_back()
-        taken = memory.private()
-        if taken > self._least + max(WORTH_BYTES, self._least // 4) and gc.isenabled():
+        if self.has_grown() and gc.isenabled():
             gc.collect()
             give_back()
-            self._least = taken = memory.private()
-        self._least = min(self._least, taken)
+            self._least = memory.private()
+        self._least = min(self._least, memory.private())
 
 
 class Kept:

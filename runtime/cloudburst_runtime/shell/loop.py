@@ -350,7 +350,13 @@ class Loop:
 
     # ------------------------------------------------------------ waiting in the foreground
 
-    def wait(self, done: Callable[[], bool], deadline: float | None = None, eager: bool = True) -> bool:
+    def wait(
+        self,
+        done: Callable[[], bool],
+        deadline: float | None = None,
+        eager: bool = True,
+        chore: Callable[[], bool] | None = None,
+    ) -> bool:
         """Wait until ``done()``, reading the sockets meanwhile.
 
         Parameters
@@ -361,6 +367,9 @@ class Loop:
             On the monotonic clock, in milliseconds; None waits for ever.
         eager
             Whether it may spin before it sleeps (`shell.spinning`).
+        chore
+            May be called at the deadline, and is to be brief. True: it has done all that the deadline was
+            for, and the wait goes on without one. To end it and wait anew would wake the background thread.
 
         Returns
         -------
@@ -393,7 +402,9 @@ class Loop:
                     if self._waiters:
                         self._release_finished()
                     if deadline is not None and self.read_at >= deadline:
-                        return done()
+                        if (finished := done()) or chore is None or not chore():
+                            break
+                        deadline = None
                 return finished
             finally:
                 background.visits += 1
