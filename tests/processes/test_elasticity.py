@@ -469,6 +469,36 @@ def test_an_executor_at_rest_wakes_its_background_thread_only_if_it_has_grown(tm
         eventually(lambda: path.read_text() == told)
 
 
+@pytest.mark.parametrize("seconds", [0.0, 0.2], ids=["at once", "after a while"])
+def test_a_function_that_computes_waits_while_its_executor_takes_a_call(tmp_path, seconds):
+    def compute(path):
+        from cloudburst_runtime.shell import precedence, transport
+
+        def slowly(hub, ready):
+            before = count
+            time.sleep(0.05)
+            events = collect(hub, ready)
+            meanwhile.append(count - before)
+            return events
+
+        count, meanwhile, collect = 0, [], transport.Hub.collect
+        precedence.WAIT_SECONDS_MAX = LIMIT
+        time.sleep(seconds)
+        transport.Hub.collect = slowly
+        path.touch()
+        while not meanwhile:
+            count += 1
+        transport.Hub.collect = collect
+        return meanwhile[0]
+
+    with runtime(executors_min=1, executors_max=1):
+        other = cb.function(lambda: 1, name="other")
+        computing = cb.function(compute)(tmp_path / "begun")
+        eventually((tmp_path / "begun").exists)
+        assert other().get(LIMIT) == 1
+        assert computing.get(LIMIT) <= 1
+
+
 def test_a_runtime_at_rest_sleeps():
     def spent(pids):
         ticks = 0

@@ -72,6 +72,7 @@ from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
+from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
@@ -197,11 +198,13 @@ class ExecutorProcess:
         self.interrupts.amid = self.loop.amid
         self.core.orders.has_unread = self.loop.has_unread
         self.core.arrears.announced = slate.announced
+        self.loop.aside = Precedence(self._user_code_since).take
         self._polling = Polling(self.loop, FRESH_MS)
         self._sentry = Sentry(self.loop)
         self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
-        self._alarms = {key: Alarm(self.loop.fire_due) for key in (runner.TIMER, stealing.TIMER)}
+        fire = partial(self.loop.aside, self.loop.fire_due)
+        self._alarms = {key: Alarm(fire) for key in (runner.TIMER, stealing.TIMER)}
         """For the timers that user code is not to hold up."""
         self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
         holding.install()
@@ -608,6 +611,9 @@ class ExecutorProcess:
             raise Interrupted
 
     # ------------------------------------------------------------ while user code runs for long
+
+    def _user_code_since(self) -> Millis | None:
+        return self.core.runner.since if self.sandbox.in_user_code and not self.sandbox.forked else None
 
     def _measure(self) -> None:
         """Whether this process computes, and what it may wait for."""

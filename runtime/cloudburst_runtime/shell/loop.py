@@ -22,6 +22,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable
 from math import inf
+from operator import call
 from typing import Any
 
 from cloudburst_runtime.effects import Core, Send, SetTimer, Timer
@@ -121,6 +122,8 @@ class Loop:
         way."""
         self.before_waiting: Callable[[], None] | None = None
         """Called, without the lock, by a thread that is about to wait or to look."""
+        self.aside: Callable[..., None] = call
+        """Calls a function with its arguments, for a thread that works beside user code (`precedence`)."""
         RETURNING.loops.add(self)
 
     def start(self) -> None:
@@ -310,7 +313,10 @@ class Loop:
                 if self.closed:
                     return
                 self.read_at = now_ms()
-                self._handle(ready, self.read_at)
+                if self._reads:
+                    self.aside(self._handle, ready, self.read_at)
+                else:
+                    self._handle(ready, self.read_at)
         except BaseException:  # of a handler that is not put off; a ring is not told again by itself
             self.hub.break_off()
             raise
@@ -570,7 +576,7 @@ class Loop:
                 continue
             if now_ms() >= report_at:
                 with self.lock:
-                    self.perform(self.on_away())
+                    self.aside(self.perform, self.on_away())
                 report_at = now_ms() + REPORT_MS
             self._step(report_at)
 
