@@ -265,7 +265,9 @@ def test_nothing_is_left_while_an_answer_is_awaited(bench: Bench) -> None:
     assert bench.leave("e1", "k", delta(4, None, "e1", 99)) is None
 
 
-@pytest.mark.parametrize("lattice", [Max(3), delta({"a": 1}, "map[max]", "e1", 1)])
+@pytest.mark.parametrize(
+    "lattice", [delta({"a": 1, "b": {1}}, "map", "e1", 1), delta({"a": {"b": 1}}, "map[map[max]]", "e1", 1)]
+)
 def test_what_may_be_refused_is_not_entrusted(bench: Bench, lattice: AnyLattice) -> None:
     for req in range(1, 4):
         [reply] = bench.ask("e1", Put(req, "k", lattice))

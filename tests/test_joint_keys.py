@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.anna.entrusted import Entrusted, lasting
-from cloudburst_runtime.anna.own import ENTRIES_MAX
+from cloudburst_runtime.anna.own import ENTRIES_MAX, VALUES_BYTES_MAX
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Withdraw
@@ -24,6 +24,13 @@ ADDITIONS = {
     "set": (lambda n: {n}, set(range(12))),
     "map[counter]": (lambda n: {n % 2: 1}, {0: 6, 1: 6}),
     "map[set]": (lambda n: {n % 2: {n // 6}}, {0: {0, 1}, 1: {0, 1}}),
+    "ordered-set": (lambda n: [-n], list(range(-11, 1))),
+    "max": (lambda n: n % 7, 6),
+    "min": (lambda n: -(n % 7), -6),
+    "bool": (lambda n: n == 6, True),
+    "clock": (lambda n: {"a": n % 7}, {"a": 6}),
+    "map[max]": (lambda n: {n % 2: n % 7}, {0: 6, 1: 5}),
+    "map": (lambda n: {n % 2: -n}, {0: -10, 1: -11}),
 }
 
 
@@ -134,6 +141,19 @@ def test_a_great_many_additions_to_a_map_are_put() -> None:
     bench, _ = joint("map[counter]")
     sizes = (ENTRIES_MAX, ENTRIES_MAX + 1, 1)
     assert [bench.put("e1", dict.fromkeys(range(n), 1), "map[counter]") for n in sizes] == [True, False, True]
+
+
+def test_so_are_large_values() -> None:
+    bench, _ = joint("map")
+    assert [bench.put("e1", {0: bytes(n)}, "map") for n in (9, VALUES_BYTES_MAX, 9)] == [True, False, True]
+
+
+@pytest.mark.parametrize("kind", ADDITIONS)
+def test_of_what_one_has_left_all_lasts_that_counts(kind: str) -> None:
+    bench, (make, whole) = Bench(), ADDITIONS[kind]
+    assert [bench.put("e1", make(n), kind) for n in range(12)] == [False] * 2 + [True] * 10
+    bench.left["e1"] = lasting(bench.left["e1"], versions_max=1)
+    assert bench.get("c1") == whole
 
 
 def test_it_ends_when_values_have_to_leave_memory() -> None:

@@ -12,11 +12,11 @@ trust: it says so where the writer looks after each write, and takes what was le
 store finds a write, or its writer sees that it is to be put once more, in the ordinary way. It counts once,
 as all puts do, also if the key is deleted in between: then it came before that.
 
-Additions commute. So a counter, a set, or a map of one of these, may be entrusted *jointly* to all who add
-to it, as long as nobody at all is kept informed of it. None of them knows its value then. Before any other
-put, a deletion, or a read that is to be held or is of several keys, the store withdraws from each (G. Zhang,
-W. Horn, D. Sanchez, "Exploiting commutativity to reduce the cost of updates to shared data in cache-coherent
-systems", MICRO 2015).
+Additions commute. So a counter, a set, a maximum or the like, or a map of one of these or of plain values,
+may be entrusted *jointly* to all who add to it, as long as nobody at all is kept informed of it. None of them
+knows its value then. Before any other put, a deletion, or a read that is to be held or is of several keys,
+the store withdraws from each (G. Zhang, W. Horn, D. Sanchez, "Exploiting commutativity to reduce the cost of
+updates to shared data in cache-coherent systems", MICRO 2015).
 
 Who has put a key that there was not yet may also leave plain values under keys that are nothing else than
 places for them (`marks`): to begin a key takes no longer than to go on with one.
@@ -31,15 +31,15 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.anna.marks import Marks
-from cloudburst_runtime.anna.own import ADDED, Addition, addition_of
+from cloudburst_runtime.anna.own import Addition, addition_of
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, SetLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow
 from cloudburst_runtime.messages import Delete, Get, Put
 
-KINDS = ADDED | {LWW}
-"""Types of which any two elements can be merged."""
+REPLACING = frozenset((LWW, Counter, Grow))
+"""Types of which a write includes its writer's earlier ones."""
 
 KEYS_MAX = 1024
 """So many keys are entrusted to one writer at a time."""
@@ -53,7 +53,6 @@ def lasting(puts: list[Put], versions_max: int) -> list[Put]:
 
     Examples
     --------
-    >>> from cloudburst_runtime.lattices import Counter
     >>> puts = [Put(req, "k", Counter({"e1": (req, 0)})) for req in range(1, 9)]
     >>> [put.req for put in lasting(puts, versions_max=2)]
     [7, 8]
@@ -64,7 +63,7 @@ def lasting(puts: list[Put], versions_max: int) -> list[Put]:
     behind: dict[str, tuple[int, AnyLattice | None]] = {}
     for put in reversed(puts):
         later, after = behind.get(put.key, (0, None))
-        if later < versions_max or type(put.lattice) in (SetLattice, MapLattice):
+        if later < versions_max or type(put.lattice) not in REPLACING:
             lasting.append(put)
             behind[put.key] = (later + (put.lattice != after), put.lattice)
     lasting.reverse()

@@ -17,8 +17,8 @@ from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.totals import Draft, Totals
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
-from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow, MapLattice, SetLattice, lub
-from cloudburst_runtime.lattices.compound import newest
+from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, lub
+from cloudburst_runtime.lattices.compound import WITHOUT_VALUES, newest
 from cloudburst_runtime.lattices.wrap import counts
 from cloudburst_runtime.messages import Put, PutReply
 from cloudburst_runtime.vectors import Vector
@@ -30,13 +30,18 @@ LONG_MAX = 8
 ENTRIES_MAX = 1_000
 """To add more to a map takes far longer than to wait for the store, and they might find no room."""
 
+VALUES_BYTES_MAX = 1 << 16
+"""The same of plain values in a map, which never lie in an arena."""
+
 MISSING_MAX = 8
 """So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
 
-ADDED: frozenset[type] = frozenset((Counter, Grow, SetLattice))
+ADDED: frozenset[type] = WITHOUT_VALUES
 """Types whose elements are added to each other, which cannot fail."""
+KINDS = ADDED | {LWW}
+"""Types of keys that one writer may have to himself, and of the values of maps that are added to."""
 Addition: TypeAlias = tuple[type, type | None]
-"""One of them, or a map and the one that its values have."""
+"""One of `ADDED`, or a map and the type that its values have."""
 
 
 def addition_of(lattice: AnyLattice) -> Addition | None:
@@ -44,13 +49,14 @@ def addition_of(lattice: AnyLattice) -> Addition | None:
 
     Examples
     --------
+    >>> from cloudburst_runtime.lattices import Counter, Grow
     >>> [each.name for each in addition_of(MapLattice({b"word": Counter()}))]
     ['map', 'counter']
     >>> addition_of(MapLattice({b"word": Counter(), b"other": Grow()})) is None
     True
     """
     if type(lattice) is MapLattice:
-        return (MapLattice, inner) if (inner := lattice.sole_type) in ADDED else None
+        return (MapLattice, inner) if (inner := lattice.sole_type) in KINDS else None
     return (type(lattice), None) if type(lattice) in ADDED else None
 
 
@@ -87,7 +93,9 @@ class _Trust:
     def takes(self, delta: MapLattice) -> bool:
         """Whether a map may be added to the one under this key; an empty one is no addition."""
         addition = self.addition
-        return addition is not None and len(delta.entries) <= ENTRIES_MAX and addition_of(delta) == addition
+        if addition is None or len(delta.entries) > ENTRIES_MAX or addition_of(delta) != addition:
+            return False
+        return addition[1] is not LWW or delta.nbytes <= VALUES_BYTES_MAX
 
 
 def _arena_of(lattice: AnyLattice) -> str | None:

@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
-from cloudburst_runtime.anna.entrusted import KINDS, Entrusted
+from cloudburst_runtime.anna.entrusted import Entrusted
 from cloudburst_runtime.anna.keeper import Keeper
-from cloudburst_runtime.anna.own import addition_of
+from cloudburst_runtime.anna.own import KINDS, addition_of
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.results import is_shown
