@@ -1,4 +1,4 @@
-"""Counters, sets and maps of them that several add to: nobody waits for the store, and nobody can tell."""
+"""Counters, sets, maxima and maps that several add to: nobody waits for the store, and nobody can tell."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.anna.entrusted import Entrusted, lasting
-from cloudburst_runtime.anna.own import ENTRIES_MAX, VALUES_BYTES_MAX
+from cloudburst_runtime.anna.entrusted import PUTS_MIN, Entrusted, lasting
+from cloudburst_runtime.anna.own import ENTRIES_MAX, MAP_BYTES_MAX
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Withdraw
@@ -24,13 +24,11 @@ ADDITIONS = {
     "set": (lambda n: {n}, set(range(12))),
     "map[counter]": (lambda n: {n % 2: 1}, {0: 6, 1: 6}),
     "map[set]": (lambda n: {n % 2: {n // 6}}, {0: {0, 1}, 1: {0, 1}}),
-    "ordered-set": (lambda n: [-n], list(range(-11, 1))),
     "max": (lambda n: n % 7, 6),
     "min": (lambda n: -(n % 7), -6),
     "bool": (lambda n: n == 6, True),
     "clock": (lambda n: {"a": n % 7}, {"a": 6}),
     "map[max]": (lambda n: {n % 2: n % 7}, {0: 6, 1: 5}),
-    "map": (lambda n: {n % 2: -n}, {0: -10, 1: -11}),
 }
 
 
@@ -143,13 +141,27 @@ def test_a_great_many_additions_to_a_map_are_put() -> None:
     assert [bench.put("e1", dict.fromkeys(range(n), 1), "map[counter]") for n in sizes] == [True, False, True]
 
 
-def test_so_are_large_values() -> None:
-    bench, _ = joint("map")
-    assert [bench.put("e1", {0: bytes(n)}, "map") for n in (9, VALUES_BYTES_MAX, 9)] == [True, False, True]
+def test_plain_values_are_left_for_a_map_that_has_many() -> None:
+    bench = Bench()
+    left = [bench.put(WRITERS[n % 3], {n % 20: -n}, "map") for n in range(40)]
+    assert left == [False] * (PUTS_MIN + 2) + [True] * (38 - PUTS_MIN)
+    assert bench.get("c1") == {n: -20 - n for n in range(20)}
+
+
+def test_who_adds_to_an_ordered_set_waits_for_the_store() -> None:
+    bench = Bench()
+    assert not any(bench.put("e1", [n], "ordered-set") for n in range(9))
+
+
+def test_large_plain_values_in_a_map_are_put() -> None:
+    bench = Bench()
+    for n in range(PUTS_MIN):
+        bench.put("e1", {n: n}, "map")
+    assert [bench.put("e1", {0: bytes(n)}, "map") for n in (9, MAP_BYTES_MAX, 9)] == [True, False, True]
 
 
 @pytest.mark.parametrize("kind", ADDITIONS)
-def test_of_what_one_has_left_all_lasts_that_counts(kind: str) -> None:
+def test_lasting_drops_no_write_that_counts(kind: str) -> None:
     bench, (make, whole) = Bench(), ADDITIONS[kind]
     assert [bench.put("e1", make(n), kind) for n in range(12)] == [False] * 2 + [True] * 10
     bench.left["e1"] = lasting(bench.left["e1"], versions_max=1)

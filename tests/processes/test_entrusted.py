@@ -73,6 +73,8 @@ def test_what_several_add_is_all_there_whenever_somebody_looks(client: Client) -
         cloudburst.put("joint/sum", 1, lattice="counter")
         cloudburst.put("joint/words", {number % 7: 1}, lattice="map[counter]")
         cloudburst.put("joint/seen", {number})
+        cloudburst.put("joint/best", number, lattice="max")
+        cloudburst.put("joint/table", {number: -number}, lattice="map")
         trust = cloudburst._core.cache.own.keys.get("joint/words")
         return trust is not None and trust.jointly
 
@@ -81,11 +83,14 @@ def test_what_several_add_is_all_there_whenever_somebody_looks(client: Client) -
     cb.put("joint/sum", 1, lattice="counter")
     cb.put("joint/words", {0: 1}, lattice="map[counter]")
     cb.put("joint/seen", {0})
+    cb.put("joint/best", 0, lattice="max")
     jointly = []
     for end in range(70, 701, 70):
         jointly += cb.gather(add.map(range(max(end - 70, 1), end)), timeout=LIMIT)
         assert cb.get("joint/sum") == end
         assert cb.get("joint/seen") == set(range(end))
+        assert cb.get("joint/best") == end - 1
+        assert cb.get("joint/table") == {number: -number for number in range(1, end)}
         if end > 500:  # from now on an executor holds it, and is to hear of each addition
             assert look("joint/words").get(LIMIT) == dict.fromkeys(range(7), end // 7)
     assert all(jointly[:559])  # until the first look

@@ -35,14 +35,25 @@ from cloudburst_runtime.anna.own import Addition, addition_of
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow
+from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow, MapLattice
 from cloudburst_runtime.messages import Delete, Get, Put
 
 REPLACING = frozenset((LWW, Counter, Grow))
-"""Types of which a write includes its writer's earlier ones."""
+"""Types of which a write replaces its writer's earlier ones."""
 
 KEYS_MAX = 1024
 """So many keys are entrusted to one writer at a time."""
+
+PUTS_MIN = 16
+"""A map of plain values is entrusted once it has the entries of so many puts."""
+
+
+def is_young(lattice: AnyLattice, put: Put) -> bool:
+    """Whether this is such a map before that. Many are records, which are read or deleted after a few puts;
+    that would end the trust in their writer, for all his keys."""
+    if type(lattice) is not MapLattice or type(put.lattice) is not MapLattice:
+        return False
+    return len(lattice.entries) < PUTS_MIN * len(put.lattice.entries) and lattice.sole_type is LWW
 
 
 def lasting(puts: list[Put], versions_max: int) -> list[Put]:

@@ -17,7 +17,7 @@ from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.totals import Draft, Totals
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
-from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, lub
+from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, OrderedSet, lub
 from cloudburst_runtime.lattices.compound import WITHOUT_VALUES, newest
 from cloudburst_runtime.lattices.wrap import counts
 from cloudburst_runtime.messages import Put, PutReply
@@ -30,16 +30,17 @@ LONG_MAX = 8
 ENTRIES_MAX = 1_000
 """To add more to a map takes far longer than to wait for the store, and they might find no room."""
 
-VALUES_BYTES_MAX = 1 << 16
+MAP_BYTES_MAX = 1 << 16
 """The same of plain values in a map, which never lie in an arena."""
 
 MISSING_MAX = 8
 """So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
 
-ADDED: frozenset[type] = WITHOUT_VALUES
-"""Types whose elements are added to each other, which cannot fail."""
-KINDS = ADDED | {LWW}
-"""Types of keys that one writer may have to himself, and of the values of maps that are added to."""
+ADDED: frozenset[type] = WITHOUT_VALUES - {OrderedSet}
+"""Types whose elements are added to each other, which cannot fail. An ordered set is often read after each
+put, and its writer would have to fetch all of a long one each time."""
+MERGEABLE = ADDED | {LWW}
+"""Types of which any two elements can be merged."""
 Addition: TypeAlias = tuple[type, type | None]
 """One of `ADDED`, or a map and the type that its values have."""
 
@@ -56,7 +57,7 @@ def addition_of(lattice: AnyLattice) -> Addition | None:
     True
     """
     if type(lattice) is MapLattice:
-        return (MapLattice, inner) if (inner := lattice.sole_type) in KINDS else None
+        return (MapLattice, inner) if (inner := lattice.sole_type) in MERGEABLE else None
     return (type(lattice), None) if type(lattice) in ADDED else None
 
 
@@ -95,7 +96,7 @@ class _Trust:
         addition = self.addition
         if addition is None or len(delta.entries) > ENTRIES_MAX or addition_of(delta) != addition:
             return False
-        return addition[1] is not LWW or delta.nbytes <= VALUES_BYTES_MAX
+        return addition[1] is not LWW or delta.nbytes <= MAP_BYTES_MAX
 
 
 def _arena_of(lattice: AnyLattice) -> str | None:

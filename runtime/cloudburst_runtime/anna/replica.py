@@ -23,9 +23,9 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
-from cloudburst_runtime.anna.entrusted import Entrusted
+from cloudburst_runtime.anna.entrusted import Entrusted, is_young
 from cloudburst_runtime.anna.keeper import Keeper
-from cloudburst_runtime.anna.own import KINDS, addition_of
+from cloudburst_runtime.anna.own import MERGEABLE, addition_of
 from cloudburst_runtime.anna.past import Origin
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.anna.results import is_shown
@@ -337,10 +337,12 @@ class ReplicaCore:
         go on with that, while all is in memory. Returns what he is told, and whether it is jointly."""
         trust, key = self.entrusted, put.key
         assert trust is not None
-        if type(lattice) in KINDS and (trust.is_sole(key) or (again and not trust.is_joint(key))):
+        if type(lattice) in MERGEABLE and (trust.is_sole(key) or (again and not trust.is_joint(key))):
             effects += self._withdraw([peer] if trust.is_full(peer) else [])
             return trust.entrust(key, peer), False
         if self.records.cold or self.watches.is_watched(key) or (addition := addition_of(lattice)) is None:
+            return 0, False
+        if is_young(lattice, put):
             return 0, False
         was_his = trust.is_sole(key)  # he has deleted it, and begun a map there
         effects += self._withdraw([peer] if was_his or trust.is_full(peer) else [])

@@ -190,7 +190,7 @@ Stamped: TypeAlias = LWW | Atomic | Priority
 """Named, as each read asks for it: a union takes longer to make than to look at."""
 
 WITHOUT_VALUES = frozenset((Counter, Grow, SetLattice, OrderedSet, Max, Min, Bool, VectorClock))
-"""Types whose elements have no pickled value in them, and no stamp."""
+"""Types whose elements have no pickled value in them, and no stamp. Any two of one type merge."""
 
 _above = {above for _, above in LIFTS}
 FAMILIES = {above.name: least.name for least, above in LIFTS if least not in _above}
