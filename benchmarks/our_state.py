@@ -5,6 +5,7 @@ Law: that of `benchmarks.ours`, of which this is a part.
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Callable
 from typing import Any
@@ -99,6 +100,14 @@ class State(Runtime):
     def get_inside(self, size: int) -> Probe:
         self.cb.put(f"inside{size}", work.value_of(size))
         return self._inside("get", size)
+
+    def added_inside(self, lattice: str) -> Probe:
+        def adding(cloudburst: Any, key: str, lattice: str, count: int, seconds: float) -> list[float]:
+            values = ({n % 1_000: n} if lattice == "map" else n for n in itertools.count())
+            return timed(lambda: cloudburst.put(key, next(values), lattice))(count, seconds)
+
+        inside = self._function("adding", adding)
+        return lambda count, seconds: inside(f"added{next(self._names)}", lattice, count, seconds).get()
 
     def _inside(self, kind: str, size: int) -> Probe:
         def measured(cloudburst: Any, kind: str, size: int, count: int, seconds: float) -> list[float]:

@@ -83,6 +83,16 @@ def counts(effort: Effort) -> list[Case]:
 
 
 @cases_of
+def additions(effort: Effort) -> list[Case]:
+    """A function adds to a key that nobody reads meanwhile."""
+    limit = messages_limit("ping_pong")
+    return [
+        Case(GROUP, f"put into a {kind} inside a function", "added_inside", (kind,), peers=False, **limit)
+        for kind in (() if effort.quick else ("counter", "max", "map"))
+    ]
+
+
+@cases_of
 def writers(effort: Effort) -> list[Case]:
     """Many small puts at once, in memory and on disk: there, those that wait are written together."""
     puts = WRITTEN_QUICK if effort.quick else WRITTEN
