@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import signal
+import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cloudburst_runtime.shell import precedence
-from cloudburst_runtime.shell.precedence import Precedence
+from cloudburst_runtime.shell.precedence import SIGNAL, WAIT_SECONDS_MAX, Precedence
 
 LIMIT = 60.0
 
@@ -18,8 +18,9 @@ LIMIT = 60.0
 class Computing:
     """The main thread counts, while another one has precedence."""
 
-    def __init__(self, run: object = 1) -> None:
-        self.precedence, self.count = Precedence(lambda: run), 0
+    def __init__(self, in_user_code: bool = True, seconds: float = LIMIT) -> None:
+        self.precedence, self.count = Precedence(lambda: in_user_code), 0
+        self.precedence.install(seconds)
 
     def beside(self, act) -> None:
         ended = []
@@ -48,30 +49,30 @@ class Computing:
             time.sleep(0.001)
 
 
-@pytest.fixture
-def patient(monkeypatch):
-    monkeypatch.setattr(precedence, "WAIT_SECONDS_MAX", LIMIT)
+@pytest.fixture(autouse=True)
+def handler(monkeypatch):
+    monkeypatch.setattr(signal, "set_wakeup_fd", signal.set_wakeup_fd)
+    before = signal.getsignal(SIGNAL)
+    yield
+    signal.signal(SIGNAL, before)
 
 
-@pytest.mark.usefixtures("patient")
 def test_user_code_waits_each_time():
     computing = Computing()
     for _ in range(3):
         computing.beside(computing.stands_still)
 
 
-@pytest.mark.usefixtures("patient")
 def test_the_runtime_does_not():
-    computing = Computing(run=None)
+    computing = Computing(in_user_code=False)
     computing.beside(computing.goes_on)
 
 
 def test_user_code_goes_on_if_the_other_thread_waits_for_it():
-    computing = Computing()
+    computing = Computing(seconds=WAIT_SECONDS_MAX)
     computing.beside(computing.goes_on)
 
 
-@pytest.mark.usefixtures("patient")
 def test_what_a_signal_raises_amid_the_wait_reaches_user_code(request):
     def interrupt():
         computing.stands_still()
@@ -85,10 +86,21 @@ def test_what_a_signal_raises_amid_the_wait_reaches_user_code(request):
         computing.beside(interrupt)
 
 
-def test_user_code_that_stays_in_c_is_asked_once(monkeypatch):
-    asked, runs = [], iter([1, 1, 1, 2, 2])
-    monkeypatch.setattr(precedence, "_add_pending_call", lambda *_: asked.append(True))
-    taking = Precedence(runs.__next__)
-    for _ in range(5):
-        taking.take(int)
-    assert len(asked) == 2
+def test_a_handler_that_user_code_has_set_hears_nothing():
+    computing, heard = Computing(), []
+    signal.signal(SIGNAL, lambda number, _: heard.append(number))
+    computing.beside(computing.goes_on)
+    assert not heard
+
+
+def test_nor_does_an_event_loop_that_signals_wake():
+    computing, (ours, theirs) = Computing(), socket.socketpair()
+    with ours, theirs:
+        theirs.setblocking(False)
+        before = signal.set_wakeup_fd(theirs.fileno())
+        try:
+            computing.beside(int)
+        finally:
+            assert signal.set_wakeup_fd(before) == theirs.fileno()
+        with pytest.raises(BlockingIOError):
+            ours.recv(1, socket.MSG_DONTWAIT)

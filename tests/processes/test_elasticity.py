@@ -451,7 +451,7 @@ def test_a_gpu_function_runs_where_there_is_one():
 
 
 @pytest.mark.parametrize(("nbytes", "told"), [(0, "amid its wait"), (100_000_000, "away")])
-def test_an_executor_at_rest_wakes_its_background_thread_only_if_it_has_grown(tmp_path, nbytes, told):
+def test_an_executor_at_rest_leaves_its_wait_only_if_it_has_grown(tmp_path, nbytes, told):
     def leave(path, nbytes):
         import traceback
 
@@ -471,18 +471,18 @@ def test_an_executor_at_rest_wakes_its_background_thread_only_if_it_has_grown(tm
 
 @pytest.mark.parametrize("seconds", [0.0, 0.2], ids=["at once", "after a while"])
 def test_a_function_that_computes_waits_while_its_executor_takes_a_call(tmp_path, seconds):
-    def compute(path):
-        from cloudburst_runtime.shell import precedence, transport
+    def compute(cloudburst, path):
+        from cloudburst_runtime.shell import transport
 
         def slowly(hub, ready):
             before = count
             time.sleep(0.05)
             events = collect(hub, ready)
-            meanwhile.append(count - before)
+            meanwhile.extend(count - before for _ in events)
             return events
 
         count, meanwhile, collect = 0, [], transport.Hub.collect
-        precedence.WAIT_SECONDS_MAX = LIMIT
+        cloudburst._perform.__self__._precedence.install(LIMIT)
         time.sleep(seconds)
         transport.Hub.collect = slowly
         path.touch()
@@ -497,6 +497,23 @@ def test_a_function_that_computes_waits_while_its_executor_takes_a_call(tmp_path
         eventually((tmp_path / "begun").exists)
         assert other().get(LIMIT) == 1
         assert computing.get(LIMIT) <= 1
+
+
+def test_functions_that_are_traced_end_amid_messages_and_see_nothing_of_them():
+    """With a pending call in place of a signal, Python 3.11 never got past the beginning of a function."""
+
+    def traced(seconds):
+        import sys
+
+        seen, end = set(), time.monotonic() + seconds
+        sys.setprofile(lambda frame, *_: seen.add(frame.f_code.co_name))
+        while time.monotonic() < end:
+            pass
+        sys.setprofile(None)
+        return seen
+
+    with runtime(executors_min=2, executors_max=2):
+        assert cb.gather(cb.function(traced).map([0.05] * 40), timeout=LIMIT) == [{"traced"}] * 40
 
 
 def test_a_runtime_at_rest_sleeps():

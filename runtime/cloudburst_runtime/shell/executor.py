@@ -198,12 +198,13 @@ class ExecutorProcess:
         self.interrupts.amid = self.loop.amid
         self.core.orders.has_unread = self.loop.has_unread
         self.core.arrears.announced = slate.announced
-        self.loop.aside = Precedence(self._user_code_since).take
+        self._precedence = Precedence(lambda: self.sandbox.in_user_code)
+        self.loop.with_precedence = self._precedence.take
         self._polling = Polling(self.loop, FRESH_MS)
         self._sentry = Sentry(self.loop)
         self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
-        fire = partial(self.loop.aside, self.loop.fire_due)
+        fire = partial(self.loop.with_precedence, self.loop.fire_due)
         self._alarms = {key: Alarm(fire) for key in (runner.TIMER, stealing.TIMER)}
         """For the timers that user code is not to hold up."""
         self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
@@ -222,6 +223,7 @@ class ExecutorProcess:
         signal.signal(INTERRUPT_SIGNAL, self._on_interrupt)
         interrupts.interrupting = int(INTERRUPT_SIGNAL)  # the clients that functions have put it off, too
         signal.signal(signal.SIGINT, signal.SIG_IGN)
+        self._precedence.install()
         os.register_at_fork(after_in_child=self._after_fork)
         self.hub.listen()
         self.loop.start()
@@ -448,7 +450,7 @@ class ExecutorProcess:
         self._tell_if_due(now)
 
     def _rest_briefly(self) -> bool:
-        """The same while nobody else reads, unless more is to follow, or garbage may have slow finalizers."""
+        """`_rest` amid the wait; False, with nothing done, if counts are to be told or garbage looked for."""
         if self.counter.due is not None or self._garbage.has_grown():
             return False
         self._rest(now_ms())
@@ -611,9 +613,6 @@ class ExecutorProcess:
             raise Interrupted
 
     # ------------------------------------------------------------ while user code runs for long
-
-    def _user_code_since(self) -> Millis | None:
-        return self.core.runner.since if self.sandbox.in_user_code and not self.sandbox.forked else None
 
     def _measure(self) -> None:
         """Whether this process computes, and what it may wait for."""

@@ -57,7 +57,7 @@ class Garbage:
         self._least = memory.private()
 
     def has_grown(self) -> bool:
-        """Whether the process has, since the last `give_back`; if not, the next one is brief."""
+        """Whether the process has, by enough to look for garbage; if not, `give_back` is brief."""
         return memory.private() > self._least + max(WORTH_BYTES, self._least // 4)
 
     def give_back(self) -> None:
@@ -67,7 +67,8 @@ class Garbage:
             gc.collect()
             give_back()
             self._least = memory.private()
-        self._least = min(self._least, memory.private())
+        else:
+            self._least = min(self._least, memory.private())
 
 
 class Kept:

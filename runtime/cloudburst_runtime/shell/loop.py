@@ -122,7 +122,7 @@ class Loop:
         way."""
         self.before_waiting: Callable[[], None] | None = None
         """Called, without the lock, by a thread that is about to wait or to look."""
-        self.aside: Callable[..., None] = call
+        self.with_precedence: Callable[..., None] = call
         """Calls a function with its arguments, for a thread that works beside user code (`precedence`)."""
         RETURNING.loops.add(self)
 
@@ -313,8 +313,8 @@ class Loop:
                 if self.closed:
                     return
                 self.read_at = now_ms()
-                if self._reads:
-                    self.aside(self._handle, ready, self.read_at)
+                if self._reads:  # this is the background thread
+                    self.with_precedence(self._handle, ready, self.read_at)
                 else:
                     self._handle(ready, self.read_at)
         except BaseException:  # of a handler that is not put off; a ring is not told again by itself
@@ -576,7 +576,7 @@ class Loop:
                 continue
             if now_ms() >= report_at:
                 with self.lock:
-                    self.aside(self.perform, self.on_away())
+                    self.with_precedence(self.perform, self.on_away())
                 report_at = now_ms() + REPORT_MS
             self._step(report_at)
 

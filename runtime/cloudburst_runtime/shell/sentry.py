@@ -87,7 +87,7 @@ class Sentry:
             time.sleep(PAUSE_MS / 1000)
 
     def _look(self) -> None:
-        self._loop.aside(self._look_and_watch)
+        self._loop.with_precedence(self._look_and_watch)
 
     def _look_and_watch(self) -> None:
         if self._on_duty and self._loop.look():  # else another thread reads
