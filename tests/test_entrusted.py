@@ -266,7 +266,12 @@ def test_nothing_is_left_while_an_answer_is_awaited(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize(
-    "lattice", [delta({"a": 1, "b": {1}}, "map", "e1", 1), delta({"a": {"b": 1}}, "map[map[max]]", "e1", 1)]
+    "lattice",
+    [
+        delta((3, "a"), "priority", "e1", 1),
+        delta({"a": 1, "b": {1}}, "map", "e1", 1),
+        delta({"a": {"b": 1}}, "map[map[max]]", "e1", 1),
+    ],
 )
 def test_what_may_be_refused_is_not_entrusted(bench: Bench, lattice: AnyLattice) -> None:
     for req in range(1, 4):

@@ -184,6 +184,7 @@ def test_an_empty_map_says_nothing_of_what_may_be_left() -> None:
     bench, _ = joint("map[counter]")
     bench.put("c1", {}, "map")
     assert bench.leave("c1", "k", delta({0: 5}, "map[max]", "c1", 1)) is None
+    assert bench.leave("c1", "k", delta({0: {0: 5}}, "map[map[max]]", "c1", 1)) is None
 
 
 def test_no_addition_to_a_map_stands_for_an_earlier_one() -> None:
