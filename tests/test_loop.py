@@ -205,6 +205,25 @@ def test_who_looks_again_and_again_reads_in_place_of_the_background_thread(loop:
     eventually(lambda: readers[-1] == "background", lambda: peer.send("c1", Done(3)))
 
 
+@pytest.mark.parametrize("what", ["timer", "report"])
+def test_the_background_thread_takes_precedence_only_with_something_to_do(
+    loop: Loop, monkeypatch: pytest.MonkeyPatch, what: str
+) -> None:
+    looks, taken = [], []
+
+    def report() -> list[Any]:
+        looks.append(len(taken))
+        if len(looks) == 3 and what == "timer":
+            loop.set_timer(SetTimer("now", now_ms()))
+        return [Act("told")] if len(looks) == 3 and what == "report" else []
+
+    monkeypatch.setattr("cloudburst_runtime.shell.loop.REPORT_MS", 1.0)
+    loop.on_away, loop.with_precedence = report, lambda act, *args: taken.append(act(*args))
+    loop.start_background("background")
+    eventually(lambda: len(looks) >= 5, lambda: None)
+    assert looks[:5] == [0, 0, 0, 1, 1]
+
+
 @pytest.mark.parametrize("is_all", [True, False])
 def test_a_wait_goes_on_after_a_chore_that_was_all_there_was_to_do(
     loop: Loop, acted: list[str], is_all: bool

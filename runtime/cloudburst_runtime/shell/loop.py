@@ -313,7 +313,7 @@ class Loop:
                 if self.closed:
                     return
                 self.read_at = now_ms()
-                if self._reads:  # this is the background thread
+                if self._reads and (ready or self._has_due()):  # the background thread, with something to do
                     self.with_precedence(self._handle, ready, self.read_at)
                 else:
                     self._handle(ready, self.read_at)
@@ -576,7 +576,8 @@ class Loop:
                 continue
             if now_ms() >= report_at:
                 with self.lock:
-                    self.with_precedence(self.perform, self.on_away())
+                    if effects := self.on_away():
+                        self.with_precedence(self.perform, effects)
                 report_at = now_ms() + REPORT_MS
             self._step(report_at)
 
