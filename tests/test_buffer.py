@@ -94,7 +94,7 @@ def write_on(file: int, pipe: int) -> None:
     while withdrawn < ROUNDS:
         if buffer.leave(number.pack(last + 1), withdrawn):
             last += 1
-        elif buffer.withdrawn != withdrawn:
+        elif buffer.withdrawals.count != withdrawn:
             said.send((withdrawn, last))
             withdrawn += 1  # it may have withdrawn again by now
     said.close()

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import itertools
 import mmap
+from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
 from cloudburst_runtime.anna.cache import CacheCore
-from cloudburst_runtime.anna.entrusted import KEYS_MAX, Entrusted, lasting
+from cloudburst_runtime.anna.entrusted import Entrusted, lasting
 from cloudburst_runtime.anna.marks import PLACES, Marks
-from cloudburst_runtime.anna.own import LONG_MAX, READ_BYTES_MAX, Left
+from cloudburst_runtime.anna.own import KEYS_MAX, LONG_MAX, READ_BYTES_MAX, Left
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.withdrawals import Withdrawals
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Load, PeerLost, Persist, Received, Send, TakeLeft, Unwritten, Withdraw
 from cloudburst_runtime.ids import NODE, HybridClock
@@ -33,11 +35,15 @@ class Bench:
         self.marks = marks
         self.store = ReplicaCore(Config())
         self.store.entrusted = Entrusted(marks)
-        self.withdrawn: dict[str, int] = {}
+        self.withdrawals: defaultdict[str, Withdrawals] = defaultdict(Withdrawals)
         self.left: dict[str, list[Put]] = {}
         self.caches: dict[str, CacheCore] = {}
         self._stamps = itertools.count(1)
         self._ops = itertools.count(1)
+
+    @property
+    def withdrawn(self) -> dict[str, int]:
+        return {name: each.count for name, each in self.withdrawals.items() if each.count}
 
     def cache(self, name: str) -> CacheCore:
         if name not in self.caches:
@@ -60,7 +66,7 @@ class Bench:
         answers: list[Message] = []
         for effect in self.store.handle(Received(sender, message), 0.0):
             if isinstance(effect, Withdraw):
-                self.withdrawn[effect.peer] = self.withdrawn.get(effect.peer, 0) + 1
+                self.withdrawals[effect.peer].note(effect.keys)
                 if effect.event is not None:
                     answers += self._take(effect.event.peer, effect.event.message, asker)
             elif isinstance(effect, TakeLeft):
@@ -72,7 +78,7 @@ class Bench:
 
     def leave(self, name: str, key: str, lattice: AnyLattice) -> Left | None:
         own = self.cache(name).own
-        left = own.write(key, lattice, self.withdrawn.get(name, 0), dict)
+        left = own.write(key, lattice, self.withdrawals[name], dict)
         if left is not None and left.begins and self.marks is not None and self.marks.bears(key):
             return None
         if left is not None:
@@ -83,7 +89,7 @@ class Bench:
     def leave_in_vain(self, name: str, lattice: AnyLattice, key: str = "k") -> Put:
         """Leave a write, and find then that the store may have looked before."""
         own = self.cache(name).own
-        left = own.write(key, lattice, self.withdrawn.get(name, 0), dict)
+        left = own.write(key, lattice, self.withdrawals[name], dict)
         assert left is not None
         own.missed(left, lattice)
         return left.put
@@ -113,7 +119,7 @@ class Bench:
         return None if lattice is None else reveal(lattice)
 
     def read_alone(self, name: str, key: str = "k") -> object:
-        found = self.cache(name).own.read([key], self.withdrawn.get(name, 0))
+        found = self.cache(name).own.read([key], self.withdrawals[name])
         return None if found is None or found[0] is None else reveal(found[0])
 
 
@@ -187,7 +193,7 @@ def test_a_write_that_was_left_in_vain_counts_once(bench: Bench) -> None:
     for _ in range(3):
         bench.put("e1", 1, "counter")
     own = bench.cache("e1").own
-    left = own.write("k", delta(1, "counter", "e1", 9), 0, dict)
+    left = own.write("k", delta(1, "counter", "e1", 9), Withdrawals(), dict)
     assert left is not None
     bench.left["e1"].append(left.put)
     bench.put("e2", 1, "counter")
@@ -422,7 +428,7 @@ def test_what_was_left_is_there_for_who_begins_to_hold_the_key(marked: Bench) ->
     marked.put("e1", 0, key="begun")
     own = marked.cache("e1").own
     assert marked.store.entrusted is not None
-    left = own.write("k", delta("late", None, "e1", 60), 0, dict)
+    left = own.write("k", delta("late", None, "e1", 60), Withdrawals(), dict)
     assert left is not None
     [take] = marked.store.handle(Received("e2", Get(1, ["k"], watch=True)), 0.0)
     assert isinstance(take, TakeLeft)
@@ -484,7 +490,7 @@ def test_what_was_left_in_vain_does_not_bring_a_key_back(marked: Bench) -> None:
     and it is still there when the store looks again, after the key was deleted."""
     marked.put("e1", 0, key="begun")
     value = delta("once", None, "e1", 60)
-    late = marked.cache("e1").own.write("k", value, 0, dict)
+    late = marked.cache("e1").own.write("k", value, Withdrawals(), dict)
     assert late is not None
     for writer in ("e1", "e1", "e2"):
         marked.put(writer, "disturbed", key="begun")

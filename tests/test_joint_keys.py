@@ -6,9 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.anna.entrusted import PUTS_MIN, Entrusted, lasting
+from cloudburst_runtime.anna.entrusted import Entrusted, lasting
 from cloudburst_runtime.anna.own import ENTRIES_MAX, MAP_BYTES_MAX
 from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.withdrawals import Withdrawals
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Withdraw
 from cloudburst_runtime.lattices import Counter, Grow, MapLattice
@@ -141,10 +142,10 @@ def test_a_great_many_additions_to_a_map_are_put() -> None:
     assert [bench.put("e1", dict.fromkeys(range(n), 1), "map[counter]") for n in sizes] == [True, False, True]
 
 
-def test_plain_values_are_left_for_a_map_that_has_many() -> None:
+def test_plain_values_are_left_for_a_map() -> None:
     bench = Bench()
     left = [bench.put(WRITERS[n % 3], {n % 20: -n}, "map") for n in range(40)]
-    assert left == [False] * (PUTS_MIN + 2) + [True] * (38 - PUTS_MIN)
+    assert left == [False] * 4 + [True] * 36
     assert bench.get("c1") == {n: -20 - n for n in range(20)}
 
 
@@ -155,7 +156,7 @@ def test_who_adds_to_an_ordered_set_waits_for_the_store() -> None:
 
 def test_large_plain_values_in_a_map_are_put() -> None:
     bench = Bench()
-    for n in range(PUTS_MIN):
+    for n in range(2):
         bench.put("e1", {n: n}, "map")
     assert [bench.put("e1", {0: bytes(n)}, "map") for n in (9, MAP_BYTES_MAX, 9)] == [True, False, True]
 
@@ -199,7 +200,9 @@ def test_an_addition_meets_the_one_before_unless_its_writer_may_have_heard_of_th
     bench, _ = joint()
     bench.get("c1")
     own = bench.cache("e2").own
-    left = own.write("k", delta(1, "counter", "e2", 99), 0, lambda: {"node": known, "clock": known})
+    left = own.write(
+        "k", delta(1, "counter", "e2", 99), Withdrawals(), lambda: {"node": known, "clock": known}
+    )
     bench.left["e2"].append(left.put)
     [history] = bench.ask("c1", History(1, "k"))
     assert bool(history.versions[0].met) == met

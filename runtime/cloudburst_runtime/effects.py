@@ -97,13 +97,14 @@ class Hand(Record, frozen=True):
 
 
 class Withdraw(Record, frozen=True):
-    """``peer`` is entrusted with no key any more (`anna.entrusted`).
+    """``peer`` is entrusted with ``keys`` no more; None: with nothing (`anna.entrusted`).
 
     Say so, take what it has left until then, and then ``event`` again, unless it is None.
     """
 
     peer: PeerName
     event: Any
+    keys: list[str] | None = None
 
 
 class TakeLeft(Record, frozen=True):

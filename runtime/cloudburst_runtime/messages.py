@@ -834,8 +834,9 @@ class PutReply(Wire, tag=41):
     The answer to a `Delete` too: ``generation`` is the one that the deletion began. ``seq`` is the
     replica's count of changes, ``pushed`` how many `Update` it has sent to this peer in its ``epoch`` (0:
     before the peer's first `Resync`). ``entrusted``: if not 0, the peer is entrusted with the key until the
-    store has withdrawn so often (`anna.entrusted`); ``begins``: and may leave plain values under keys that
-    have no mark (`anna.marks`). ``deleted``: there is no such key now, so to put again would bring it back.
+    withdrawal of that number, or a later one, is about it (`anna.entrusted`). ``begins``: in the same way it
+    may leave plain values under keys that have no mark (`anna.marks`), until everything is withdrawn.
+    ``deleted``: there is no such key now, so to put again would bring it back.
     Otherwise there is one, or ``generation`` only stands for deletions that were forgotten. ``version``:
     if the put has changed nothing, as other stores' changes include it: these. ``outdated``: a `Delete`
     was not carried out, for ``generation`` may have begun with this very one, at another store: ask again.

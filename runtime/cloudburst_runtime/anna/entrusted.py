@@ -7,10 +7,10 @@ with the key. From then on it *leaves* its writes where the store finds them bef
 (`shell.buffer`), and goes on at once. Nothing can be amiss with such a write, as the key exists and is of
 that type; and whoever asks the store finds it.
 
-Before another process may write the key, delete it, or be kept informed of it, the store *withdraws* the
-trust: it says so where the writer looks after each write, and takes what was left until then. Either the
-store finds a write, or its writer sees that it is to be put once more, in the ordinary way. It counts once,
-as all puts do, also if the key is deleted in between: then it came before that.
+Before another process may write the key, delete it, or be kept informed of it, the store *withdraws* it:
+it says so where the writer looks after each write (`withdrawals`), and takes what was left until then. Either
+the store finds a write, or its writer sees that it is to be put once more, in the ordinary way. It counts
+once, as all puts do, also if the key is deleted in between: then it came before that. His other keys stay.
 
 Additions commute. So a counter, a set, a maximum or the like, or a map of one of these or of plain values,
 may be entrusted *jointly* to all who add to it, as long as nobody at all is kept informed of it. None of them
@@ -31,29 +31,15 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.anna.marks import Marks
-from cloudburst_runtime.anna.own import Addition, addition_of
+from cloudburst_runtime.anna.own import KEYS_MAX, Addition, addition_of
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow, MapLattice
+from cloudburst_runtime.lattices import LWW, AnyLattice, Counter, Grow
 from cloudburst_runtime.messages import Delete, Get, Put
 
 REPLACING = frozenset((LWW, Counter, Grow))
 """Types of which a write replaces its writer's earlier ones."""
-
-KEYS_MAX = 1024
-"""So many keys are entrusted to one writer at a time."""
-
-PUTS_MIN = 16
-"""A map of plain values is entrusted once it has the entries of so many puts."""
-
-
-def is_young(lattice: AnyLattice, put: Put) -> bool:
-    """Whether this is such a map before that. Many are records, which are read or deleted after a few puts;
-    that would end the trust in their writer, for all his keys."""
-    if type(lattice) is not MapLattice or type(put.lattice) is not MapLattice:
-        return False
-    return len(lattice.entries) < PUTS_MIN * len(put.lattice.entries) and lattice.sole_type is LWW
 
 
 def lasting(puts: list[Put], versions_max: int) -> list[Put]:
@@ -129,8 +115,8 @@ class Entrusted:
     >>> entrusted.entrust("k", "e1")
     1
     >>> entrusted.disturbed("c1", Get(1, ["k"])), entrusted.disturbed("e2", Get(1, ["k"], watch=True))
-    ([], ['e1'])
-    >>> entrusted.withdraw("e1")
+    ({}, {'e1': ['k']})
+    >>> entrusted.withdraw("e1", ["k"])
     >>> entrusted.entrust("k", "e1")
     2
     """
@@ -141,6 +127,7 @@ class Entrusted:
         self._of: dict[str, PeerName] = {}
         self._joint: dict[str, _Joint] = {}
         self._withdrawn: dict[PeerName, int] = {}
+        self._ended: dict[PeerName, int] = {}  # which of the withdrawals was the last of everything
 
     def entrust(self, key: str, writer: PeerName) -> int:
         """Entrust a key to whom it is to be told, as `PutReply.entrusted`; 0: results come and go."""
@@ -183,8 +170,8 @@ class Entrusted:
         """Whether to withdraw before more is entrusted: some keys may be gone long since."""
         return len(self.writers.get(writer, ())) >= KEYS_MAX
 
-    def disturbed(self, peer: PeerName, message: Any) -> list[PeerName]:
-        """From whom to withdraw before a request of ``peer`` is taken: the writers of one of its keys.
+    def disturbed(self, peer: PeerName, message: Any) -> dict[PeerName, list[str]]:
+        """From whom to withdraw which keys before a request of ``peer`` is taken.
 
         Of several keys that are read together, one may have been written because of another.
         """
@@ -194,33 +181,44 @@ class Entrusted:
         elif kind is Put or kind is Delete:
             keys = (message.key,)
         else:
-            return []
+            return {}
+        disturbed: dict[PeerName, list[str]] = {}
         for key in keys:
             if self._of.get(key, peer) != peer:
-                return [self._of[key]]
-            joint = self._joint.get(key)
-            if joint is not None and not (kind is Put and joint.takes(message)):
-                return list(joint.writers)
-        return []
+                disturbed.setdefault(self._of[key], []).append(key)
+            elif (joint := self._joint.get(key)) is not None and not (kind is Put and joint.takes(message)):
+                for writer in joint.writers:
+                    disturbed.setdefault(writer, []).append(key)
+        return disturbed
 
-    def withdraw(self, writer: PeerName) -> None:
-        """Nothing is entrusted to this writer any more."""
-        for key in self.writers.pop(writer, ()):
+    def withdraw(self, writer: PeerName, keys: list[str] | None) -> list[str] | None:
+        """Take these of his keys from a writer, or with None everything; returns which to tell him of.
+
+        With the last key goes everything, so that the store need not look what he has left.
+        """
+        his = self.writers.get(writer, {})
+        for key in list(his) if keys is None else keys:
+            his.pop(key, None)
             self._of.pop(key, None)
             if (joint := self._joint.get(key)) is not None:
                 joint.writers.pop(writer, None)
                 if not joint.writers:
                     del self._joint[key]
         self._withdrawn[writer] = self._withdrawn.get(writer, 0) + 1
+        if his:
+            return keys
+        self.writers.pop(writer, None)
+        self._ended[writer] = self._withdrawn[writer]
+        return None
 
     def is_late(self, writer: PeerName, withdrawn: int) -> bool:
         """Whether something was left in vain, by one who knew of so many withdrawals.
 
         The store finds it once he may leave writes again, and he has put it since, in the ordinary way.
         """
-        return writer in self.writers and withdrawn != self._withdrawn.get(writer, 0)
+        return writer in self.writers and withdrawn < self._ended.get(writer, 0)
 
     def lose(self, writer: PeerName) -> None:
         """The writer is gone."""
-        self.withdraw(writer)
-        del self._withdrawn[writer]
+        self.withdraw(writer, None)
+        del self._withdrawn[writer], self._ended[writer]

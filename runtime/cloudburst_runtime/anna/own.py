@@ -15,6 +15,7 @@ from cloudburst_runtime.anna.outbox import UNMARKED, Outbox, Terms
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.totals import Draft, Totals
+from cloudburst_runtime.anna.withdrawals import ALL, Withdrawals, lot_of
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
 from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, OrderedSet, lub
@@ -22,6 +23,9 @@ from cloudburst_runtime.lattices.compound import WITHOUT_VALUES, newest
 from cloudburst_runtime.lattices.wrap import counts
 from cloudburst_runtime.messages import Put, PutReply
 from cloudburst_runtime.vectors import Vector
+
+KEYS_MAX = 1024
+"""So many keys are entrusted to one writer at a time."""
 
 READ_BYTES_MAX = 4096
 """A value that is longer is read from the store, but for the latest `LONG_MAX` plain ones outside arenas."""
@@ -78,10 +82,24 @@ class Left(Record, frozen=True):
 class _Trust:
     """A key that this writer was entrusted with."""
 
-    __slots__ = ("addition", "arena", "counts", "generation", "jointly", "kind", "seq", "stamp", "value")
+    __slots__ = (
+        "addition",
+        "arena",
+        "counts",
+        "generation",
+        "jointly",
+        "kind",
+        "lot",
+        "seq",
+        "stamp",
+        "until",
+        "value",
+    )
 
     def __init__(self, put: Put, reply: PutReply) -> None:
         self.seq = reply.seq
+        self.lot = lot_of(put.key)
+        self.until = reply.entrusted  # the first withdrawal that may end it
         self.jointly = reply.jointly
         self.addition = addition_of(put.lattice)
         self.counts = counts(put.lattice)
@@ -107,9 +125,6 @@ def _arena_of(lattice: AnyLattice) -> str | None:
 class Own:
     """The keys that one writer was entrusted with.
 
-    ``withdrawn`` is always how often the store has withdrawn its trust in this writer, by the memory that
-    they share: what was entrusted before counts no more.
-
     Parameters
     ----------
     totals, shelf, outbox, clock, next_req
@@ -118,9 +133,9 @@ class Own:
     Attributes
     ----------
     keys
-        By name, what is known of them.
+        By name, what is known of them; some may have been withdrawn since.
     begins
-        Whether plain values may be left under other keys, too, if these have no mark.
+        If not 0, plain values may be left under other keys, too, that have no mark; as `PutReply.begins`.
     missing
         Writes that were left in vain and are not put yet, and the generation of the key, or `UNMARKED`.
     """
@@ -134,7 +149,7 @@ class Own:
         next_req: Callable[[], int],
     ) -> None:
         self.keys: dict[str, _Trust] = {}
-        self.begins = False
+        self.begins = 0
         self.missing: list[tuple[AnyLattice, Micros]] = []
         self._totals = totals
         self._shelf = shelf
@@ -142,39 +157,34 @@ class Own:
         self._clock = clock
         self._next_req = next_req
         self._long: dict[str, None] = {}  # the keys whose long values are kept, the latest last
-        self._withdrawn = 0  # when these keys were entrusted
 
     def told(self, put: Put, reply: PutReply) -> None:
         """A put was acknowledged, and the key entrusted, or it was new."""
-        withdrawn = max(reply.entrusted, reply.begins) - 1
-        if withdrawn < self._withdrawn:
-            return  # it comes late
-        if withdrawn > self._withdrawn:
-            self.keys.clear()
-            self.begins = False
-            self._withdrawn = withdrawn
         if reply.begins:
-            self.begins = True
+            self.begins = max(self.begins, reply.begins)  # it may come late
         elif put.generation >= self._shelf.generation(put.key):
+            if len(self.keys) >= KEYS_MAX:  # some were withdrawn, and never used again
+                self.keys.clear()
             self.keys[put.key] = _Trust(put, reply)
 
     def clear(self) -> None:
         """The store is gone."""
         self.keys.clear()
-        self.begins = False
-        self._withdrawn = 0
+        self.begins = 0
 
-    def write(self, key: str, delta: AnyLattice, withdrawn: int, known: Callable[[], Vector]) -> Left | None:
+    def write(
+        self, key: str, delta: AnyLattice, withdrawals: Withdrawals, known: Callable[[], Vector]
+    ) -> Left | None:
         """What to leave of a write; None: it has to be put in the ordinary way.
 
         ``known``: the changes that the writer may have known of.
         """
-        if withdrawn != self._withdrawn or self._outbox.open:
+        if self._outbox.open:
             return None
-        trust = self.keys.get(key)
-        if trust is None:
-            return self._begin(key, delta, known) if self.begins else None
-        if type(delta) is not trust.kind:
+        if key not in self.keys:
+            return self._begin(key, delta, known) if withdrawals.spare(ALL, self.begins) else None
+        trust = self._trust(key, withdrawals)
+        if trust is None or type(delta) is not trust.kind:
             return None
         if type(delta) is LWW:
             return self._replace(key, delta, trust)
@@ -194,6 +204,14 @@ class Own:
         elif trust.value is not None or key in self._shelf.entries:
             value = self._grow(key, delta, trust)
         return Left(put, draft, value, False)
+
+    def _trust(self, key: str, withdrawals: Withdrawals) -> _Trust | None:
+        """What is known of a key, if it is still entrusted."""
+        trust = self.keys.get(key)
+        if trust is None or withdrawals.spare(trust.lot, trust.until):
+            return trust
+        del self.keys[key]
+        return None
 
     def _grow(self, key: str, delta: AnyLattice, trust: _Trust) -> AnyLattice | None:
         """Hold a key no longer that is added to; returns what it has then, if that is to be kept."""
@@ -220,7 +238,7 @@ class Own:
         if type(delta) is not LWW or delta.value.shared is not None or key.startswith(RESULTS_PREFIX):
             return None
         stamp = self._clock.last
-        put = Put(self._next_req(), key, delta, self._withdrawn, False, stamp, seen=known(), left=-1)
+        put = Put(self._next_req(), key, delta, self.begins - 1, False, stamp, seen=known(), left=-1)
         return Left(put, None, None, False, begins=True)
 
     def wrote(self, left: Left) -> None:
@@ -256,13 +274,11 @@ class Own:
                 return msgspec.structs.replace(terms, left=item[1])
         return terms
 
-    def read(self, keys: list[str], withdrawn: int) -> list[AnyLattice | None] | None:
+    def read(self, keys: list[str], withdrawals: Withdrawals) -> list[AnyLattice | None] | None:
         """What these keys have, if that is known of all of them."""
-        if withdrawn != self._withdrawn:
-            return None
         found: list[AnyLattice | None] = []
         for key in keys:
-            trust = self.keys.get(key)
+            trust = self._trust(key, withdrawals)
             if trust is None or trust.value is None:
                 return None
             found.append(trust.value)

@@ -18,12 +18,12 @@ from __future__ import annotations
 
 import heapq
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from cloudburst_runtime.anna import meetings
 from cloudburst_runtime.anna.deltas import Deltas, goes_on, stands_for
-from cloudburst_runtime.anna.entrusted import Entrusted, is_young
+from cloudburst_runtime.anna.entrusted import Entrusted
 from cloudburst_runtime.anna.keeper import Keeper
 from cloudburst_runtime.anna.own import MERGEABLE, addition_of
 from cloudburst_runtime.anna.past import Origin
@@ -200,7 +200,7 @@ class ReplicaCore:
         if self.records.warm_bytes > self._warm_bytes_max:
             effects += self.keeper.shrink(stays=True)
             if self.entrusted is not None and self.entrusted.is_joint(put.key):
-                effects += self._withdraw([peer])  # each further one may be read from disk, and written
+                effects += self._withdraw({peer: None})  # each further one may be read from disk and written
         return effects
 
     def call_in(self, event: Received) -> list[Effect]:
@@ -215,7 +215,7 @@ class ReplicaCore:
 
     def _end_trust(self) -> list[Effect]:
         """Withdraw all that was entrusted: whoever writes next may have to be refused."""
-        return [] if self.entrusted is None else self._withdraw(list(self.entrusted.writers))
+        return [] if self.entrusted is None else self._withdraw(dict.fromkeys(self.entrusted.writers))
 
     def _needed(self, message: Message) -> list[bytes]:
         """Where the values lie that a request looks at and that are not in memory."""
@@ -338,22 +338,23 @@ class ReplicaCore:
         trust, key = self.entrusted, put.key
         assert trust is not None
         if type(lattice) in MERGEABLE and (trust.is_sole(key) or (again and not trust.is_joint(key))):
-            effects += self._withdraw([peer] if trust.is_full(peer) else [])
+            effects += self._withdraw({peer: None} if trust.is_full(peer) else {})
             return trust.entrust(key, peer), False
         if self.records.cold or self.watches.is_watched(key) or (addition := addition_of(lattice)) is None:
             return 0, False
-        if is_young(lattice, put):
-            return 0, False
         was_his = trust.is_sole(key)  # he has deleted it, and begun a map there
-        effects += self._withdraw([peer] if was_his or trust.is_full(peer) else [])
+        effects += self._withdraw({peer: None} if was_his or trust.is_full(peer) else {})
         return trust.entrust_jointly(put, addition, peer), True
 
-    def _withdraw(self, writers: list[PeerName], then: Received | None = None) -> list[Effect]:
-        """Entrust these with nothing any more; ``then`` comes again when all that they have left is taken."""
+    def _withdraw(
+        self, writers: Mapping[PeerName, list[str] | None], then: Received | None = None
+    ) -> list[Effect]:
+        """Take keys from these, or with None everything; ``then`` comes again after what they have left."""
         assert self.entrusted is not None
-        for writer in writers:
-            self.entrusted.withdraw(writer)
-        return [Withdraw(writer, then if writer is writers[-1] else None) for writer in writers]
+        return [
+            Withdraw(writer, then if nth == len(writers) else None, self.entrusted.withdraw(writer, keys))
+            for nth, (writer, keys) in enumerate(writers.items(), 1)
+        ]
 
     def _met(self, record: Stored, put: Put, peer: PeerName) -> Sequence[Met]:
         """The write itself, if its writer had surely not seen the version of another that it comes upon."""

@@ -15,11 +15,14 @@ import threading
 from collections import deque
 from typing import Any
 
+from cloudburst_runtime.anna.withdrawals import COUNT, WORDS, Withdrawals
+
 WORD = 8
-LEFT, TAKEN, WITHDRAWN, OPEN, DATA = 0, 8, 9, 10, 16
-"""In words of eight bytes: how many bytes were left, how many were taken, how often the store has
-withdrawn, whether it looks here at all, and the bytes, round and round. What the two ends write lies in
-different lines of their processors' caches."""
+LEFT, TAKEN, OPEN, WITHDRAWALS, DATA = 0, 8, 9, 16, 16 + WORDS
+"""In words of eight bytes: how many bytes were left, how many were taken, whether the store looks here at
+all, what it has withdrawn, and the bytes, round and round. What the two ends write lies in different lines
+of their processors' caches."""
+WITHDRAWN = WITHDRAWALS + COUNT
 BUFFER_BYTES = 262_144
 """Enough for a few of the largest values that do not lie in an arena."""
 HEAD_BYTES = DATA * WORD
@@ -51,6 +54,8 @@ class WriteBuffer:
     ----------
     kept
         What is to live until the store has taken so many bytes, and these; None: nothing.
+    withdrawals
+        What the store has withdrawn.
 
     Examples
     --------
@@ -59,7 +64,7 @@ class WriteBuffer:
     >>> writer.leave(b"one", 0), writer.leave(b"two", 0), store.take(), store.took(6), store.take()
     (True, True, b'onetwo', None, b'')
     >>> store.withdraw()
-    >>> writer.leave(b"three", 0), writer.withdrawn
+    >>> writer.leave(b"three", 0), writer.withdrawals.count
     (False, 1)
     """
 
@@ -72,6 +77,7 @@ class WriteBuffer:
         "_untold_bytes",
         "_words",
         "kept",
+        "withdrawals",
     )
 
     def __init__(self, memory: mmap.mmap, words: memoryview[int], first: int) -> None:
@@ -82,11 +88,7 @@ class WriteBuffer:
         self._untold = self._untold_bytes = 0  # frames since the store was last woken
         self._fence = threading.Lock()
         self.kept: tuple[int, Any] | None = None
-
-    @property
-    def withdrawn(self) -> int:
-        """How often the store has withdrawn what it had entrusted."""
-        return self._words[WITHDRAWN]
+        self.withdrawals = Withdrawals(self._words[WITHDRAWALS:DATA])
 
     # ------------------------------------------------------------ the writer's end
 
@@ -164,9 +166,9 @@ class WriteBuffer:
         """So many bytes were read, and whatever they name is held."""
         self._words[TAKEN] += size
 
-    def withdraw(self) -> None:
-        """From now on the writer leaves nothing that `take` would not find."""
-        self._words[WITHDRAWN] += 1
+    def withdraw(self, keys: list[str] | None = None) -> None:
+        """From now on the writer leaves nothing under these keys, or at all, that `take` would not find."""
+        self.withdrawals.note(keys)
         with self._fence:
             pass
 

@@ -49,8 +49,8 @@ class Leaving:
         with self._loop.lock:
             buffer = hub.buffer(NODE)
             if buffer is not None:
-                withdrawn = buffer.withdrawn
-                left = own.write(key, delta, withdrawn, known)
+                withdrawn = buffer.withdrawals.count
+                left = own.write(key, delta, buffer.withdrawals, known)
                 if left is not None:
                     done = hub.leave(NODE, buffer, left.put, withdrawn, left.large) and not (
                         left.begins and self._is_marked(key)
@@ -82,7 +82,7 @@ class Leaving:
             return None
         with self._loop.lock:
             buffer = self._loop.hub.buffer(NODE)
-            found = None if buffer is None else self._own.read(keys, buffer.withdrawn)
+            found = None if buffer is None else self._own.read(keys, buffer.withdrawals)
         self._loop.settle()
         return found
 

@@ -142,7 +142,7 @@ def run_node(
             Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(*effect)),
             messages.Peek: lambda effect: hub.send(SUPERVISOR, effect),
             Stop: lambda effect: hub.send(SUPERVISOR, messages.Stop()),
-            Withdraw: lambda effect: _take(loop, hub.withdraw(effect.peer), effect.event),
+            Withdraw: lambda effect: _take(loop, hub.withdraw(effect.peer, effect.keys), effect.event),
             TakeLeft: lambda effect: _take(loop, hub.take_all_left(), effect.event),
         },
         together=None if disk is None else core.handle_all,

@@ -434,11 +434,11 @@ class Hub:
         left = [event for peer, end in zip(buffers, ends, strict=True) for event in self.take_left(peer, end)]
         return self.in_order(left)
 
-    def withdraw(self, peer: PeerName) -> list[Any]:
-        """Tell a peer to leave nothing more, and take what it has left."""
+    def withdraw(self, peer: PeerName, keys: list[str] | None = None) -> list[Any]:
+        """Tell a peer to leave nothing more under these keys, or at all, and take what it has left."""
         connection = self._leaving.get(peer)
         if connection is not None and connection.line is not None:
-            connection.line.buffer.withdraw()
+            connection.line.buffer.withdraw(keys)
         return self.take_left(peer)
 
     # ------------------------------------------------------------ several messages in one piece

@@ -6,11 +6,13 @@ something; here no two things happen at once, so now and then it is told so thou
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable
 from random import Random
 
 from cloudburst_runtime.anna.marks import Marks
 from cloudburst_runtime.anna.own import Own
+from cloudburst_runtime.anna.withdrawals import Withdrawals
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Put
@@ -24,7 +26,7 @@ AFTER_ALL = 0.1
 
 
 class Buffers:
-    """What is left for the node's store, and how often that has withdrawn, by writer.
+    """What is left for the node's store, and what that has withdrawn, by writer.
 
     Parameters
     ----------
@@ -38,13 +40,13 @@ class Buffers:
         self.marks = Marks(bytearray(PLACES))
         self._random = random
         self._left: dict[PeerName, list[bytes]] = {}
-        self._withdrawn: dict[PeerName, int] = {}
+        self.withdrawals: defaultdict[PeerName, Withdrawals] = defaultdict(Withdrawals)
 
     def write(
         self, writer: PeerName, own: Own, key: str, delta: AnyLattice, known: Callable[[], Vector]
     ) -> bool:
         """As `shell.leaving.Leaving.write`."""
-        left = own.write(key, delta, self._withdrawn.get(writer, 0), known)
+        left = own.write(key, delta, self.withdrawals[writer], known)
         if left is None or (left.begins and self.marks.bears(key)):
             return False
         self._left.setdefault(writer, []).append(pack(left.put))
@@ -57,12 +59,8 @@ class Buffers:
 
     def read(self, reader: PeerName, own: Own, keys: list[str]) -> list[AnyLattice | None] | None:
         """As `shell.leaving.Leaving.read`."""
-        return own.read(keys, self._withdrawn.get(reader, 0))
+        return own.read(keys, self.withdrawals[reader])
 
     def take(self, writer: PeerName) -> list[Put]:
         """What a process has left."""
         return [unpack(data) for data in self._left.pop(writer, [])]
-
-    def withdraw(self, writer: PeerName) -> None:
-        """From now on it leaves nothing."""
-        self._withdrawn[writer] = self._withdrawn.get(writer, 0) + 1

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.own import Left, Own
+from cloudburst_runtime.anna.withdrawals import Withdrawals
 from cloudburst_runtime.anna.writes import Writes
 from cloudburst_runtime.client.blocks import Block
 from cloudburst_runtime.client.calls import OwnedCall
@@ -473,8 +474,8 @@ class _Unheeding(ExecutorCore):
 
 
 class _DeafOwn(Own):
-    def read(self, keys: list[str], withdrawn: int) -> Any:
-        return super().read(keys, self._withdrawn)
+    def read(self, keys: list[str], withdrawals: Withdrawals) -> Any:
+        return super().read(keys, Withdrawals())
 
 
 class _OwnWay(ExecutorCore):

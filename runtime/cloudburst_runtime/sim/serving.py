@@ -152,7 +152,7 @@ class NodeProcess(ServingProcess):
         super().take(effect.event)
 
     def _withdraw(self, effect: Withdraw) -> None:
-        self.world.buffers.withdraw(effect.peer)
+        self.world.buffers.withdrawals[effect.peer].note(effect.keys)
         self._take_left([effect.peer])
         if effect.event is not None:
             super().take(effect.event)

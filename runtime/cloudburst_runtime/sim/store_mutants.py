@@ -21,7 +21,7 @@ from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Persist, Received, Unwritten
+from cloudburst_runtime.effects import Persist, Received, Unwritten, Withdraw
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.compound import family
 from cloudburst_runtime.messages import Earlier, Entry, Estate, Get, Put, Want
@@ -54,7 +54,7 @@ class _Pretending(ReplicaCore):
 class _Trustful(ReplicaCore):
     def _received(self, event: Received, amid: bool = False) -> Any:
         if self.entrusted is not None:
-            self.entrusted.disturbed = lambda peer, message: []  # type: ignore[method-assign]
+            self.entrusted.disturbed = lambda peer, message: {}  # type: ignore[method-assign]
         return super()._received(event, amid)
 
 
@@ -64,10 +64,16 @@ class _Partial(ReplicaCore):
             self.entrusted.disturbed = self._solely  # type: ignore[method-assign]
         return super()._received(event, amid)
 
-    def _solely(self, peer: PeerName, message: Any) -> list[PeerName]:
+    def _solely(self, peer: PeerName, message: Any) -> dict[PeerName, list[str]]:
         assert self.entrusted is not None
         is_joint = type(message) is Get and any(map(self.entrusted.is_joint, message.keys))
-        return [] if is_joint else type(self.entrusted).disturbed(self.entrusted, peer, message)
+        return {} if is_joint else type(self.entrusted).disturbed(self.entrusted, peer, message)
+
+
+class _Vague(ReplicaCore):
+    def _withdraw(self, writers: Any, then: Received | None = None) -> Any:
+        effects: Any = super()._withdraw(writers, then)
+        return [Withdraw(each.peer, each.event, each.keys and []) for each in effects]
 
 
 class _Unmarking(ReplicaCore):
@@ -236,6 +242,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
     "replica-pretends": Mutant("the store acknowledges some puts without merging", replica=_Pretending),
     "replica-never-withdraws": Mutant(
         "who writes a key alone goes on when others read it", replica=_Trustful, scenario="alone"
+    ),
+    "replica-names-no-key": Mutant(
+        "who has several keys is not told which one is withdrawn", replica=_Vague, scenario="alone"
     ),
     "replica-leaves-joint-keys": Mutant(
         "those who add to a key together go on when it is read", replica=_Partial, scenario="alone"
