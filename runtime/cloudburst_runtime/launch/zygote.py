@@ -170,7 +170,9 @@ class Supervisor:
         def node() -> None:
             mine.close()
             os.close(told)
-            run_node(self.directory, self.config, listener, theirs, functools.partial(_report, tell))
+            run_node(
+                self.directory, self.config, listener, theirs, self.board, functools.partial(_report, tell)
+            )
 
         try:
             self._fork(NODE, node)

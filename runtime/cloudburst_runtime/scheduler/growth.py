@@ -63,7 +63,7 @@ class Growth:
         owed = min(count, nested)
         worth = computing - max(0, coming - blocked)
         total = present + coming + count
-        asleep = _asleep(loaded, in_the_way)
+        asleep = _asleep(loaded, in_the_way) + self._reserve.unused(loaded, now)
         count += self._grow_for_computing(worth, total, asleep, self._useful(loaded), now)
         self._owed += owed
         return count - owed
@@ -73,7 +73,7 @@ class Growth:
         if not self._owed:
             return 0
         ready = self._pool.ready()
-        if self._pool.broken(now, further=True) or not any(executor.queued for executor in ready):
+        if self._pool.broken(now, further=True) or not any(executor.pressing for executor in ready):
             self._owed = 0
         elif (room := awaited.room(ready, self._config.cores, now)) is not None:
             self._owed = min(self._owed, room)
@@ -84,7 +84,7 @@ class Growth:
 
     def _affordable(self, loaded: list[Executor], now: Millis) -> int:
         """How many more executors what waits in these is worth, with time and memory for them."""
-        worths = [(e, min(e.worth, e.runs)) for e in loaded if e.worth and e.queued]
+        worths = [(e, min(e.worth, e.runs, e.pressing)) for e in loaded if e.worth and e.pressing]
         load_ms = max((e.load_ms for e, _ in worths), default=0.0)
         slow = sum(worth for e, worth in worths if e.load_ms)
         count = sum(worth for e, worth in worths if not e.load_ms)

@@ -25,13 +25,13 @@ free, or else to new ones. How long they will take is not known, so each gets on
 again gets twice as many, and so on, and new executors are started only for what still waits at the next
 report: so hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes.
 Only behind another function that computes does a helper get half at once (`_half`).
-How many are started is for `growth`; the last ones are kept for calls that functions wait for (`reserve`).
+How many are started is for `growth`; a few are kept for calls that functions wait for (`reserve`).
 """
 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
 from cloudburst_runtime.config import Config
@@ -90,6 +90,8 @@ class Executor:
     computing: bool = False
     calling: bool = False
     """What it runs has made calls that have not ended, and does nothing meanwhile."""
+    stalled: int | None = None
+    """If these could run nowhere: how many more calls of that function wait in it."""
     waited_at: Millis | None = None
     """When what it runs was last seen to do so, with or without a queue; None if it was seen not to since."""
     called: list[str] = field(default_factory=list)
@@ -134,6 +136,11 @@ class Executor:
     plans: OrderedDict[int, None] = field(default_factory=OrderedDict)
     """Plans that were sent to it."""
 
+    @property
+    def pressing(self) -> int:
+        """How many tasks wait, but for those like a stalled run: that says nothing of their length."""
+        return max(0, self.queued - (self.stalled or 0))
+
 
 class Pool:
     """The executors of one runtime, in the order of their age."""
@@ -146,6 +153,8 @@ class Pool:
         self.executors: dict[PeerName, Executor] = {}
         self.gone: OrderedDict[PeerName, None] = OrderedDict()
         self.last_reason = ""
+        self.is_calling: Callable[[PeerName], bool] = lambda executor: False
+        """A hint whether what an executor runs has made calls: without a queue it reports nothing."""
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
         self._growth = Growth(self, self._reserve)
@@ -328,12 +337,21 @@ class Pool:
         executor.called = message.called
         if executor.calling:
             self._reserve.note_calls(message.running, message.called)
+        if self._is_stalled(executor, now):
+            others = sum(count for name, count in executor.waiting.items() if name != message.running)
+            executor.stalled = max(0, executor.queued - max(1, others))
         self._reserve.note_waiting(message.functions, now)
         executor.runs = message.runs or message.queued
         executor.asking = message.asking
         executor.load_ms, executor.places = message.load_ms, message.places
         executor.avoided_until = now + self.config.avoid_busy_ms
         return [SetTimer("avoid", self._earliest_avoided())]
+
+    def _is_stalled(self, caller: Executor, now: Millis) -> bool:
+        """Whether it runs an outermost function that waits for calls, and these can run nowhere."""
+        if not (caller.calling and self._reserve.is_kept_from(caller.running, now)):
+            return False
+        return all(executor.calling or self.is_calling(executor.name) for executor in self.ready())
 
     def unheard(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """The same of one that cannot report: a client does."""
@@ -380,13 +398,15 @@ class Pool:
     def _free(self, now: Millis) -> list[Executor]:
         """Those with no report of load that were not given a task just now.
 
-        New ones come first, and those in a long call last.
+        New ones come first, and those in a long call last. Callers are among them only if no more may be
+        started: that is how a `standstill` comes to be known.
         """
         soon = 2 * self.config.pressure_after_ms
         free = [
             e
             for e in self.ready()
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
+            if len(self.executors) >= self.maximum or not self.is_calling(e.name)
         ]
         return sorted(free, key=lambda e: (bool(e.doing), e.regular, e.given_at is not None))
 
@@ -415,7 +435,7 @@ class Pool:
                 continue
             if withheld and executor.waiting.keys() <= set(self._reserve.staying(executor, withheld)):
                 continue
-            if best is None or (not executor.computing, executor.queued) > (not best.computing, best.queued):
+            if best is None or _need(executor) > _need(best):
                 best = executor
         return best
 
@@ -433,7 +453,7 @@ class Pool:
         return count
 
     def _relax(self, executor: Executor) -> None:
-        executor.queued, executor.worth, executor.running = 0, 0, ""
+        executor.queued, executor.worth, executor.running, executor.stalled = 0, 0, "", None
         executor.waiting, executor.calling, executor.asking, executor.silent = {}, False, False, False
         executor.avoided_until = executor.given_at = None
 
@@ -451,6 +471,10 @@ class Pool:
         own = [e for e in self.executors.values() if e.own and e.phase != DOUBTED]
         assert len(own) <= self.maximum, f"{len(own)} executors, {self.maximum} are allowed"
         assert len(self.gone) <= GONE_MAX
+
+
+def _need(executor: Executor) -> tuple[bool, int, int]:
+    return not executor.computing, executor.pressing, executor.queued
 
 
 def _is_shunned(executor: Executor) -> bool:

@@ -1,10 +1,11 @@
-"""The last executors are kept for the calls that functions wait for.
+"""A few executors are kept for the calls that functions wait for.
 
 Law: this file looks at executors and changes none; it says which functions one of them is not to be given.
 
 Calls of a function that waits for its own calls would take all executors in the end, and leave none for what
 they wait for. So the last few are not given an *outermost* function: one that waits for calls, while no other
-waits for it in turn.
+waits for it in turn. If all that there are run callers already, the next few are kept instead: then short
+callers get on where they are, and no more are needed.
 
 But such calls may also wait for each other, as workers do that meet at a barrier and ask a third function
 whether all are there. So if all of them can run with one executor to spare, and yet some have waited for
@@ -16,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import A_DAG
 
 if TYPE_CHECKING:
@@ -100,12 +101,32 @@ class Reserve:
         self._is_overdue = waiting > 0 and now - self._fit_since >= PATIENCE_MS
 
     def withheld_from(self, free: Executor, executors: Collection[Executor], now: Millis) -> set[str]:
-        """The outermost functions, if this executor is among the last without them."""
+        """The outermost functions, if this executor is kept."""
         outermost = self._outermost(now)
         if not outermost or _takes(free, outermost):
             return set()
         taken = sum(_takes(executor, outermost) for executor in executors)
-        return outermost if taken >= self._maximum - self._size else set()
+        if taken >= self._maximum - self._size:
+            return outermost
+        serving = self._serving(executors, now)
+        behind = (name for e in executors if e.stalled is not None for name in e.waiting)
+        is_next = len(serving) < self._size and not self._called.isdisjoint(behind)
+        return outermost if is_next or free.name in serving else set()
+
+    def unused(self, ready: Collection[Executor], now: Millis) -> int:
+        """How many may leave a core to what waits, as they are kept from all of it."""
+        waiting = {name for executor in ready for name in executor.waiting}
+        return len(self._serving(ready, now)) if waiting <= self._outermost(now) else 0
+
+    def _serving(self, executors: Collection[Executor], now: Millis) -> list[PeerName]:
+        """The first ones that were brought what functions wait for, and no outermost one: they stay so."""
+        outermost = self._outermost(now)
+        brought = [e for e in executors if outermost and not self._called.isdisjoint(e.functions)]
+        return [e.name for e in brought if not (e.retiring or _takes(e, outermost))][: self._size]
+
+    def is_kept_from(self, function: str, now: Millis) -> bool:
+        """Whether some executors are not given this function."""
+        return self._size > 0 and function in self._outermost(now)
 
     def unreported(self, loaded: Executor, free: Executor, now: Millis) -> set[str]:
         """The outermost functions that this executor would get without anybody knowing, should their calls

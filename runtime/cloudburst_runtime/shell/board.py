@@ -1,4 +1,4 @@
-"""Which executors run a function that has made calls, written where all of them can read it.
+"""Which executors run a function that has made calls, written where they and the scheduler can read it.
 
 Law: the board is a hint. It may miss an executor whose place another has taken, and name one that was killed;
 nobody waits for it, and nothing is locked.

@@ -27,6 +27,7 @@ from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
 from cloudburst_runtime.shell import arena_file, heap
 from cloudburst_runtime.shell.arena import Heir
+from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms, wall_us
 from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_rest, take_over, within_memory
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
@@ -81,6 +82,7 @@ def run_node(
     config: Config,
     listener: socket.socket,
     supervisor: socket.socket,
+    board: Board,
     report: Callable[[str], None] = lambda trouble: None,
 ) -> NoReturn:
     """Serve until the supervisor is gone or a client says to stop.
@@ -95,6 +97,8 @@ def run_node(
         The node's socket, bound already so that clients may connect while this process starts.
     supervisor
         One end of a socket pair; the supervisor has the other.
+    board
+        Where executors say that their functions make calls.
     report
         Told once the store is there: nothing, or why it cannot be opened; then this process ends.
     """
@@ -125,6 +129,7 @@ def run_node(
     if disk is not None:
         replica.keeper.papers = _papers(disk.found)
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
+    node.scheduler.pool.is_calling = board.names
     supervised = _Supervised(node, directory, heir)
     core = Journal(
         supervised,

@@ -126,6 +126,7 @@ class CallingExecutor(ExecutorProcess):
             self.caller.client.core.leases.within = self.name
             if self.world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
                 self.caller.client.core.dispatcher.mind_callers(self._is_calling)
+                self.world.node().core.scheduler.pool.is_calling = self._is_calling
         return self.caller
 
     def _is_calling(self, name: PeerName) -> bool:
