@@ -20,7 +20,7 @@ from .values import type_name
 
 _canonical_encoder = msgspec.msgpack.Encoder()
 _canonical_decoder = msgspec.msgpack.Decoder()
-_BARE = frozenset((type(None), bool, int, float, str, bytes))
+BARE = frozenset((type(None), bool, int, float, str, bytes))
 """Types that are decoded as they are; all others have a tag."""
 _FEW = 4
 """To look at so many values first takes longer than it saves."""
@@ -82,7 +82,7 @@ def all_canonical(values: Iterable[Any]) -> list[bytes]:
 def _need_no_tags(many: list[Any]) -> bool:
     """Whether `_tagged` is sure to leave each as it is."""
     kinds = set(map(type, many))
-    if float in kinds or not kinds <= _BARE:  # there is to be one zero, and one nan
+    if float in kinds or not kinds <= BARE:  # there is to be one zero, and one nan
         return False
     if int not in kinds:
         return True
@@ -150,14 +150,14 @@ def _scalar(value: object) -> object:
 
 
 def _untagged(tagged: Any) -> Any:
-    if type(tagged) in _BARE:
+    if type(tagged) in BARE:
         return tagged
     kind, *parts = tagged
     if kind == "i":
         return int(parts[0], 16)
     if kind == "t":
         for part in parts:  # most tuples are flat, and are spared two calls
-            if type(part) not in _BARE:
+            if type(part) not in BARE:
                 return tuple(_all_untagged(parts))
         return tuple(parts)
     if kind == "s":
@@ -166,4 +166,4 @@ def _untagged(tagged: Any) -> Any:
 
 
 def _all_untagged(parts: Iterable[Any]) -> list[Any]:
-    return [part if type(part) in _BARE else _untagged(part) for part in parts]
+    return [part if type(part) in BARE else _untagged(part) for part in parts]

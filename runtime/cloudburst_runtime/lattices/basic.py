@@ -7,6 +7,7 @@ from typing import Any, ClassVar, Self, TypeAlias
 
 from cloudburst_runtime.canonical import all_from_canonical
 from cloudburst_runtime.ids import Micros, PeerName
+from cloudburst_runtime.lattices.reread import reread
 from cloudburst_runtime.values import Value
 
 from .base import Lattice
@@ -96,10 +97,9 @@ class _Elements(Lattice, frozen=True, array_like=True, dict=True):
         mine, theirs = self.elements, other.elements
         return len(mine) <= len(theirs) and all(map(theirs.__contains__, mine))
 
-    def _distinct(self) -> set[Any]:
-        """The elements as Python sees them: ``1``, ``1.0`` and ``True`` are one."""
+    def _decoded(self) -> list[Any]:
         # In one order whatever order they came in: a set's own order depends on it where hashes collide.
-        return set(all_from_canonical(sorted(self.elements)))
+        return all_from_canonical(sorted(self.elements))
 
     @property
     def nbytes(self) -> int:
@@ -117,7 +117,7 @@ class SetLattice(_Elements, tag="set", frozen=True, array_like=True):
     name: ClassVar[str] = "set"
 
     def reveal(self) -> set[Any]:
-        return self._distinct()
+        return set(reread(self, self._decoded) if len(self.elements) > COUNTED_MIN else self._decoded())
 
 
 class OrderedSet(_Elements, tag="ordered-set", frozen=True, array_like=True):
@@ -129,7 +129,10 @@ class OrderedSet(_Elements, tag="ordered-set", frozen=True, array_like=True):
     name: ClassVar[str] = "ordered-set"
 
     def reveal(self) -> list[Any]:
-        elements = self._distinct()
+        return reread(self, self._in_order) if len(self.elements) > COUNTED_MIN else self._in_order()
+
+    def _in_order(self) -> list[Any]:
+        elements = set(self._decoded())  # to Python 1, 1.0 and True are one
         is_plain = set(map(type, elements)) in ({int}, {str})  # these are in that order by themselves
         return sorted(elements, key=None if is_plain else rank)
 

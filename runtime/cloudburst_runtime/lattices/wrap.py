@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, TypeAlias, cast
 
 import msgspec
@@ -24,6 +25,7 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.atomic import RESULT, Atomic
 from cloudburst_runtime.lattices.base import Lattice
 from cloudburst_runtime.lattices.basic import (
+    COUNTED_MIN,
     LWW,
     Bool,
     Max,
@@ -37,6 +39,7 @@ from cloudburst_runtime.lattices.causal import Causal, Context, draft, is_draft,
 from cloudburst_runtime.lattices.compound import FAMILIES, WITHOUT_VALUES, MapLattice, Mixed, by_key, called
 from cloudburst_runtime.lattices.counters import Counter, Grow, VectorClock
 from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
+from cloudburst_runtime.lattices.reread import reread
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import NO_BUFFERS, Value, encode
@@ -138,6 +141,8 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     if isinstance(lattice, Priority):
         return lattice.priority, decode(lattice.value.readable())
     if isinstance(lattice, MapLattice):
+        if len(lattice.entries) > COUNTED_MIN and decode is values.decode:
+            return reread(lattice, partial(_revealed_map, lattice, decode, key))
         return _revealed_map(lattice, decode, key)
     assert isinstance(lattice, Mixed), lattice
     raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
