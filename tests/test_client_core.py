@@ -1069,6 +1069,13 @@ def test_calls_without_an_outcome_are_told_by_their_functions_and_dags_as_such(b
     assert bench.core.called() == {"f", A_DAG}
 
 
+def test_calls_that_an_earlier_function_has_left_behind_are_not_told_as_those_of_the_next(bench):
+    """Else the scheduler would see a recursion, and keep no executors for good."""
+    bench.submit(1, "f")
+    bench.core.calls[1].caller = "earlier"
+    assert (bench.core.called("f"), bench.core.called("earlier")) == (set(), {"f"})
+
+
 def test_a_dag_that_has_its_lease_is_told_by_its_functions(bench):
     """Else no executor is kept for them, and callers of a DAG take all in the end."""
     bench.running(1, "p")

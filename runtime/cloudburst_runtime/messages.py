@@ -651,6 +651,7 @@ class Place(Wire, tag=16):
     """Ask for a lease on a function or DAG, with a continuation, for calls with these references.
 
     Of the kind ``"plan"`` the target is the number of a plan: calls end with what they began with.
+    ``caller``: the function that makes them, if one does.
     """
 
     req: int
@@ -658,6 +659,7 @@ class Place(Wire, tag=16):
     kind: str = "function"
     continuation: str | None = None
     refs: list[str] = []
+    caller: str = ""
 
 
 class Placed(Wire, tag=17):

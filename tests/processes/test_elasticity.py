@@ -680,3 +680,13 @@ def test_the_log_says_why_a_copy_could_not_be_built(tmp_path):
 
         eventually(is_told)
         assert "FileExistsError" in log.read_text()
+
+
+def test_more_callers_of_callers_than_executors_all_end():
+    def branch(below):
+        return cb.get_function(below[0])(below[1:]).get() if below else 1
+
+    with runtime(executors_min=2, executors_max=8):
+        top, *_ = (cb.function(branch, name=name) for name in ("top", "middle", "leaf"))
+        assert top(["middle", "leaf"]).get(120) == 1  # now the levels are known
+        assert cb.gather(top.map([["middle", "leaf"]] * 40), timeout=120) == [1] * 40

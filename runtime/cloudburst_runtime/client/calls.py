@@ -193,6 +193,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         What came before it in its session (`pasts`).
     urgent
         Whether it goes before the others of its client; no longer once it may have killed an executor.
+    caller
+        The function that has made it, if one has; its executor may run another by now.
     """
 
     number: int
@@ -241,6 +243,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     past: Past = NO_PAST
     seen: SeenByKey = _NOTHING
     urgent: bool = False
+    caller: str = ""
 
     def take_past(self) -> None:
         """It is made now: note what a causal session has seen."""

@@ -197,9 +197,9 @@ class ClientCore:
         """What is read of keys without a session, if it is known here (`Requests.held`)."""
         return self.requests.held(keys, self.floor)
 
-    def called(self) -> set[str]:
-        """The functions of the calls that have no outcome, as a `Load` tells them."""
-        calls = [*self.calls.values()]  # another thread may end some meanwhile
+    def called(self, by: str = "") -> set[str]:
+        """The functions of the unfinished calls that this function has made, as a `Load` tells them."""
+        calls = [call for call in [*self.calls.values()] if call.caller == by]  # another thread may end some
         plans = {call.plan.number: call.plan for call in calls if call.plan is not None}
         return {node.function for plan in plans.values() for node in plan.nodes} | {
             call.target if call.kind == "function" and not call.continuation else A_DAG

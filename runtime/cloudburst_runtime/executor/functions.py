@@ -21,6 +21,11 @@ def name_of(task: Task) -> str:
     return task.function.name
 
 
+def name_of_first(tasks: list[Task]) -> str:
+    """The same of what runs; empty if nothing does."""
+    return next(map(name_of, tasks), "")
+
+
 def versions_of(task: Task) -> list[tuple[str, int]]:
     """The functions that it runs, with their versions."""
     function = task.function

@@ -22,6 +22,7 @@ from cloudburst_runtime.executor.functions import (
     counted,
     function_names,
     name_of,
+    name_of_first,
 )
 from cloudburst_runtime.executor.loading import Loading
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
@@ -205,7 +206,7 @@ class LoadWatch:
         if event.load_ms and runner.running:
             self.loading.loaded(runner.running[0], event.load_ms)
         if event.calling and runner.running:
-            self.callers[_running_name(runner)] = None
+            self.callers[name_of_first(runner.running)] = None
         self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
         keys = event.keys + max((len(task.met) for task in runner.running), default=0)
         polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX
@@ -228,7 +229,7 @@ class LoadWatch:
 
     def _report_round(self, runner: Runner, now: Millis) -> Effects:
         """One more is asked for at a time: how many the next round has is not known."""
-        if _running_name(runner) not in self.rounds.blocked or self._is_done_sooner(runner, now):
+        if name_of_first(runner.running) not in self.rounds.blocked or self._is_done_sooner(runner, now):
             return []
         load = self._press(runner, _waiting(runner))
         load.worth, load.places = 1, self.rounds.places
@@ -238,7 +239,7 @@ class LoadWatch:
         """What waits, of these functions, is about to be reported; that is worth no new executor yet."""
         self._pressed = True
         counts = by_name(functions)
-        load = Load(len(runner.queue), _running_name(runner), list(counts), along=self._along(runner))
+        load = Load(len(runner.queue), name_of_first(runner.running), list(counts), along=self._along(runner))
         load.counts = list(counts.values()) if len(counts) > 1 else []
         load.load_ms = self.loading.until_helped(list(islice(runner.queue, AHEAD_MAX)))
         return load
@@ -337,7 +338,7 @@ class LoadWatch:
         if not self._is_held(runner, now):
             return self._free_again()
         load_ms = self.loading.until_helped(runner.running)
-        return [Send(NODE, Load(0, _running_name(runner), calling=calling, load_ms=load_ms))]
+        return [Send(NODE, Load(0, name_of_first(runner.running), calling=calling, load_ms=load_ms))]
 
     def _is_held(self, runner: Runner, now: Millis) -> bool:
         return bool(runner.running) and now - runner.since >= self._config.pressure_after_ms
@@ -350,7 +351,7 @@ class LoadWatch:
 
     def on_computed(self, surplus_ms: Millis, runner: Runner) -> Effects:
         """More executors would not help with calls like the one that ends, if it computed more than slept."""
-        self._computed = _running_name(runner) if surplus_ms > 0 else ""
+        self._computed = name_of_first(runner.running) if surplus_ms > 0 else ""
         return []
 
     def helps(self) -> None:
@@ -359,7 +360,7 @@ class LoadWatch:
 
     def doing(self, runner: Runner) -> Effects:
         """A call runs for long: tell the node which, for whoever asks what executors do."""
-        return self._say_doing(_running_name(runner))
+        return self._say_doing(name_of_first(runner.running))
 
     def _say_doing(self, name: str) -> Effects:
         if name == self._said_doing:
@@ -405,7 +406,3 @@ class LoadWatch:
 def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> Versions:
     """The functions of the next tasks in the queue."""
     return counted(list(islice(runner.queue, among)))
-
-
-def _running_name(runner: Runner) -> str:
-    return name_of(runner.running[0]) if runner.running else ""

@@ -157,6 +157,7 @@ class Pool:
         """A hint whether what an executor runs has made calls: without a queue it reports nothing."""
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
+        self.nesting = self._reserve.nesting
         self._growth = Growth(self, self._reserve)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
@@ -348,7 +349,7 @@ class Pool:
         return [SetTimer("avoid", self._earliest_avoided())]
 
     def _is_stalled(self, caller: Executor, now: Millis) -> bool:
-        """Whether it runs an outermost function that waits for calls, and these can run nowhere."""
+        """Whether it runs a caller that waits for calls, and these can run nowhere."""
         if not (caller.calling and self._reserve.is_kept_from(caller.running, now)):
             return False
         return all(executor.calling or self.is_calling(executor.name) for executor in self.ready())

@@ -246,7 +246,7 @@ class ClientShell:
         if self.closed_because:
             self.check()
         if self._seen_here is not None:
-            inplace.calls()
+            call.caller = inplace.calls()
             self._hear_executor()
         if self._handoff.together and self._sinks:
             self._part()
@@ -317,7 +317,9 @@ class ClientShell:
         self.check()
         self._interrupts.prepare()  # as in `begin`
         if self._seen_here is not None:
-            inplace.calls()
+            caller = inplace.calls()
+            for call in calls:
+                call.caller = caller
             self._hear_executor()
         self._part()
         if self._company.calls:

@@ -28,6 +28,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.executor import arrears, fusion, runner, stealing
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
+from cloudburst_runtime.executor.functions import name_of_first
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.rounds import Tallied, Tally
@@ -586,10 +587,11 @@ class ExecutorProcess:
         tasks = self.sandbox.tasks
         return Told(self.core.operations.levels.floor(tasks[0]) if tasks else {}, self.core.clock.last)
 
-    def _note_calls(self) -> None:
+    def _note_calls(self) -> str:
         """Not those of a thread or a process that a function has left behind: nobody would wipe that."""
         if not self._board.own and self.sandbox.tasks and not self.sandbox.forked:
             self._board.write(self.core.name)
+        return name_of_first(self.sandbox.tasks)
 
     def _hear_clients(self) -> None:
         """What runs has seen all that they have: what it has put by them, and what its calls have."""
@@ -626,8 +628,8 @@ class ExecutorProcess:
         looking, self._looks_known = looks != self._looks_known, looks
         calling = any(client.has_calls for client in clients)
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
-        keys = self._polls.keys()
-        called = tuple(sorted({name for client in clients for name in client.core.called()}))
+        keys, running = self._polls.keys(), name_of_first(self.core.running)
+        called = tuple(sorted({name for client in clients for name in client.core.called(running)}))
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called)
         self.loop.perform(self.core.handle(measured, now_ms()))
 

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.effects import Told
+from cloudburst_runtime.executor.functions import name_of_first
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
@@ -77,6 +78,7 @@ class CallingCode(UserCode):
         core, caller = self.process.core, self.process.connected()
         caller.client.take(Told(core.operations.levels.floor(self._asker), core.clock.last))
         self.process.has_called = True
+        caller.client.caller = name_of_first(core.running)
         ops = caller.give(request.jobs)
         caller.on_result = lambda: None if caller.pending or self._over else self._go_on(caller, ops)
         caller.on_result()
@@ -154,7 +156,8 @@ class CallingExecutor(ExecutorProcess):
         self._measured_from = (self.world.now, self._used())
 
     def _measure(self) -> None:
-        called = () if self.caller is None else tuple(sorted(self.caller.client.core.called()))
+        running = name_of_first(self.core.running)
+        called = () if self.caller is None else tuple(sorted(self.caller.client.core.called(running)))
         then, used_ms = self._measured_from
         share = (self._used() - used_ms) / max(self.world.now - then, STEP_MS)
         self._begin_measure()

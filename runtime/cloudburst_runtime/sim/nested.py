@@ -6,6 +6,7 @@ Law: draws the jobs, and judges by the history, by when functions began, and by 
 ``roomy``    trees with fewer callers than there may be         all end
              executors
 ``crowded``  more calls of one caller than that                 all end, for some executors are kept
+``layered``  the same of a caller of callers                    all end, for some are kept for each
 ``meeting``  callers that wait for each other, one to spare     all end, for kept ones are given up
 ``cramped``  any trees, on few executors                        all end, or the notebooks are told that
                                                                 nothing goes on; then they cancel
@@ -106,6 +107,13 @@ def _crowded(caller: Caller, most: int) -> list[Job]:
     return [job() for _ in range(caller.random.randint(most // 2, most + 2))]
 
 
+def _layered(caller: Caller, most: int) -> list[Job]:
+    def job() -> Job:
+        return Job("middle", caller.unique(), 0.1, rounds=(tuple(_crowded(caller, 2)),))
+
+    return [job() for _ in range(caller.random.randint(most // 2, most))]
+
+
 def _meeting(caller: Caller, most: int) -> list[Job]:
     count = most - caller.random.randint(1, 2) if caller.label == "c1" else 0
     keys = tuple(caller.unique() for _ in range(count))
@@ -115,6 +123,7 @@ def _meeting(caller: Caller, most: int) -> list[Job]:
 KINDS = {
     "roomy": Kind(_roomy, (2, 3, 5, 9)),
     "crowded": Kind(_crowded, (8, 9, 16)),
+    "layered": Kind(_layered, (8, 9, 16)),
     "meeting": Kind(_meeting, (4, 8, 16)),
     "cramped": Kind(_cramped, (1, 2, 3, 5), may_stand=True),
 }
@@ -130,7 +139,7 @@ def drive(kind: Kind, world: World) -> list[str]:
     world.executor_type = CallingExecutor
     world.start_node()
     notebooks, wrong = [Caller(world, "c1"), Caller(world, "c2")], list[str]()
-    _set_up(notebooks[0])
+    _set_up(kind, notebooks[0])
     for notebook in notebooks:
         notebook.client.carry[Stuck] = partial(_warned, kind, notebook, wrong)
         notebook.to_do += [partial(_wave, kind, notebook), notebook.wait] * WAVES
@@ -144,7 +153,7 @@ def drive(kind: Kind, world: World) -> list[str]:
     return wrong + rest.pending(world)
 
 
-def _set_up(notebook: Caller) -> None:
+def _set_up(kind: Kind, notebook: Caller) -> None:
     """No executor is kept from a function before that was seen to wait: so a few of its calls come first."""
     slow = [Job("inner", notebook.unique(), sleeps_ms=1_000.0) for _ in range(3)]
     first = tuple(Job("outer", notebook.unique(), rounds=((job,),)) for job in slow)
@@ -152,6 +161,9 @@ def _set_up(notebook: Caller) -> None:
     notebook.to_do += [notebook.wait, partial(notebook.define, THROUGH, 0)]
     if notebook.world.config.executors_max > 2 * len(first):
         notebook.to_do.append(partial(_give, notebook, first))
+    if kind.wave is _layered:
+        above = Job("middle", notebook.unique(), rounds=((first[0], *slow),))
+        notebook.to_do += [notebook.wait, partial(_give, notebook, (above,))]
     notebook.go()
     notebook.world.run(SET_UP_MS, lambda: notebook.done)
 

@@ -23,6 +23,14 @@ class _Unreserved(NodeCore):
         self.scheduler.pool._reserve._size = 0
 
 
+class _Shallow(NodeCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        reserve = self.scheduler.pool._reserve
+        is_full = reserve._is_full
+        reserve._is_full = lambda height, tops: is_full(1, tops)  # type: ignore[method-assign]
+
+
 class _Mute(NodeCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -60,6 +68,9 @@ class _Belated(ClientCore):
 
 NESTED_MUTANTS: dict[str, Mutant] = {
     "pool-keeps-none": Mutant("callers get every executor", node=_Unreserved, scenario="nested/crowded"),
+    "pool-keeps-one-layer": Mutant(
+        "callers of callers get as many executors as callers", node=_Shallow, scenario="nested/layered"
+    ),
     "standstill-untold": Mutant("nobody is told of a standstill", node=_Mute, scenario="nested/cramped"),
     "standstill-of-one": Mutant(
         "one caller that waits is taken for a standstill", node=_Alarmist, scenario="nested/crowded"

@@ -177,6 +177,8 @@ class ClientProcess(Process):
         self.core.requests.store.interest = _Keen()
         self.asks_for_keys = False
         """Whether every other call is asked for its key."""
+        self.caller = ""
+        """The function that makes its calls now, if one does."""
         self._numbers = 0
         self._answers: dict[int, Callable[[Any], None]] = {}
         self._results: dict[int, Callable[[Result], None]] = {}
@@ -242,6 +244,7 @@ class ClientProcess(Process):
     def submit(self, call: OwnedCall, then: Callable[[Result], None]) -> None:
         """Start a call."""
         self._results[call.number] = then
+        call.caller = self.caller
         self.take(Submit(call))
         if self.asks_for_keys and call.number % 2 and call.number in self.core.calls:
             self.take(KeepResult(call.number))
@@ -249,6 +252,8 @@ class ClientProcess(Process):
     def submit_all(self, calls: list[OwnedCall], thens: list[Callable[[Result], None]]) -> None:
         """Start calls that may go together."""
         self._results.update(zip((call.number for call in calls), thens, strict=True))
+        for call in calls:
+            call.caller = self.caller
         self.take(SubmitAll(calls))
 
     def cancel(self, number: int) -> None:
