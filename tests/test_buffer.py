@@ -16,6 +16,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.anna.withdrawals import lot_of
 from cloudburst_runtime.shell import lines
 from cloudburst_runtime.shell.buffer import BUFFER_BYTES, DUE_BYTES, FRAMES_MAX, HEAD_BYTES, WriteBuffer
 
@@ -29,6 +30,13 @@ def ends() -> tuple[WriteBuffer, WriteBuffer]:
     memory = mmap.mmap(-1, BUFFER_BYTES)
     words = memoryview(memory).cast("Q")
     return WriteBuffer(memory, words, 0), WriteBuffer(memory, words, 0)
+
+
+def test_the_writer_sees_which_key_is_withdrawn() -> None:
+    writer, store = ends()
+    store.withdraw(["a"])
+    assert [writer.withdrawals.spare(lot_of(key), 1) for key in "ab"] == [False, True]
+    assert [writer.leave(b"put", count) for count in (0, 1)] == [False, True]
 
 
 @given(st.lists(st.one_of(st.integers(1, ROOM + 1), st.none()), max_size=40))

@@ -6,8 +6,10 @@ from collections import Counter
 
 import pytest
 
-from cloudburst_runtime.messages import Load, Place
-from cloudburst_runtime.scheduler.nesting import PAIRS_MAX, Nesting
+from cloudburst_runtime.client.awaiting import Awaiting
+from cloudburst_runtime.client.calls import OwnedCall
+from cloudburst_runtime.messages import Awaits, Load
+from cloudburst_runtime.scheduler.nesting import COUNTS_MS, PAIRS_MAX, Nesting
 from tests.scheduling import World, fn, spawned
 
 
@@ -15,30 +17,51 @@ from tests.scheduling import World, fn, spawned
     ("pairs", "heights"),
     [
         ("ab bc cd ad", {"a": 3, "b": 2, "c": 1}),
-        ("ab xa yb", {"a": 1, "x": 2}),
         ("aa ab bc", {"b": 1}),
         ("ab bc cb", {"a": 1}),
-        ("ab ba", {"a": 1}),
     ],
-    ids=[
-        "the longest way",
-        "above it, not beside it",
-        "below a recursion",
-        "above one",
-        "one that may not wait",
-    ],
+    ids=["the longest way", "below a recursion", "above one"],
 )
-def test_heights_if_the_first_is_seen_to_wait(pairs: str, heights: dict[str, int]) -> None:
+def test_heights(pairs: str, heights: dict[str, int]) -> None:
+    assert of(pairs).heights() == heights
+
+
+def of(pairs: str) -> Nesting:
     nesting = Nesting()
-    for index, (caller, called) in enumerate(pairs.split()):
-        nesting.note(caller, [called], waits=index == 0)
-    assert nesting.heights == heights
+    for caller, called in pairs.split():
+        nesting.note(caller, [called])
+    return nesting
+
+
+def test_levels_that_are_not_in_use_keep_no_executors_until_they_are_again() -> None:
+    """Else callers that wait for each other would lack these for ever."""
+    nesting = of("ab bc cd")
+    heights = []
+    for turn in range(1, 7):
+        nesting.age(turn * COUNTS_MS)
+        nesting.note("a", ["d"])
+        heights.append(nesting.heights()["a"])
+    assert heights == [3, 3, 3, 3, 1, 1], "time alone ends nothing"
+    nesting.note("a", ["b"])
+    assert nesting.heights() == {"a": 3, "b": 2, "c": 1}
+
+
+def test_calls_that_their_function_did_not_wait_for_make_no_level() -> None:
+    awaiting = Awaiting()
+    awaiting.made("leaf", [OwnedCall(1, "function", "log", {})])
+    awaiting.made("worker", [OwnedCall(2, "function", "leaf", {})])
+    assert [send.message for send in awaiting.waits("worker", 0.0)] == [Awaits("worker", "function", "leaf")]
+
+
+def test_to_wait_for_what_there_is_not_tells_nothing(world: World) -> None:
+    assert world.say("c1", Awaits("a", "dag", "typo")) == []
+    assert world.core.pool.nesting.callers == {"b"}
 
 
 def test_not_all_is_remembered() -> None:
     nesting = Nesting()
     for number in range(2 * PAIRS_MAX):
-        nesting.note("a", [str(number)], waits=True)
+        nesting.note("a", [str(number)])
     assert len(nesting.called) <= PAIRS_MAX
 
 
@@ -57,7 +80,7 @@ def world() -> World:
     world = World(executors_min=2, executors_max=16, cores=2)
     world.hello("e1", "e2")
     world.register("c1", *map(fn, "abc"))
-    world.say("c1", Place(99, "c", caller="b"))
+    world.say("c1", Awaits("b", "function", "c"))
     return world
 
 

@@ -55,3 +55,18 @@ def test_one_comes_though_no_awaited_call_is_seen_and_then_all_do() -> None:
 @pytest.mark.parametrize(("maximum", "given"), [(3, []), (2, [Shed(["e2"], [])])])
 def test_a_caller_is_given_nothing_while_another_executor_may_be_started(maximum: int, given: list) -> None:
     assert sent(of_callers(maximum=maximum).say("e1", STALLED), Shed) == given
+
+
+def test_a_short_queue_has_its_turn_though_a_longer_one_never_ends() -> None:
+    """Those that ask again and again may be waiting for the caller whose call lies there."""
+    world = World(executors_min=3, executors_max=3)
+    world.hello("e1", "e2", "e3")
+    givers = []
+    for _ in range(25):
+        world.say("e3", Load(0, "inner"))
+        for name, count in (("e1", 9), ("e2", 1)):
+            world.say(name, Load(count, "outer", ["inner"], count, calling=True, called=["inner"]))
+        effects = world.say("e3", Load(0))
+        givers += [each.peer for each in effects if sent([each], Shed)]
+        world.wait(100)
+    assert (givers.count("e1"), givers.count("e2")) == (23, 2)

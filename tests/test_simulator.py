@@ -179,6 +179,7 @@ LEVEL_REGRESSIONS = (
     ("filling/stores", 20),  # the checker overlooked that a put goes to a second store as the stores begin
     ("nested/cramped", 37),  # nobody was told of a standstill in which one executor had no queue
     ("nested/roomy", 76),  # a DAG waited for the place of an executor that could not leave before it ended
+    ("nested/layered", 41),  # amid long waits a level was forgotten, and its executor given away
     ("nested/crowded", 653),  # new callers got the kept executor, for other load had hidden that they wait
     ("filling/stores", 1041),  # a deletion was forgotten before the last store's files were taken over
     (LIMITS, 77),  # the timer of time-outs ended an executor that built a copy

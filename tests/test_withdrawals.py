@@ -12,6 +12,7 @@ from cloudburst_runtime.anna.marks import Marks
 from cloudburst_runtime.anna.own import KEYS_MAX
 from cloudburst_runtime.anna.withdrawals import lot_of
 from cloudburst_runtime.effects import Received, Withdraw
+from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import Delete, Get
 from tests.test_entrusted import Bench
 
@@ -39,6 +40,21 @@ def test_a_key_of_the_same_lot_is_put_once() -> None:
     bench.get("c1", "a", watch=True)
     assert [bench.put("e1", 1, "counter", TWIN) for _ in range(2)] == [False, True]
     assert bench.get("c1", TWIN) == 5
+
+
+@pytest.mark.parametrize(
+    ("key", "kind", "found"), [("a", "counter", 4), ("b", "counter", 4), ("new", None, 1)]
+)
+@pytest.mark.parametrize("deleted", [False, True])
+def test_what_is_left_amid_a_withdrawal_counts_once(key: str, kind: str, found: int, deleted: bool) -> None:
+    bench, one = entrusted("a", "b"), delta(1, kind, "e1", 60)
+    late = bench.leave_in_vain("e1", one, key)
+    bench.get("c1", "a", watch=True)
+    bench.left["e1"].append(late)
+    if deleted:
+        bench.ask("c1", Delete(1, key, 80))
+    bench.put_after_all("e1", one, key)
+    assert bench.get("c1", key) == (None if deleted else found)
 
 
 def test_keys_that_are_read_together_are_withdrawn_together() -> None:
@@ -82,4 +98,8 @@ def test_all_find_what_they_would_if_each_write_went_by_the_store(steps: list[tu
             bench.put(writer, value, kind, key)
             model[key] = merge(model[key], value) if key in model else value
         assert all(bench.read_alone(name, key) in (None, model.get(key)) for name in ("e1", "e2"))
-    assert {key: bench.get("c1", key) for key in model} == model
+    [reply] = bench.ask("c1", Get(9, list(KINDS)))
+    found = [
+        None if entry is None or entry.lattice is None else reveal(entry.lattice) for entry in reply.entries
+    ]
+    assert found == [model.get(key) for key in KINDS]

@@ -52,7 +52,7 @@ asks: Callable[[str, Any], None] = lambda kind, keys: None  # noqa: E731
 """Is told what these ask of the store, to notice a function that only polls (`shell.usage.Polls`)."""
 
 calls: Callable[[], str] = lambda: ""  # noqa: E731
-"""Is told when one of these makes calls; gives the name of the function that runs."""
+"""Is told when one of these makes calls, or waits for some; gives the name of the function that runs."""
 
 is_calling: Callable[[str], bool] = lambda executor: False  # noqa: E731
 """Whether what an executor of that runtime runs has made some (`shell.board`)."""

@@ -651,7 +651,6 @@ class Place(Wire, tag=16):
     """Ask for a lease on a function or DAG, with a continuation, for calls with these references.
 
     Of the kind ``"plan"`` the target is the number of a plan: calls end with what they began with.
-    ``caller``: the function that makes them, if one does.
     """
 
     req: int
@@ -659,7 +658,15 @@ class Place(Wire, tag=16):
     kind: str = "function"
     continuation: str | None = None
     refs: list[str] = []
-    caller: str = ""
+
+
+class Awaits(Wire, tag=178):
+    """The function ``caller`` waits for calls of what a `Place` would name so (`client.awaiting`)."""
+
+    caller: str
+    kind: str
+    target: str
+    continuation: str | None = None
 
 
 class Placed(Wire, tag=17):
@@ -810,7 +817,7 @@ class Put(Wire, tag=40):
     writer. ``deps``: the changes that the writer has seen, if whoever reads this must find them. ``once``:
     refuse it, as `TAKEN`, if there is such a key or was one. ``seen``: the changes that the writer may have
     known of. ``left``: if not 0, the writer was entrusted with the key at that change (`anna.entrusted`);
-    if below 0, the key had no mark (`anna.marks`), and ``generation`` is how often the store had withdrawn.
+    if below 0, the key had no mark (`anna.marks`), and ``generation`` is `PutReply.begins` less one.
     He waits for no answer, and does not hold the key any more, unless he has asked for it since. ``attempt``:
     which of those that may put the key ``once`` this is (`anna.fences`). ``made``: if not 0, it counts as
     made at that time, so a deletion that is later stays, whichever generation the writer knows of.
@@ -2025,6 +2032,7 @@ Message: TypeAlias = (
     | Done
     | Failed
     | Place
+    | Awaits
     | Placed
     | Revoke
     | Revoked

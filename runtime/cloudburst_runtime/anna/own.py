@@ -135,7 +135,7 @@ class Own:
     keys
         By name, what is known of them; some may have been withdrawn since.
     begins
-        If not 0, plain values may be left under other keys, too, that have no mark; as `PutReply.begins`.
+        The latest `PutReply.begins`: until when plain values may be left under keys without a mark.
     missing
         Writes that were left in vain and are not put yet, and the generation of the key, or `UNMARKED`.
     """
@@ -163,7 +163,7 @@ class Own:
         if reply.begins:
             self.begins = max(self.begins, reply.begins)  # it may come late
         elif put.generation >= self._shelf.generation(put.key):
-            if len(self.keys) >= KEYS_MAX:  # some were withdrawn, and never used again
+            if len(self.keys) >= KEYS_MAX and put.key not in self.keys:  # some were withdrawn
                 self.keys.clear()
             self.keys[put.key] = _Trust(put, reply)
 

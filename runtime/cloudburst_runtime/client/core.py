@@ -25,6 +25,7 @@ from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.client import deadlines, relief, silence, volleys, windows
+from cloudburst_runtime.client.awaiting import Awaiting
 from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
     Answered,
@@ -148,6 +149,7 @@ class ClientCore:
         self.requests = Requests(config, name, clock, is_amid)
         self.next_req = self.requests.next_req
         self.leases = Leases()
+        self.awaiting = Awaiting()
         self.windows = Windows(config)
         self.dispatcher = Dispatcher(config, name, clock, uniform, has_read)
         self.recovery = Recovery(

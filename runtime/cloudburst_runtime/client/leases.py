@@ -161,8 +161,7 @@ class Leases:
         """The question for the scheduler."""
         self.place_reqs[req] = key
         kind, target, continuation, refs = key
-        caller = next((call.caller for call in self.placing.get(key, {}).values()), "")
-        return Place(req, target, kind, continuation, list(refs), caller)
+        return Place(req, target, kind, continuation, list(refs))
 
     def accept(self, key: LeaseKey, lease: Lease) -> Held | None:
         """Hold a lease, also for calls that have begun with its plan; None if a revocation overtook it."""

@@ -16,7 +16,7 @@ from .layers import updated
 Number: TypeAlias = int | float
 
 COUNTED_MIN = 16
-"""Sets and maps with more elements than this remember how many bytes they have."""
+"""Sets and maps with more elements than this remember how many bytes they have, and are `reread`."""
 
 
 class LWW(Lattice, tag="lww", frozen=True, array_like=True, gc=False):

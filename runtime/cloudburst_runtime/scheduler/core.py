@@ -31,6 +31,7 @@ from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer,
 from cloudburst_runtime.errors import CloudburstError, NoResources
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
+    Awaits,
     Backlog,
     Built,
     DagSpec,
@@ -525,6 +526,15 @@ class SchedulerCore:
                 effects += self.pool.doubt(name, "it went on with what was cancelled", now)
         return effects + self.grants.refresh(now)
 
+    def _awaits(self, client: PeerName, message: Awaits, now: Millis) -> list[Effect]:
+        try:
+            planned = self.registry.plan(message.kind, message.target, message.continuation)
+        except CloudburstError:  # which the call is told
+            return []
+        self.pool.nesting.age(now)
+        self.pool.nesting.note(message.caller, planned.functions)
+        return []
+
     def _unread(self, client: PeerName, message: Unread, now: Millis) -> list[Effect]:
         """Where it may help, there is soon another executor, which the client is told of."""
         executor = self.pool.executors.get(message.executor)
@@ -576,6 +586,7 @@ _FROM_CLIENTS: dict[type, Method] = {
     Describe: SchedulerCore._describe,
     Status: SchedulerCore._status,
     Unwanted: SchedulerCore._unwanted,
+    Awaits: SchedulerCore._awaits,
     Unread: SchedulerCore._unread,
     Peek: SchedulerCore._peek,
     Shutdown: SchedulerCore._shutdown,

@@ -61,10 +61,6 @@ class Grants:
             What the client is to be told instead.
         """
         planned = self._registry.plan(message.kind, message.target, message.continuation)
-        if message.caller:
-            self._pool.nesting.note(
-                message.caller, (node.function for node in planned.plan.nodes), waits=False
-            )
         dropped = self.trim_plans(now)
         basis = self._basis(planned)
         if not all(basis):

@@ -56,6 +56,8 @@ START_MS = 30_000.0
 DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
+UNHELPED_MS = 1_000.0
+"""A queue from which nothing was taken for so long goes before longer ones: these may never end."""
 GONE_MAX = 1_000
 HALF_MAX = 32
 """So many runs at most are given as half of a queue: many more would be taken for quick (`executor.load`)."""
@@ -76,6 +78,8 @@ class Executor:
     """How many runs these tasks take, a batch being one."""
     moved_at: Millis = 0.0
     """When its queue began, or last became shorter."""
+    unhelped_since: Millis = 0.0
+    """When its queue began, or it was last told to hand some of it over."""
     computed: str = ""
     computed_at: Millis = 0.0
     """The function that it was last seen to compute, unless it was seen to wait since; and when."""
@@ -336,7 +340,7 @@ class Pool:
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing and message.queued > 0
         executor.called = message.called
-        if executor.calling:
+        if executor.calling and message.called:  # else they are what an earlier function has left
             self._reserve.note_calls(message.running, message.called)
         if self._is_stalled(executor, now):
             others = sum(count for name, count in executor.waiting.items() if name != message.running)
@@ -399,8 +403,8 @@ class Pool:
     def _free(self, now: Millis) -> list[Executor]:
         """Those with no report of load that were not given a task just now.
 
-        New ones come first, and those in a long call last. Callers are among them only if no more may be
-        started: that is how a `standstill` comes to be known.
+        New ones come first, and those in a long call last. Callers are among them only at the
+        maximum: that is how a `standstill` comes to be known.
         """
         soon = 2 * self.config.pressure_after_ms
         free = [
@@ -417,16 +421,18 @@ class Pool:
         """Who is to give it tasks, and those of which functions are to stay."""
         withheld = self._reserve.withheld_from(free, self.executors.values(), now)
         others = self._reserve.passed_over_at(free, self.executors.values(), now)
-        if others is not None and (loaded := self._most_loaded(free, gpu_only, others)):
+        if others is not None and (loaded := self._most_loaded(free, gpu_only, others, now)):
             if withheld:
                 self._reserve.give_up(now)
             return loaded, self._reserve.staying(loaded, others)
-        loaded = self._most_loaded(free, gpu_only, withheld)
+        loaded = self._most_loaded(free, gpu_only, withheld, now)
         if loaded is None:
             return None, []
         return loaded, self._reserve.staying(loaded, withheld | self._reserve.unreported(loaded, free, now))
 
-    def _most_loaded(self, free: Executor, gpu_only: dict[str, None], withheld: set[str]) -> Executor | None:
+    def _most_loaded(
+        self, free: Executor, gpu_only: dict[str, None], withheld: set[str], now: Millis
+    ) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
         best: Executor | None = None
         for executor in self.ready():
@@ -436,7 +442,7 @@ class Pool:
                 continue
             if withheld and executor.waiting.keys() <= set(self._reserve.staying(executor, withheld)):
                 continue
-            if best is None or _need(executor) > _need(best):
+            if best is None or _need(executor, now) > _need(best, now):
                 best = executor
         return best
 
@@ -445,7 +451,7 @@ class Pool:
         count = loaded.runs if loaded.building else min(max(free.share, _half(loaded, free)), loaded.runs)
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
-        free.given_at = now
+        free.given_at = loaded.unhelped_since = now
         if free.computed:  # that a new one begins a call is no sign that any end
             loaded.moved_at = now
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
@@ -474,8 +480,9 @@ class Pool:
         assert len(self.gone) <= GONE_MAX
 
 
-def _need(executor: Executor) -> tuple[bool, int, int]:
-    return not executor.computing, executor.pressing, executor.queued
+def _need(executor: Executor, now: Millis) -> tuple[bool, Millis, int, int]:
+    overdue_ms = max(0.0, now - executor.unhelped_since - UNHELPED_MS)
+    return not executor.computing, overdue_ms, executor.pressing, executor.queued
 
 
 def _is_shunned(executor: Executor) -> bool:
@@ -498,6 +505,8 @@ def _half(loaded: Executor, free: Executor) -> int:
 
 def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
     """See from a report whether its queue moves, and whether its calls compute."""
+    if not executor.queued:
+        executor.unhelped_since = now
     if not 0 < executor.queued <= message.queued:
         executor.moved_at = now
     if not (message.queued or message.running):

@@ -37,7 +37,7 @@ PAUSE_MS = 2_000.0
 UNSEEN_MS = 1_000.0
 """A call that waits may go unseen for so long, on its way from one busy executor to another."""
 STEP_MAX = 2
-"""So many more are kept for each further height."""
+"""So many more are kept for each further height, up to half of all."""
 
 
 class Reserve:
@@ -72,16 +72,17 @@ class Reserve:
 
     def note_waiting(self, functions: list[str], now: Millis) -> None:
         """Calls of these wait. Other load says nothing of callers, so theirs begins by itself."""
-        if any(name in self.nesting.heights for name in functions):
+        if not self.nesting.callers.isdisjoint(functions):
             if now - self._reported_at > PAUSE_MS:
                 self.renew(now)
+                self.nesting.revive()
             self._reported_at = now
 
     def note_calls(self, caller: str, called: list[str]) -> None:
         """A function is seen to wait for calls of these."""
         if len(self._known) > PAIRS_MAX:
             self._known.clear()
-        self.nesting.note(caller, set(called) - {A_DAG}, waits=True)
+        self.nesting.note(caller, set(called) - {A_DAG})
         if called and A_DAG not in called:
             self._known.add(caller)
 
@@ -111,7 +112,7 @@ class Reserve:
             return set()
         tops, own = [_top(executor, heights) for executor in executors], _top(free, heights)
         full = (height for height in set(heights.values()) if height > own and self._is_full(height, tops))
-        lowest = 1 if not own and self._serves(free, executors, now) else min(full, default=math.inf)
+        lowest = 1 if not own and self._is_for_leaves(free, executors, now) else min(full, default=math.inf)
         needed = self.nesting.called if len(executors) >= self._maximum else ()
         return {
             f for f, height in heights.items() if height >= lowest and (height in tops or f not in needed)
@@ -119,9 +120,9 @@ class Reserve:
 
     def _is_full(self, height: int, tops: list[float]) -> bool:
         kept = self._size + (height - 1) * min(self._size, STEP_MAX)
-        return sum(top >= height for top in tops) >= self._maximum - kept
+        return sum(top >= height for top in tops) >= self._maximum - min(kept, self._maximum // 2)
 
-    def _serves(self, free: Executor, executors: Collection[Executor], now: Millis) -> bool:
+    def _is_for_leaves(self, free: Executor, executors: Collection[Executor], now: Millis) -> bool:
         """Whether it is among the `_serving`, or is to be: for calls that lie behind a stalled run."""
         serving = self._serving(executors, now)
         behind = {name for e in executors if e.stalled is not None for name in e.waiting}
@@ -184,7 +185,7 @@ class Reserve:
 
     def _heights(self, now: Millis) -> dict[str, int]:
         """Of the callers, while executors are kept from them."""
-        return self.nesting.heights if now < self._until else {}
+        return self.nesting.heights() if now < self._until else {}
 
 
 def _top(executor: Executor, heights: dict[str, int]) -> float:

@@ -246,7 +246,7 @@ class ClientShell:
         if self.closed_because:
             self.check()
         if self._seen_here is not None:
-            call.caller = inplace.calls()
+            self.core.awaiting.made(inplace.calls(), [call])
             self._hear_executor()
         if self._handoff.together and self._sinks:
             self._part()
@@ -317,9 +317,7 @@ class ClientShell:
         self.check()
         self._interrupts.prepare()  # as in `begin`
         if self._seen_here is not None:
-            caller = inplace.calls()
-            for call in calls:
-                call.caller = caller
+            self.core.awaiting.made(inplace.calls(), calls)
             self._hear_executor()
         self._part()
         if self._company.calls:
@@ -432,6 +430,10 @@ class ClientShell:
         if self.closed_because:
             return done()
         now = self._handoff.waited_at = now_ms()
+        if self._seen_here is not None and (sends := self.core.awaiting.waits(inplace.calls(), now)):
+            with self.loop.lock:
+                self.loop.perform(sends)
+            self.loop.settle()
         return self.loop.wait(done, None if timeout is None else now + timeout * 1000)
 
     def turn_is_due(self) -> bool:

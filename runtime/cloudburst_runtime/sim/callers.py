@@ -80,6 +80,7 @@ class CallingCode(UserCode):
         self.process.has_called = True
         caller.client.caller = name_of_first(core.running)
         ops = caller.give(request.jobs)
+        caller.client.perform(caller.client.core.awaiting.waits(caller.client.caller, self.process.world.now))
         caller.on_result = lambda: None if caller.pending or self._over else self._go_on(caller, ops)
         caller.on_result()
 

@@ -244,7 +244,7 @@ class ClientProcess(Process):
     def submit(self, call: OwnedCall, then: Callable[[Result], None]) -> None:
         """Start a call."""
         self._results[call.number] = then
-        call.caller = self.caller
+        self.core.awaiting.made(self.caller, [call])
         self.take(Submit(call))
         if self.asks_for_keys and call.number % 2 and call.number in self.core.calls:
             self.take(KeepResult(call.number))
@@ -252,8 +252,7 @@ class ClientProcess(Process):
     def submit_all(self, calls: list[OwnedCall], thens: list[Callable[[Result], None]]) -> None:
         """Start calls that may go together."""
         self._results.update(zip((call.number for call in calls), thens, strict=True))
-        for call in calls:
-            call.caller = self.caller
+        self.core.awaiting.made(self.caller, calls)
         self.take(SubmitAll(calls))
 
     def cancel(self, number: int) -> None:
