@@ -79,11 +79,11 @@ class Reserve:
             self._reported_at = now
 
     def note_calls(self, caller: str, called: list[str]) -> None:
-        """A function is seen to wait for calls of these."""
+        """A function is seen to wait for calls of these, one at least."""
         if len(self._known) > PAIRS_MAX:
             self._known.clear()
         self.nesting.note(caller, set(called) - {A_DAG})
-        if called and A_DAG not in called:
+        if A_DAG not in called:
             self._known.add(caller)
 
     def look(self, executors: Collection[Executor], now: Millis) -> None:

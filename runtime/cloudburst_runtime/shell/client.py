@@ -308,8 +308,11 @@ class ClientShell:
         self._company.note_left(count, now_ms())
 
     def _remind(self, due: Millis) -> None:
+        self._perform([SetTimer(dispatch.TIMER, due)])
+
+    def _perform(self, effects: list[Any]) -> None:
         with self.loop.lock:
-            self.loop.perform([SetTimer(dispatch.TIMER, due)])
+            self.loop.perform(effects)
         self.loop.settle()
 
     def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
@@ -431,9 +434,7 @@ class ClientShell:
             return done()
         now = self._handoff.waited_at = now_ms()
         if self._seen_here is not None and (sends := self.core.awaiting.waits(inplace.calls(), now)):
-            with self.loop.lock:
-                self.loop.perform(sends)
-            self.loop.settle()
+            self._perform(sends)
         return self.loop.wait(done, None if timeout is None else now + timeout * 1000)
 
     def turn_is_due(self) -> bool:

@@ -588,7 +588,10 @@ class ExecutorProcess:
         return Told(self.core.operations.levels.floor(tasks[0]) if tasks else {}, self.core.clock.last)
 
     def _note_calls(self) -> str:
-        """Not those of a thread or a process that a function has left behind: nobody would wipe that."""
+        """Write on the board that what runs makes calls, and return its name.
+
+        Not for a thread or a process that a function has left behind: nobody would wipe that.
+        """
         if not self._board.own and self.sandbox.tasks and not self.sandbox.forked:
             self._board.write(self.core.name)
         return name_of_first(self.sandbox.tasks)

@@ -6,7 +6,7 @@ Law: draws the jobs, and judges by the history, by when functions began, and by 
 ``roomy``    trees with fewer callers than there may be         all end
              executors
 ``crowded``  more calls of one caller than that                 all end, for some executors are kept
-``layered``  the same of a caller of callers                    all end, for some are kept for each
+``layered``  the same of a caller of callers                    all end, if the levels were learnt in time
 ``meeting``  callers that wait for each other, one to spare     all end, for kept ones are given up
 ``cramped``  any trees, on few executors                        all end, or the notebooks are told that
                                                                 nothing goes on; then they cancel
