@@ -263,7 +263,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
     def _wait(self, timeout: float | None) -> None:
         try:
-            in_time = self._client._shell.wait(self._is_done, timeout)
+            in_time = self._client._shell.wait(self._is_done, timeout, (self,))
         except KeyboardInterrupt as error:
             self._give_up()
             raise error.with_traceback(None) from None  # the frames of what waited say nothing

@@ -15,6 +15,7 @@ from cloudburst_nb.errors import CallTimeout
 from cloudburst_nb.future import CloudburstFuture, cancel_all, give_up
 from cloudburst_nb.part import Part
 from cloudburst_nb.typed import R
+from cloudburst_runtime import inplace
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.steady import monotonic
 
@@ -100,7 +101,7 @@ class Futures(Caller):
             return True
 
         if all(future._client is self for future in wanted):
-            self._shell.wait(done, timeout)
+            self._shell.wait(done, timeout, wanted)
 
     def progress(self, *futures: Any, timeout: float | None = None) -> list[CloudburstFuture]:
         """Wait for futures (or iterables of futures) and show, per function, how far they are.
@@ -133,6 +134,8 @@ class Futures(Caller):
         try:
             from cloudburst_nb.display.progress import watch  # an interrupt may come here, too
 
+            if inplace.home and timeout is None:  # nobody watches a function, and it may have to run them
+                self.wait(future for future in wanted if future._client is self)
             return watch(wanted, timeout)
         except KeyboardInterrupt:
             give_up(wanted)
@@ -164,7 +167,7 @@ class Futures(Caller):
         with _arrivals(wanted) as arrived:
             while wanted:
                 try:
-                    in_time = self._shell.wait(lambda: bool(arrived), _left(deadline))
+                    in_time = self._shell.wait(lambda: bool(arrived), _left(deadline), wanted)
                 except KeyboardInterrupt:
                     give_up(wanted)
                     raise
@@ -220,7 +223,7 @@ class Futures(Caller):
         with _arrivals(wanted) as arrived:
             try:
                 if wanted:
-                    self._shell.wait(enough[return_when], timeout)
+                    self._shell.wait(enough[return_when], timeout, wanted)
             except KeyboardInterrupt:
                 give_up(wanted)
                 raise

@@ -66,6 +66,13 @@ class Queues(RuleBasedStateMachine):
         assert task is self.expected[0]
         self.remove(task)
 
+    @precondition(lambda self: self.expected)
+    @rule(place=st.integers(0))
+    def take_one(self, place: int) -> None:
+        task = self.expected[place % len(self.expected)]
+        self.queue.remove(task)
+        self.remove(task)
+
     @rule(most=st.integers(0, 4))
     def drop(self, most: int) -> None:
         tasks = self.expected[:most]

@@ -24,6 +24,7 @@ REFILLED, IN_FLIGHT = 80, 4
 TREES = (
     ("8 calls that each make 25 calls of 2 ms", (8, 25), 0.002),
     ("calls that make two calls, three deep, and 8 of 20 ms at the end", (2, 2, 2), 0.02),
+    ("calls that make two calls, six deep, and 64 of 2 ms at the end", (2,) * 6, 0.002),
 )
 MAP, MAP_QUICK, MAP_CALL_SECONDS = 1_500, 300, 0.002
 OWN_MAP = 400
@@ -73,7 +74,7 @@ def refilled(effort: Effort) -> list[Case]:
 @cases_of
 def trees(effort: Effort) -> list[Case]:
     """More calls wait for others than there are workers."""
-    return [_tree(effort, *each) for each in TREES[1 if effort.quick else 0 :]]
+    return [_tree(effort, *each) for each in (TREES[1:2] if effort.quick else TREES)]
 
 
 def _tree(effort: Effort, name: str, widths: tuple[int, ...], seconds: float) -> Case:

@@ -16,7 +16,7 @@ import importlib
 import operator
 import types
 import weakref
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
 T = TypeVar("T")
@@ -56,6 +56,12 @@ calls: Callable[[], str] = lambda: ""  # noqa: E731
 
 is_calling: Callable[[str], bool] = lambda executor: False  # noqa: E731
 """Whether what an executor of that runtime runs has made some (`shell.board`)."""
+
+can_inline: Callable[[], bool] = bool
+"""Whether the function that runs here can be suspended where it is (`executor.suspension`)."""
+
+inline: Callable[[Iterable[Any]], bool] = lambda tasks: False  # noqa: E731
+"""Runs on top of it the first of some tasks that is ready here; whether one was."""
 
 library: Callable[[], Any] | None = None
 """Gives the user library of the call that runs in this process; None where nobody has set it."""

@@ -776,6 +776,11 @@ class Standstill(Wire, tag=25):
     waiting: list[str]
 
 
+class Exhausted(Wire, tag=179):
+    """Scheduler → client: tasks wait, there may be no more executors, and all run functions that have made
+    calls. These may run what they wait for themselves (`client.inlining`)."""
+
+
 class Shutdown(Wire, tag=24):
     """Stop the runtime: all its processes end."""
 
@@ -1922,6 +1927,13 @@ class Shed(Wire, tag=85):
     but: list[str] = []
 
 
+class Summon(Wire, tag=180):
+    """Client of a function → executor: if these wait behind a caller, hand them over ``to`` its own."""
+
+    to: PeerName
+    tasks: list[TaskId]
+
+
 STOLEN_MAX = 64
 """A thief gets its tasks from among the first so many that wait."""
 
@@ -2043,6 +2055,7 @@ Message: TypeAlias = (
     | Status
     | StatusReply
     | Standstill
+    | Exhausted
     | Shutdown
     | Unwanted
     | Unread
@@ -2125,6 +2138,7 @@ Message: TypeAlias = (
     | Doing
     | Ran
     | Shed
+    | Summon
     | Backlog
     | WhenFree
     | Free

@@ -132,7 +132,7 @@ def test_functions_that_wait_for_calls_which_no_executor_can_take_are_told_of():
             cloudburst.put("outer", {x})
             while len(cloudburst.get("outer")) < 2:
                 time.sleep(0.005)
-            return cloudburst_nb.get_function("inner")(x).get()
+            return cloudburst_nb.get_function("inner")(x).get(3600)  # without a timeout it would run inline
 
         assert inner(1).get(LIMIT) == 1
         futures = [outer(1), outer(2)]
@@ -152,7 +152,7 @@ def test_a_recursion_that_is_deeper_than_there_are_executors_is_told_of():
         def down(n):
             import cloudburst_nb
 
-            return n and cloudburst_nb.get_function("down")(n - 1).get()
+            return n and cloudburst_nb.get_function("down")(n - 1).get(3600)
 
         future = down(3)
         with pytest.warns(RuntimeWarning, match=r"each of the 3 .* \('down'\), and calls of 'down'") as told:

@@ -1,7 +1,8 @@
 """Calls that a function makes pass over the executors whose own functions make calls.
 
-Law: this only narrows the choice among the executors of a lease, and never to none. What it goes by may be
-out of date: a call that waits behind a caller all the same is handed over, as any other.
+Law: this only narrows the choice among the executors of a lease, and never to none; or it chooses the
+function's own, while that runs calls inline (`inlining`). What it goes by may be out of date: a call that
+waits behind a caller all the same is handed over, as any other.
 
 A client knows only its own calls, so an executor whose function waits for calls seems free to it. What is
 sent there lies until it is stolen, which takes milliseconds and half a dozen messages.
@@ -17,7 +18,7 @@ from collections.abc import Callable, Mapping
 
 from cloudburst_runtime.client.calls import Held
 from cloudburst_runtime.client.silence import SILENT_LOAD
-from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.ids import Millis, PeerName
 
 FEW = 16
 """Up to so many calls for each of the others."""
@@ -44,6 +45,12 @@ class Callers:
         self._is_calling = is_calling
         self._cores = cores
         self._load = load
+        self.own: PeerName = ""
+        self.inlines_until: Millis = 0.0
+
+    def at_home(self, held: Held, now: Millis) -> list[PeerName]:
+        """The function's own executor, if a call would have to be summoned there from wherever it went."""
+        return [self.own] if now < self.inlines_until and all(map(self._is_calling, held.executors)) else []
 
     def for_one(self, held: Held, near: list[PeerName]) -> list[PeerName]:
         """As `passed_over`, of one call: mostly the first executor takes it, whatever the others do."""

@@ -50,6 +50,7 @@ from cloudburst_runtime.client.colocating import Colocating
 from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
+from cloudburst_runtime.client.inlining import LASTS_MS, Missed, summons
 from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
@@ -73,6 +74,7 @@ from cloudburst_runtime.messages import (
     DefineDag,
     DeleteDag,
     ExecutorLost,
+    Exhausted,
     Failed,
     Failure,
     Gone,
@@ -164,6 +166,7 @@ class ClientCore:
         self._keys_asked = self.keyed.asked
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
+        self._inlines_until: Millis = 0.0
         self._changes: list[Register | DefineDag | DeleteDag] = []
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
             Result: self._on_result,
@@ -186,6 +189,7 @@ class ClientCore:
             Leg: self._on_leg,
             Produced: self._on_produced,
             Standstill: lambda message, now: [Stuck(message)],
+            Exhausted: self._on_exhausted,
         }
 
     # ------------------------------------------------------------ the core's face
@@ -208,6 +212,10 @@ class ClientCore:
             for call in calls
             if call.plan is None
         }
+
+    def has_calls_since(self, then: Millis) -> bool:
+        """Whether a call is unfinished that was made since then."""
+        return any(call.submitted > then for call in [*self.calls.values()][-1:])
 
     def begin_block(self, block: Block) -> None:
         """An atomic session is entered; calls that were made in it may have yet to be sent, or sent again."""
@@ -267,6 +275,8 @@ class ClientCore:
             return self._on_peer_lost(event, now)
         if kind is Unreached:
             return (self.requests if is_store(event.peer) else self.recovery).on_unreached(event, now)
+        if kind is Missed:
+            return self._on_missed(event.calls, now)
         if kind is Told:
             self.clock.observe(event.clock)
             self._hear(event.floor)
@@ -372,6 +382,26 @@ class ClientCore:
         if not self._tick_armed:
             effects += self._arm_tick(now)
         return effects
+
+    # ------------------------------------------------------------ inlining
+
+    def may_inline(self, now: Millis) -> bool:
+        """Whether a function that waits may run its calls itself."""
+        return now < self._inlines_until
+
+    def note_inlined(self, now: Millis) -> None:
+        """It has run one: the next ones need not go to another caller first."""
+        self._inlines_until = now + LASTS_MS
+        self.dispatcher.keep_at(self.leases.within, self._inlines_until)
+
+    def _on_exhausted(self, message: Exhausted, now: Millis) -> Effects:
+        self._inlines_until = now + LASTS_MS
+        return []
+
+    def _on_missed(self, calls: list[OwnedCall], now: Millis) -> Effects:
+        """Those that fill the window of the first one may be of the very functions that wait for it."""
+        is_let_in = calls and calls[0].windowed and self.windows.let_pass(calls[0])
+        return [*(self._let_in(now) if is_let_in else ()), *summons(calls, self.leases.within)]
 
     # ------------------------------------------------------------ leases
 

@@ -116,6 +116,11 @@ class Dispatcher:
         """This is the client of a function, and can tell of each executor whether that runs such a one."""
         self._callers = Callers(is_calling, self._cores, self.load)
 
+    def keep_at(self, own: PeerName, until: Millis) -> None:
+        """Until then, calls go to that function's own executor rather than behind another caller."""
+        if self._callers is not None:
+            self._callers.own, self._callers.inlines_until = own, until
+
     def send(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
         """Begin an attempt; ``floor`` is the client's.
 
@@ -198,7 +203,7 @@ class Dispatcher:
             peer = held.warmths.whole.choose(near, self._in_the_way(now))
         else:
             if self._callers is not None:
-                near = self._callers.for_one(held, near)
+                near = self._callers.at_home(held, now) or self._callers.for_one(held, near)
             peer = near[0]
             if load.get(peer):
                 loads = self._loads_for(held, near, now)
@@ -249,6 +254,8 @@ class Dispatcher:
         """The executor of each node. Under locality that depends on how the loads differ; but where all are
         busy, branches that do not wait for each other stay together, as short ones do anyway."""
         lease, warmths = held.lease, held.warmths
+        if self._callers is not None and (own := self._callers.at_home(held, now)):
+            return own * len(lease.placement)
         if held.colocating is not None and held.colocating.is_on(held.warmths):
             places, tasks = held.colocating.places, len(lease.placement)
             if warmths is None:
@@ -347,7 +354,7 @@ class Dispatcher:
         """Who gets which. A few brief ones go to one: split up, the calls that wait for them would be split
         again, and so on."""
         if self._callers is not None:
-            near = self._callers.passed_over(held, near, len(calls))
+            near = self._callers.at_home(held, now) or self._callers.passed_over(held, near, len(calls))
         loads = self._loads_for(held, near, now) if len(calls) <= BEHIND_MAX else self.load
         one = self._one_for(held, near, len(calls), loads)
         if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:

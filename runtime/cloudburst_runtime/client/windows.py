@@ -108,6 +108,16 @@ class Windows:
                 window.width = 2 * max(window.width, window.under_way)
                 self._roomy[key] = None
 
+    def let_pass(self, call: OwnedCall) -> bool:
+        """If a call waits here, make it `due` before the others; whether it did."""
+        window = self.open.get(key := _key_of(call))
+        if window is None or call.number not in window.waiting:
+            return False
+        window.waiting.move_to_end(call.number, last=False)
+        window.width = max(window.width, window.under_way + 1)
+        self._roomy[key] = None
+        return True
+
     def due(self) -> Iterator[OwnedCall]:
         """The calls that there is room for now; each is to be placed before the next one is drawn."""
         while self._roomy:

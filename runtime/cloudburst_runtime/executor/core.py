@@ -32,6 +32,7 @@ from cloudburst_runtime.executor import (
     atomic,
     building,
     catalog,
+    inlining,
     kept,
     leftovers,
     limits,
@@ -83,6 +84,7 @@ from cloudburst_runtime.executor.tasks import (
     Outcome,
     Ran,
     StillRunning,
+    Suspend,
     TakenBack,
     Task,
 )
@@ -116,6 +118,7 @@ from cloudburst_runtime.messages import (
     Retire,
     Shed,
     Steal,
+    Summon,
     Trigger,
     Triggers,
     UnderWay,
@@ -241,6 +244,7 @@ class ExecutorCore:
             KeysReply: self._on_keys,
             Shed: self.orders.on_order,
             Steal: self.orders.on_order,
+            Summon: self.orders.on_order,
             WhenFree: lambda message, now: self.stealing.on_ask(self.runner),
             Retire: self.load.on_retire,
             Build: self.building.on_build,
@@ -333,6 +337,9 @@ class ExecutorCore:
             return self.load.on_computed(event.surplus_ms, self.runner)
         if kind is Tallied:
             return self.load.on_tallied(event, self.runner, now)
+        if kind is Suspend:
+            chosen = inlining.chosen(event.wanted, self.tasks, self.runner)
+            return [] if chosen is None else self.runner.inline(chosen, now)
         if kind is Lingers:
             return self.limits.on_lingers()
         if kind is Constructed:
@@ -363,7 +370,9 @@ class ExecutorCore:
 
     # ------------------------------------------------------------ tasks go
 
-    def _obey(self, order: Shed | Steal, now: Millis) -> Effects:
+    def _obey(self, order: orders.Order, now: Millis) -> Effects:
+        if isinstance(order, Summon):
+            return self._on_summon(order)
         return self._on_shed(order, now) if isinstance(order, Shed) else self._on_steal(order, now)
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
@@ -376,6 +385,14 @@ class ExecutorCore:
             return []
         tasks, told = self.stealing.on_steal(message, self.runner, now)
         return self._hand_over([[task] for task in tasks], [message.thief] * len(tasks)) + told
+
+    def _on_summon(self, message: Summon) -> Effects:
+        tasks = inlining.summoned(message.tasks, self.tasks, self.runner, self.load.callers)
+        if not tasks or not self._may_take(message.to):
+            return []
+        for task in tasks:
+            self.runner.queue.remove(task)
+        return self._hand_over([[task] for task in tasks], [message.to] * len(tasks))
 
     def _may_take(self, peer: PeerName) -> bool:
         """An order may have lain unread while the executor that it names has left."""
@@ -507,6 +524,8 @@ class ExecutorCore:
             asks = self.load.loading.ran(tasks[0], outcomes[0], self.runner, now, self.load.callers)
             outcomes = self.building.recorded(tasks[0], outcomes) if tasks[0].header.record else outcomes
         self.runner.ended(tasks, outcomes, now)
+        if self.runner.suspended:
+            self.runner.resume()
         if tasks[0].batching:
             self.operations.levels.share(tasks)
         effects: Effects = []

@@ -9,12 +9,16 @@ is, for programs that user code starts: they may not have this package.
 
 from __future__ import annotations
 
+import contextlib
 import io
 import os
 import sys
+from collections.abc import Iterator
 from importlib.machinery import ModuleSpec
 from importlib.util import spec_from_file_location
 from typing import Any
+
+from cloudburst_runtime.imported import imported
 
 INLINE = "matplotlib_inline.backend_inline"
 BACKEND = os.path.join(os.path.dirname(__file__), "pyplot_backend.py")
@@ -51,3 +55,17 @@ def take() -> list[bytes]:
     taken = shown.copy()
     shown.clear()
     return taken
+
+
+@contextlib.contextmanager
+def aside() -> Iterator[None]:
+    """For another call amid the one that runs: it would draw on that one's figures, and close them."""
+    helpers = imported("matplotlib._pylab_helpers", "Gcf")
+    managers = {} if helpers is None else helpers.Gcf.figs
+    pictures, opened = take(), managers.copy()
+    managers.clear()
+    try:
+        yield
+    finally:
+        shown[:] = pictures
+        managers.update(opened)

@@ -6,10 +6,11 @@ Law: this file looks at tasks and changes none. Functions are given in the order
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.messages import FunctionSpec
 
 Versions = Counter[tuple[str, int]]
 """By name and version of a function, how many tasks run it."""
@@ -26,12 +27,16 @@ def name_of_first(tasks: list[Task]) -> str:
     return next(map(name_of, tasks), "")
 
 
-def versions_of(task: Task) -> list[tuple[str, int]]:
-    """The functions that it runs, with their versions."""
+def functions_of(task: Task) -> Sequence[FunctionSpec]:
+    """The functions that it runs."""
     function = task.function
     assert function is not None, task
-    members = function.members if isinstance(function, Fused) else [function]
-    return [(each.name, each.version) for each in members]
+    return function.members if isinstance(function, Fused) else [function]
+
+
+def versions_of(task: Task) -> list[tuple[str, int]]:
+    """Their names and versions."""
+    return [(each.name, each.version) for each in functions_of(task)]
 
 
 def counted(tasks: list[Task]) -> Versions:

@@ -70,19 +70,19 @@ class Limits:
         """End what is late, and look again when the next one could be."""
         self._due = None
         runner, effects = self._runner, []
-        in_user_code = [] if self._lingers_after == runner.ran_count else runner.running
-        running = [task for task in in_user_code if is_limited(task) and not _is_over(task)]
-        late = [task for task in running if runner.since + _limit_ms(task) <= now]
-        if late:
-            effects += self._end(late, now)
-        else:
-            effects += [each for task in running for each in self._look_by(runner.since + _limit_ms(task))]
+        in_user_code = runner.suspended if self._lingers_after == runner.ran_count else runner.runs()
+        for tasks, since in in_user_code:
+            running = [task for task in tasks if is_limited(task) and not _is_over(task)]
+            if late := [task for task in running if since + _limit_ms(task) <= now]:
+                effects += self._end(late, since, now)
+            else:
+                effects += [each for task in running for each in self._look_by(since + _limit_ms(task))]
         for task in runner.queue:
             if is_limited(task):
                 effects += self._look_by(now + _limit_ms(task))
         return effects
 
-    def _end(self, late: list[Task], now: Millis) -> Effects:
+    def _end(self, late: list[Task], since: Millis, now: Millis) -> Effects:
         """Go on as if they had failed, though they run: with copies, for a race may have inputs left."""
         rests = [copy(task) for task in late]
         for task, rest in zip(late, rests, strict=True):
@@ -90,7 +90,7 @@ class Limits:
             self._tasks[task.id] = rest
         effects: Effects = []
         for rest in rests:
-            outcome = Outcome(None, _failure(rest), self._runner.since, now, *rest.printed)
+            outcome = Outcome(None, _failure(rest), since, now, *rest.printed)
             effects += self._ended(rest, outcome, rests, now)
         return [*effects, *map(Interrupt, late)]
 

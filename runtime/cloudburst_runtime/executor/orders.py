@@ -1,4 +1,4 @@
-"""When the scheduler is obeyed that says to hand tasks over (`Shed`, `Steal`): once all else is read.
+"""When an order to hand tasks over is obeyed (`Shed`, `Steal`, `Summon`): once all else is read.
 
 Law: an order is put off for some reads, or while there are `arrears`, and none is dropped. What it does is
 not known here.
@@ -17,9 +17,10 @@ from typing import Any
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor import arrears
 from cloudburst_runtime.ids import Millis
-from cloudburst_runtime.messages import Shed, Steal
+from cloudburst_runtime.messages import Shed, Steal, Summon
 
 Effects = list[Any]
+Order = Shed | Steal | Summon
 
 TIMER = "orders"
 
@@ -49,16 +50,16 @@ class Orders:
     """
 
     def __init__(
-        self, obey: Callable[[Shed | Steal, Millis], Effects], is_in_arrears: Callable[[Millis], bool]
+        self, obey: Callable[[Order, Millis], Effects], is_in_arrears: Callable[[Millis], bool]
     ) -> None:
         self.has_unread: Callable[[], bool] = bool
         self._obey = obey
         self._is_in_arrears = is_in_arrears
-        self._waiting: list[Shed | Steal] = []
+        self._waiting: list[Order] = []
         self._reads = 0
         self._since: Millis = 0.0
 
-    def on_order(self, message: Shed | Steal, now: Millis) -> Effects:
+    def on_order(self, message: Order, now: Millis) -> Effects:
         """Mostly nothing else has come, and it is obeyed at once."""
         self._waiting.append(message)
         if len(self._waiting) > 1:

@@ -6,10 +6,11 @@ that are looked at after each call. What is kept of one call is bounded: its beg
 
 from __future__ import annotations
 
+import contextlib
 import io
 import os
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from os import SEEK_END, lseek
 
 from cloudburst_runtime.unnamed import unnamed_file
@@ -105,9 +106,22 @@ class Printed(io.TextIOBase):
         if not self.parts and not self._tail:
             return ""
         text = sendable(self._text("".join(self.parts), "".join(self._tail)))
+        self._clear()
+        return text
+
+    def _clear(self) -> None:
         self.parts, self._tail = [], []
         self._size = self._tail_size = self._dropped = 0
-        return text
+
+    @contextlib.contextmanager
+    def aside(self) -> Iterator[None]:
+        """Begin anew, and afterwards go on from what is kept now."""
+        kept = self.parts, self._size, self._tail, self._tail_size, self._dropped
+        self._clear()
+        try:
+            yield
+        finally:
+            self.parts, self._size, self._tail, self._tail_size, self._dropped = kept
 
     def fileno(self) -> int:
         return self._fd
@@ -189,6 +203,20 @@ class Streams:
         if not (out.parts or err.parts):
             return "", ""
         return out.take(), err.take()
+
+    @contextlib.contextmanager
+    def aside(self) -> Iterator[None]:
+        """For another call amid the one that runs, which may have put streams of its own in their place."""
+        for stream, file in zip((self.stdout, self.stderr), self._files.values(), strict=False):
+            if text := self._take_raw(file):
+                stream.write(text)
+        with (
+            contextlib.redirect_stdout(self.stdout),
+            contextlib.redirect_stderr(self.stderr),
+            self.stdout.aside(),
+            self.stderr.aside(),
+        ):
+            yield
 
     def _take_raw(self, fd: int) -> str:
         end, half = lseek(fd, 0, SEEK_END), self._bytes_max // 2

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from itertools import chain, filterfalse, islice
+from itertools import chain, filterfalse, islice, zip_longest
 from operator import attrgetter
 from typing import TypeAlias
 
@@ -161,6 +161,16 @@ class Queue:
             tasks.extendleft(reversed(passed))
         self._tidy()
         return taken
+
+    def remove(self, task: Task) -> None:
+        """Take out one that is here. It is looked for from both ends: mostly it came first, or last."""
+        lanes = self._lanes_of(task.id.client)
+        ends = [walk(tasks) for tasks in lanes for walk in (iter, reversed)]
+        depth, met = next(each for each in enumerate(zip_longest(*ends)) if task in each[1])
+        lane, is_behind = divmod(met.index(task), 2)
+        del lanes[lane][~depth if is_behind else depth]
+        self.count -= 1
+        self._tidy()
 
     def leave(self, count: int) -> None:
         """So many tasks of the queue have just been cancelled: all that were since the last time."""

@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Iterator
 from itertools import islice, pairwise, takewhile
 from math import inf
 from operator import attrgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
@@ -28,7 +28,7 @@ from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
-from cloudburst_runtime.executor.tasks import Execute, Outcome, TakeBack, Task, is_prompt
+from cloudburst_runtime.executor.tasks import Execute, Nest, Outcome, TakeBack, Task, is_prompt
 from cloudburst_runtime.ids import Millis, PeerName
 
 Effects = list[Any]
@@ -42,6 +42,13 @@ ROUNDING_MS = 1e-6
 """Times that fill a row exactly may add up to a little more."""
 
 _plan = attrgetter("header.plan")
+
+
+class Run(NamedTuple):
+    """Tasks that have begun together, and when."""
+
+    tasks: list[Task]
+    since: Millis
 
 
 class Runner:
@@ -61,6 +68,8 @@ class Runner:
     ----------
     queue, running
         Tasks that are ready, and those that run: one, a batch, a row, or none.
+    suspended
+        The runs that wait below that one (`inlining`), the outermost first.
     since
         When what runs was begun, or what ran last has ended.
     gave_at
@@ -87,6 +96,7 @@ class Runner:
         self._stealing = stealing
         self.queue = Queue()
         self.running: list[Task] = []
+        self.suspended: list[Run] = []
         self.since: Millis = 0.0
         self.gave_at: Millis = 0.0
         self.mean_run_ms = 0.0
@@ -169,6 +179,31 @@ class Runner:
         if task.is_sequel:
             effects.insert(0, news(task, self._name))
         return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
+
+    def inline(self, task: Task, now: Millis) -> Effects:
+        """Run one of the queue on top of what runs."""
+        self.queue.remove(task)
+        self.suspended.append(Run(self.running, self.since))
+        self.running, self.since, task.state = [task], now, "running"
+        if task.unused and task.is_race:
+            task.inputs = [task.unused.pop(0)]
+        return [Nest(task), *(self._stealing.waits(self, now) if self.queue.count else ())]
+
+    def resume(self) -> None:
+        """That has `ended`."""
+        self.running, self.since = self.suspended.pop()
+
+    def runs(self) -> list[Run]:
+        """Those that are suspended, and last what runs."""
+        return [*self.suspended, Run(self.running, self.since)]
+
+    def unwanted_since(self) -> Millis:
+        """When the outermost suspended run began that is cancelled; if none is, infinity."""
+        return next((since for tasks, since in self.suspended if all(task.cancelled for task in tasks)), inf)
+
+    def begun(self) -> list[Task]:
+        """The tasks of all these."""
+        return [task for run in self.runs() for task in run.tasks] if self.suspended else self.running
 
     def _row(self, first: Task) -> list[Task]:
         """The calls that follow this one in the queue and are like it: short, and all of a call."""
@@ -328,7 +363,7 @@ class Runner:
         """Assert what must hold between events."""
         for task in self.queue:
             assert task.state == "queued", task
-        for task in self.running:
+        for task in self.begun():
             assert task.state == "running", task
         if self.queue:
             assert self.running, "tasks wait, and nothing runs"

@@ -14,8 +14,9 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import os
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from cloudburst_runtime.executor.tasks import Task
@@ -71,6 +72,20 @@ class Seeds:
         if numpy is not None:
             numpy.random.seed(seed % NUMPY_SEED_MAX)
             _take_over(numpy.random, random.Random(seed))
+
+
+@contextlib.contextmanager
+def aside() -> Iterator[None]:
+    """For another call amid the one that runs: it draws other numbers, and that one goes on with its own."""
+    with contextlib.ExitStack() as afterwards:
+        afterwards.callback(random.setstate, random.getstate())
+        random.seed(int.from_bytes(os.urandom(16)))
+        if (module := imported("numpy.random", "get_state")) is not None:
+            afterwards.callback(module.set_state, module.get_state(legacy=False))
+            module.seed(random.getrandbits(32))
+            if type(module.default_rng) is _DefaultRng:
+                afterwards.callback(_take_over, module, module.default_rng.own)
+        yield
 
 
 def _take_over(module: Any, own: random.Random) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, TypeAlias
 
@@ -334,6 +335,12 @@ class TakenBack(Record, frozen=True):
     left: list[Task]
 
 
+class Suspend(Record, frozen=True):
+    """What runs waits for these, and would run one itself (`inlining`): `Nest`, if one can run."""
+
+    wanted: Iterable[TaskId]
+
+
 class Op(Record, frozen=True):
     """User code in ``task`` asks for an operation; the core answers with `Reply` of the same number.
 
@@ -390,12 +397,18 @@ class Execute(Record, frozen=True):
     tasks: list[Task]
 
 
+class Nest(Record, frozen=True):
+    """Run this task on top of what runs."""
+
+    task: Task
+
+
 class TakeBack(Record, frozen=True):
     """A row takes longer than was to be expected: give back what of it has not begun. `TakenBack` follows."""
 
 
 class Interrupt(Record, frozen=True):
-    """Stop the user code of this task, which runs now."""
+    """Stop the user code of this task, which runs now or is suspended."""
 
     task: Task
 

@@ -10,11 +10,12 @@ are imported, which is once, and rely on it.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import posix
 import sys
-from collections.abc import Callable, Set
+from collections.abc import Callable, Iterator, Set
 from typing import Any
 
 from cloudburst_runtime.config import THREAD_VARIABLES
@@ -70,6 +71,19 @@ class Whereabouts:
             self._lay_over(context.environ)
         self._directory = _directory()
         self.context, self.strayed = context, False
+
+    @contextlib.contextmanager
+    def aside(self) -> Iterator[None]:
+        """For another call amid the one that runs, which comes back to where it is."""
+        context, directory = self.context, _directory()
+        self.strayed = True
+        try:
+            yield
+        finally:
+            with contextlib.suppress(OSError):  # it has been removed
+                if context is not None and self.context is not context:
+                    self.enter(context)
+                os.chdir(directory)
 
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""

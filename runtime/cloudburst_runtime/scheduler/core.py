@@ -382,6 +382,8 @@ class SchedulerCore:
         effects = self.pool.loaded(message, peer, now)
         if not (was_calm and self.pool.is_calm()):  # else a thief is done: no reason to go through all leases
             effects += self._relieve(now) + self.grants.refresh(now)
+        if message.queued:
+            effects += self.standstill.on_queue(self.clients, now)
         return effects + self.standstill.look(self.clients, now)
 
     def _wanted(self, peer: PeerName, message: WantCopies, now: Millis) -> list[Effect]:

@@ -316,6 +316,12 @@ class Pool:
         times = [e.waited_at for e in ready if e.waited_at is not None]
         return min(times) if len(times) == len(ready) >= self.maximum else None
 
+    def is_exhausted(self) -> bool:
+        """Whether there may be no more, and each runs a function that has made calls."""
+        ready = self.ready()
+        are_calling = (e.waited_at is not None or self.is_calling(e.name) for e in ready)
+        return len(ready) >= self.maximum and all(are_calling)
+
     def is_calm(self) -> bool:
         """Whether nobody is avoided for its load."""
         return all(executor.avoided_until is None for executor in self.executors.values())

@@ -1,7 +1,8 @@
 """Whether nothing can go on: all executors run functions that wait for calls, which wait for an executor.
 
 Law: this file looks at the pool and changes nothing. As long as more executors may come, that is what helps
-(`pool`), and there is nothing to be said. After that somebody has to be told, for such calls never end.
+(`pool`), and there is nothing to be said. After that functions are told to run their calls themselves
+(`client.inlining`). If they cannot, somebody has to be warned, for such calls never end.
 
 It is a guess, as an executor knows only that its function has made calls and does nothing: so a standstill is
 one that each of them has confirmed after a while. One without a queue does so when it is next taken for free,
@@ -14,11 +15,13 @@ from typing import TYPE_CHECKING
 
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import Standstill
+from cloudburst_runtime.messages import Exhausted, Standstill
 
 if TYPE_CHECKING:  # clients import this file for its `words`
     from cloudburst_runtime.scheduler.pool import Pool
 
+EXHAUSTED_MS = 200.0
+"""That is said no more often."""
 LASTS_MS = 1_000.0
 AGAIN_MS = 60_000.0
 """It is told again after this long."""
@@ -36,6 +39,14 @@ class StandstillWatch:
     def __init__(self, pool: Pool) -> None:
         self._pool = pool
         self._since: Millis | None = None
+        self._exhausted_due: Millis = 0.0
+
+    def on_queue(self, clients: dict[PeerName, None], now: Millis) -> list[Send]:
+        """Tasks wait in an executor: tell the clients if no other is to be had for them."""
+        if now < self._exhausted_due or not self._pool.is_exhausted():
+            return []
+        self._exhausted_due = now + EXHAUSTED_MS
+        return [Send(client, Exhausted()) for client in clients]
 
     def look(self, clients: dict[PeerName, None], now: Millis) -> list[Send]:
         """An executor has said how much waits there: tell the clients if nothing can go on."""
@@ -67,6 +78,7 @@ def words(told: Standstill) -> str:
     each = "the only executor" if count == 1 else f"each of the {count} executors"
     return (
         f"nothing goes on: {each} runs a function that waits for calls ({running}), and calls of {waiting} "
-        f"wait for an executor. Cancel some, or allow more executors: "
+        f"wait for an executor. A function would run them itself if it waited without a timeout, await or "
+        f"threads. Cancel some, or allow more executors: "
         f"cb.down(), then cb.up(executors=({count}, {4 * count}))"
     )

@@ -16,7 +16,7 @@ import time
 import uuid
 import warnings
 import weakref
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -50,7 +50,7 @@ from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
+from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, inlining, processors, seats
 from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
@@ -88,6 +88,8 @@ TURN_MS = 1.0
 
 class Sink(Protocol):
     """What a call reports to: a future. Both methods are called with the loop's lock held."""
+
+    _number: int
 
     def resolve(self, result: Result, at: float) -> Callable[[], None] | None:
         """The outcome; what is returned is called once the lock is free."""
@@ -427,14 +429,22 @@ class ClientShell:
         for sink in self.unfinished().values():
             sink.abandon(since)
 
-    def wait(self, done: Callable[[], bool], timeout: float | None = None) -> bool:
-        """Wait for a condition that an outcome makes true; False after ``timeout`` seconds."""
+    def wait(self, done: Callable[[], bool], timeout: float | None = None, of: Iterable[Sink] = ()) -> bool:
+        """Wait for a condition that an outcome makes true; False after ``timeout`` seconds.
+
+        ``of``: the calls in question. A function that waits for as long as it takes may run them itself.
+        """
         timeout = to_wait(timeout)
         if self.closed_because:
             return done()
         now = self._handoff.waited_at = now_ms()
-        if self._seen_here is not None and (sends := self.core.awaiting.waits(inplace.calls(), now)):
-            self._perform(sends)
+        if self._seen_here is not None:
+            if sends := self.core.awaiting.waits(inplace.calls(), now):
+                self._perform(sends)
+            if timeout is None and not self._interrupts.is_within():  # as a signal's handler may be
+                self._before_waiting()
+                numbers = (sink._number for sink in of if self._sinks.get(sink._number) is sink)
+                return inlining.wait(self.core, self.loop, done, numbers)
         return self.loop.wait(done, None if timeout is None else now + timeout * 1000)
 
     def turn_is_due(self) -> bool:

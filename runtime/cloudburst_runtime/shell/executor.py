@@ -16,7 +16,7 @@ import sys
 import threading
 import traceback
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from io import FileIO
 from typing import Any, NoReturn, TypeVar
@@ -25,7 +25,7 @@ from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Send, SetTimer, Told
 from cloudburst_runtime.errors import RuntimeUnavailable
-from cloudburst_runtime.executor import arrears, fusion, runner, stealing
+from cloudburst_runtime.executor import arrears, fusion, runner, stealing, suspension
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.functions import name_of_first
@@ -47,11 +47,13 @@ from cloudburst_runtime.executor.tasks import (
     Lingers,
     Measure,
     Measured,
+    Nest,
     Op,
     Outcome,
     Ran,
     Reply,
     StillRunning,
+    Suspend,
     TakeBack,
     Task,
 )
@@ -108,6 +110,9 @@ UNREPORTED_MS = 25.0
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
 
+NESTED_MAX = 200
+"""So many runs may be suspended. Each takes of the C stack, and a recursion without end is to fail."""
+
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
 
@@ -159,6 +164,8 @@ class ExecutorProcess:
         )
         inplace.library, inplace.seen = self.sandbox.library_in_place, self._seen
         inplace.calls, inplace.is_calling = self._note_calls, board.names
+        inplace.can_inline, inplace.inline = partial(suspension.is_possible, self.sandbox), self._inline
+        self._nested: list[Task] = []
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -184,6 +191,7 @@ class ExecutorProcess:
         self._main = threading.get_ident()
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
+            Nest: lambda effect: self._nested.append(effect.task),
             Reply: lambda effect: self._replies.__setitem__(effect.number, effect.result),
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
@@ -287,7 +295,7 @@ class ExecutorProcess:
             self._sentry.begin()
             outcomes = self._run_taken_over(tasks) if task.hops else self.sandbox.run(tasks)
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
-        if self._board.own:
+        if self._board.own and not self.core.runner.suspended:
             self._board.wipe()
         if inplace.answers != self._answers_heard:
             self._hear_clients()
@@ -603,9 +611,50 @@ class ExecutorProcess:
             self.loop.post(Told(client.core.floor, client.core.clock.last))
         self._answers_heard = answers
 
+    def _inline(self, wanted: Iterable[TaskId]) -> bool:
+        """As `inplace.inline`."""
+        sandbox = self.sandbox
+        if len(self.core.runner.suspended) >= NESTED_MAX:
+            raise RecursionError(
+                f"calls that wait for calls are nested {NESTED_MAX} deep in one executor, at "
+                f"{name_of_first(sandbox.tasks)!r}: end the recursion sooner, or make a loop of it"
+            )
+        sandbox.in_user_code = False
+        try:
+            if (task := self._suspend(wanted)) is not None:
+                loans = len(self._lending.loans)
+                suspension.on_top(sandbox, partial(self._run_next, [task]))
+                self._lending.settle(but=loans)
+                HOLDING.settle()
+                self._answers_heard = -1  # so far, only that task has been told
+                self._sentry.begin()
+        finally:
+            sandbox.in_user_code = True
+        self._raise_if_cancelled()
+        return task is not None
+
+    def _suspend(self, wanted: Iterable[TaskId]) -> Task | None:
+        if self._slate.news[0]:
+            self._catch_up()
+        self.loop.glance()
+        self.loop.post(Suspend(wanted))
+        if not self._nested:
+            return None
+        self._slate.write([task.id for task in self.core.runner.begun()])
+        return self._nested.pop()
+
     # ------------------------------------------------------------ cancelling
 
+    def _abandon_suspended(self) -> None:
+        """Such a run is interrupted when what is on top of it has ended: so its calls are given up first."""
+        sinks = [sink for client in list(inplace.clients) for sink in client.unfinished().values()]
+        since = self.core.runner.unwanted_since()  # only now: another function may have begun meanwhile
+        for sink in sinks:
+            sink.abandon(since)
+
     def _interrupt(self) -> None:
+        if self.core.runner.suspended:
+            self.loop.afterwards.append(self._abandon_suspended)
         if self.sandbox.in_user_code:
             signal.pthread_kill(self._main, INTERRUPT_SIGNAL)
 
@@ -630,6 +679,8 @@ class ExecutorProcess:
         looks += hits + sum(client.looks for client in clients)
         looking, self._looks_known = looks != self._looks_known, looks
         calling = any(client.has_calls for client in clients)
+        if self.core.runner.suspended:  # those of the runs below do not count
+            calling = any(client.core.has_calls_since(self.core.runner.since) for client in clients)
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
         keys, running = self._polls.keys(), name_of_first(self.core.running)
         called = tuple(sorted({name for client in clients for name in client.core.called(running)}))

@@ -151,6 +151,10 @@ class Interrupts:
                 if type(handler) is _Handler:
                     signal.signal(number, handler.previous)
 
+    def is_within(self) -> bool:
+        """Whether the main thread is in a section, be it open, or who asks is amid a transition."""
+        return self._depth > 0 or self.amid()
+
     def defers(self) -> bool:
         """Whether an interrupt has to wait: the main thread is in a transition or a section of this one."""
         return self.amid() or (self._depth > 0 and not self.opened)

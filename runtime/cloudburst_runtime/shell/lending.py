@@ -66,9 +66,12 @@ class Lending:
             return [memoryview(numpy.frombuffer(mapping, "B", length, begin + at)) for at, length in places]
         return None
 
-    def settle(self) -> None:
-        """The calls are over, and their results gone: end the mappings, and see what was done to them."""
-        while self.loans:
+    def settle(self, but: int = 0) -> None:
+        """The calls are over, and their results gone: end the mappings, and see what was done to them.
+
+        The first ``but`` are of calls that go on.
+        """
+        while len(self.loans) > but:
             self._end(*self.loans.pop())
 
     def _end(self, function: str, mapping: mmap.mmap) -> None:

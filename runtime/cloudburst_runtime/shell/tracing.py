@@ -20,7 +20,7 @@ was made last. Where one executor has run all steps, none overlap, and all count
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.client.calls import OwnedCall, Submit, SubmitAll
@@ -190,8 +190,8 @@ class ClientTrace(_Traced):
         self.keep(number, [begun])
         return number
 
-    def _waited(self, done: Callable[[], bool], timeout: float | None = None) -> bool:
-        outcome = self._wait(done, timeout)
+    def _waited(self, done: Callable[[], bool], timeout: float | None = None, of: Iterable[Any] = ()) -> bool:
+        outcome = self._wait(done, timeout, of)
         stamps, self._resolved = self._resolved, None
         if stamps is not None:
             stamps.append(now_ms())

@@ -6,7 +6,7 @@ is not drawn but true: a function computes, or sleeps, or waits for its calls.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from cloudburst_runtime.effects import Told
@@ -56,9 +56,9 @@ class Caller(Session):
             return self.call(THROUGH, {None: [], "middle": [job]}, dag=True)
         return self.call(job.name, {None: [job]})
 
-    def give_up(self) -> None:
-        """Cancel all that is under way."""
-        for op in list(self.pending):
+    def give_up(self, ops: Sequence[int] | None = None) -> None:
+        """Cancel all that is under way, or these."""
+        for op in list(self.pending) if ops is None else ops:
             self._cancel(op, self.results[op][0])
 
     def _resolved(self, op: int, result: Result) -> None:
@@ -70,6 +70,8 @@ class CallingCode(UserCode):
     """A running call that may make others."""
 
     process: CallingExecutor
+    ops: Sequence[int] = ()
+    """The calls that it has made last."""
 
     def _serve(self, request: programs.Request) -> None:
         if not isinstance(request, programs.Await):
@@ -79,22 +81,27 @@ class CallingCode(UserCode):
         caller.client.take(Told(core.operations.levels.floor(self._asker), core.clock.last))
         self.process.has_called = True
         caller.client.caller = name_of_first(core.running)
-        ops = caller.give(request.jobs)
+        self.ops = caller.give(request.jobs)
         caller.client.perform(caller.client.core.awaiting.waits(caller.client.caller, self.process.world.now))
-        caller.on_result = lambda: None if caller.pending or self._over else self._go_on(caller, ops)
+        self._wait(caller)
+
+    def _wait(self, caller: Caller) -> None:
+        caller.on_result = lambda: self._go_on(caller, self.ops)
         caller.on_result()
 
-    def _go_on(self, caller: Caller, ops: list[int]) -> None:
+    def _go_on(self, caller: Caller, ops: Sequence[int]) -> None:
         def gathered() -> list[Any]:
             self.process.take(Told(caller.client.core.floor, caller.client.core.clock.last))
             return [_shown(caller.results[op][1]) for op in ops]
 
-        self._continue(STEP_MS, gathered)
+        if not (self._over or any(op in caller.pending for op in ops)):
+            caller.on_result = lambda: None
+            self._continue(STEP_MS, gathered)
 
     def _finish(self, results: list[tuple[Any, Failure | None]]) -> None:
         self._over = True
         if self.process.caller is not None:
-            self.process.caller.give_up()  # there are some only if it was interrupted
+            self.process.caller.give_up(self.ops)  # there are some only if it was interrupted
         super()._finish(results)
 
 
@@ -162,7 +169,8 @@ class CallingExecutor(ExecutorProcess):
         then, used_ms = self._measured_from
         share = (self._used() - used_ms) / max(self.world.now - then, STEP_MS)
         self._begin_measure()
-        self.take(Measured(share, bool(called), called=called))
+        calling = bool(called) and self.connected().client.core.has_calls_since(self.core.runner.since)
+        self.take(Measured(share, calling, called=called))
 
     def _begin(self, tasks: list[Task]) -> None:
         super()._begin(tasks)

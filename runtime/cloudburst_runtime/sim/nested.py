@@ -10,6 +10,8 @@ Law: draws the jobs, and judges by the history, by when functions began, and by 
 ``meeting``  callers that wait for each other, one to spare     all end, for kept ones are given up
 ``cramped``  any trees, on few executors                        all end, or the notebooks are told that
                                                                 nothing goes on; then they cancel
+``inlined``  any of the trees above, of functions that can      all end, and nobody is warned
+             run their calls themselves (`inliners`)
 ===========  ================================================  ==========================================
 """
 
@@ -28,6 +30,7 @@ from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.sim import checkers, crashes, rest
 from cloudburst_runtime.sim.callers import Caller, CallingExecutor
 from cloudburst_runtime.sim.history import History, is_term
+from cloudburst_runtime.sim.inliners import InliningExecutor
 from cloudburst_runtime.sim.programs import NESTING, Job
 from cloudburst_runtime.sim.workload import THROUGH
 from cloudburst_runtime.sim.world import World
@@ -49,6 +52,7 @@ class Kind(NamedTuple):
     wave: Callable[[Caller, int], list[Job]]
     maxima: tuple[int, ...]
     may_stand: bool = False
+    executor: type[CallingExecutor] = CallingExecutor
 
     def configured(self, seed: int, config: Config) -> Config:
         """The configuration of a seed."""
@@ -114,6 +118,10 @@ def _layered(caller: Caller, most: int) -> list[Job]:
     return [job() for _ in range(caller.random.randint(most // 2, most))]
 
 
+def _overgrown(caller: Caller, most: int) -> list[Job]:
+    return caller.random.choice((_cramped, _cramped, _crowded, _layered))(caller, most + 3)
+
+
 def _meeting(caller: Caller, most: int) -> list[Job]:
     count = most - caller.random.randint(1, 2) if caller.label == "c1" else 0
     keys = tuple(caller.unique() for _ in range(count))
@@ -126,6 +134,7 @@ KINDS = {
     "layered": Kind(_layered, (8, 9, 16)),
     "meeting": Kind(_meeting, (4, 8, 16)),
     "cramped": Kind(_cramped, (1, 2, 3, 5), may_stand=True),
+    "inlined": Kind(_overgrown, (1, 2, 3, 5, 8), executor=InliningExecutor),
 }
 
 
@@ -136,7 +145,7 @@ def drive(kind: Kind, world: World) -> list[str]:
     """Run a scenario; what is wrong."""
     if world.faults.loss or world.faults.splits:
         world.history.note(world.now, "net", "lossy")
-    world.executor_type = CallingExecutor
+    world.executor_type = kind.executor
     world.start_node()
     notebooks, wrong = [Caller(world, "c1"), Caller(world, "c2")], list[str]()
     _set_up(kind, notebooks[0])

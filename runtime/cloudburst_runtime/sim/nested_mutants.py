@@ -51,6 +51,11 @@ class _Untold(ExecutorCore):
         return [] if type(event) is Told else super().handle(event, now)
 
 
+class _Unsummoned(ExecutorCore):
+    def _on_summon(self, message: Any) -> Any:
+        return []
+
+
 class _Mispicking(ClientCore):
     def _on_submit(self, call: OwnedCall, now: Millis) -> Any:
         for places in call.depends.values():
@@ -74,6 +79,9 @@ NESTED_MUTANTS: dict[str, Mutant] = {
     "standstill-untold": Mutant("nobody is told of a standstill", node=_Mute, scenario="nested/cramped"),
     "standstill-of-one": Mutant(
         "one caller that waits is taken for a standstill", node=_Alarmist, scenario="nested/crowded"
+    ),
+    "summons-unheard": Mutant(
+        "a call stays behind another caller than its own", executor=_Unsummoned, scenario="nested/inlined"
     ),
     "caller-reads-the-old": Mutant(
         "a function need not find what its calls wrote", executor=_Untold, scenario="nested/roomy"
