@@ -83,6 +83,8 @@ class Connection:
         >>> client.closed
         True
         """
+        if self._shell.waits is not None and self._shell.waits.suspended:
+            return  # the caller of this function waits by it, in the same executor
         if self._owned is not None:
             self._end(f"the runtime at {self.address} was taken down: call cb.up() to start a new one")
         else:

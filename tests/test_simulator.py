@@ -382,6 +382,8 @@ def test_functions_that_wait_for_their_calls_end_or_their_notebook_is_told(kind)
         check(seed, f"{NESTED}/{kind}")
     warned = sum(ran(seed, f"{NESTED}/{kind}").met["warned"] for seed in range(NESTED_SEEDS))
     assert bool(warned) == nested.KINDS[kind].may_stand
+    inlined = sum(ran(seed, f"{NESTED}/{kind}").met["inlined"] for seed in range(NESTED_SEEDS))
+    assert bool(inlined) == (kind == "inlined")
 
 
 def test_calls_get_the_parts_that_they_ask_for_under_every_kind_of_fault():

@@ -57,7 +57,10 @@ calls: Callable[[], str] = lambda: ""  # noqa: E731
 is_calling: Callable[[str], bool] = lambda executor: False  # noqa: E731
 """Whether what an executor of that runtime runs has made some (`shell.board`)."""
 
-can_inline: Callable[[], bool] = bool
+waits: Callable[[bool], None] = lambda does: None  # noqa: E731
+"""Is told when one of these clients begins to wait for calls, and when that is over."""
+
+can_suspend: Callable[[], bool] = bool
 """Whether the function that runs here can be suspended where it is (`executor.suspension`)."""
 
 inline: Callable[[Iterable[Any]], bool] = lambda tasks: False  # noqa: E731

@@ -777,7 +777,7 @@ class Standstill(Wire, tag=25):
 
 
 class Exhausted(Wire, tag=179):
-    """Scheduler → client: tasks wait, there may be no more executors, and all run functions that have made
+    """Scheduler → client: tasks wait, there may be no more executors, and all run functions that wait for
     calls. These may run what they wait for themselves (`client.inlining`)."""
 
 

@@ -9,6 +9,7 @@ import random
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import pytest
@@ -225,7 +226,12 @@ async def asynchronous():
     return cb.get_function("inner")().get()
 
 
-@pytest.mark.parametrize("outer", [Recursive, threaded, asynchronous])
+def from_a_thread():
+    with ThreadPoolExecutor(1) as threads:
+        return threads.submit(cb.get_function("inner")().get).result()
+
+
+@pytest.mark.parametrize("outer", [Recursive, threaded, asynchronous, from_a_thread])
 def test_where_it_would_not_be_safe_the_notebook_is_warned(single, outer, recwarn):
     future = around(lambda: 1, outer)()
     eventually(lambda: future.done() or any("nothing goes on" in str(each.message) for each in recwarn))
@@ -246,3 +252,64 @@ def test_calls_are_left_to_an_executor_that_makes_none():
 
     with cb.up(executors=(2, 2)):
         assert not around(lambda seconds: time.sleep(seconds) or os.getpid(), outer)().get(LIMIT)
+
+
+def test_and_to_one_whose_function_has_done_with_waiting():
+    def first(cloudburst):
+        cb.get_function("inner")().get()
+        cloudburst.put("has called", True)
+        time.sleep(1.0)
+
+    with cb.up(executors=(2, 2)):
+        outer = around(os.getpid, lambda: cb.get_function("inner")().get() == os.getpid())
+        cb.function(first)()
+        eventually(lambda: cb.keys("has called"))
+        assert not outer().get(LIMIT)
+
+
+def test_a_cancelled_function_may_clean_up_with_calls(single):
+    def outer():
+        try:
+            cb.get_function("inner")().get()
+        finally:
+            cb.put("cleaned", [cb.get_function("one")().get() for _ in range(3)])
+
+    cb.function(lambda: 1, name="one")
+    future = around(sleeper, outer)()
+    eventually(lambda: cb.keys("begun"))
+    future.cancel()
+    eventually(lambda: cb.keys("cleaned"))
+
+
+def test_a_call_does_not_close_the_client_that_its_caller_waits_by(single):
+    def down(n):
+        with cb.up() as client:
+            return n and 1 + client.get_function("down")(n - 1).get()
+
+    assert cb.function(down)(3).get(LIMIT) == 3
+
+
+def test_calls_that_are_waited_for_make_a_batch(single):
+    def outer():
+        sizes = cb.get_function("sizes")
+        sizes(0).get()
+        return cb.gather(sizes.map(range(8))[:5])
+
+    cb.function(lambda xs: [len(xs)] * len(xs), name="sizes", batching=True)
+    assert cb.function(outer)().get(LIMIT) == [5] * 5
+
+
+def test_a_thread_is_in_the_way_only_while_it_lives(single):
+    def outer(cloudburst):
+        threading.Thread(target=time.sleep, args=(0.3,)).start()
+        return cb.get_function("inner")().get()
+
+    assert around(lambda: 1, outer)().get(LIMIT) == 1
+
+
+def test_each_has_its_own_large_arguments(single):
+    def deeper(array, n):
+        array[0] = n
+        return [*(cb.get_function("deeper")(array, n - 1).get() if n else ()), array.sum()]
+
+    assert cb.function(deeper)(np.zeros(1 << 20), 3).get(LIMIT) == [0, 1, 2, 3]

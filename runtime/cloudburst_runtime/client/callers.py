@@ -46,11 +46,11 @@ class Callers:
         self._cores = cores
         self._load = load
         self.own: PeerName = ""
-        self.inlines_until: Millis = 0.0
+        self.at_home_until: Millis = 0.0
 
     def at_home(self, held: Held, now: Millis) -> list[PeerName]:
         """The function's own executor, if a call would have to be summoned there from wherever it went."""
-        return [self.own] if now < self.inlines_until and all(map(self._is_calling, held.executors)) else []
+        return [self.own] if now < self.at_home_until and all(map(self._is_calling, held.executors)) else []
 
     def for_one(self, held: Held, near: list[PeerName]) -> list[PeerName]:
         """As `passed_over`, of one call: mostly the first executor takes it, whatever the others do."""

@@ -188,7 +188,7 @@ class ClientCore:
             Astray: self.recovery.on_astray,
             Leg: self._on_leg,
             Produced: self._on_produced,
-            Standstill: lambda message, now: [Stuck(message)],
+            Standstill: lambda message, now: [*self._on_exhausted(message, now), Stuck(message)],
             Exhausted: self._on_exhausted,
         }
 
@@ -214,7 +214,7 @@ class ClientCore:
         }
 
     def has_calls_since(self, then: Millis) -> bool:
-        """Whether a call is unfinished that was made since then."""
+        """Whether a call is unfinished that was made since then; the latest is the last of them."""
         return any(call.submitted > then for call in [*self.calls.values()][-1:])
 
     def begin_block(self, block: Block) -> None:
@@ -394,12 +394,12 @@ class ClientCore:
         self._inlines_until = now + LASTS_MS
         self.dispatcher.keep_at(self.leases.within, self._inlines_until)
 
-    def _on_exhausted(self, message: Exhausted, now: Millis) -> Effects:
+    def _on_exhausted(self, message: Exhausted | Standstill, now: Millis) -> Effects:
         self._inlines_until = now + LASTS_MS
         return []
 
     def _on_missed(self, calls: list[OwnedCall], now: Millis) -> Effects:
-        """Those that fill the window of the first one may be of the very functions that wait for it."""
+        """Summon them. And let the first one through its window: suspended functions may have filled that."""
         is_let_in = calls and calls[0].windowed and self.windows.let_pass(calls[0])
         return [*(self._let_in(now) if is_let_in else ()), *summons(calls, self.leases.within)]
 

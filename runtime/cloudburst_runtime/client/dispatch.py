@@ -119,7 +119,7 @@ class Dispatcher:
     def keep_at(self, own: PeerName, until: Millis) -> None:
         """Until then, calls go to that function's own executor rather than behind another caller."""
         if self._callers is not None:
-            self._callers.own, self._callers.inlines_until = own, until
+            self._callers.own, self._callers.at_home_until = own, until
 
     def send(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
         """Begin an attempt; ``floor`` is the client's.

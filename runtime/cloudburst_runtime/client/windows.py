@@ -1,7 +1,8 @@
 """How many calls of one DAG are under way at a time; the others wait here, in their order.
 
 Law: as many may be under way as keep all executors busy and fill their batches. More may only while what the
-steps hand to each other is small, for a quick source would pile it up before a slow step.
+steps hand to each other is small, for a quick source would pile it up before a slow step. Only one
+that a function would run itself passes the others, whatever the width (`inlining`).
 
 Nobody knows its size before a call has ended. So a window begins narrow, and doubles with each result, as in
 the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988, section 1).

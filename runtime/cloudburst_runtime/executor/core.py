@@ -339,7 +339,7 @@ class ExecutorCore:
             return self.load.on_tallied(event, self.runner, now)
         if kind is Suspend:
             chosen = inlining.chosen(event.wanted, self.tasks, self.runner)
-            return [] if chosen is None else self.runner.inline(chosen, now)
+            return self.runner.inline(chosen, now) if chosen else []
         if kind is Lingers:
             return self.limits.on_lingers()
         if kind is Constructed:

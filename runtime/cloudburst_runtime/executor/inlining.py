@@ -10,6 +10,7 @@ cancelled, and goes on when that task has ended.
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
+from itertools import islice
 
 from cloudburst_runtime.executor.functions import functions_of, name_of_first
 from cloudburst_runtime.executor.runner import Runner
@@ -17,17 +18,17 @@ from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import TaskId
 
 
-def chosen(wanted: Iterable[TaskId], tasks: dict[TaskId, Task], runner: Runner) -> Task | None:
-    """The first of these that can run now."""
-    if all(task.cancelled for task in runner.running):
-        return None
+def chosen(wanted: Iterable[TaskId], tasks: dict[TaskId, Task], runner: Runner) -> list[Task]:
+    """The first of these that can run now, if any, with those of them that make a batch with it."""
     if len(runner.running) > 1 and not runner.running[0].batching:  # a row, of which the rest is taken back
-        return None
-    for task in _queued(wanted, tasks):
+        return []
+    queued = _queued(wanted, tasks)
+    for task in queued:
         instances = _instances(task)
         if not instances or all(instances.isdisjoint(_instances(run.tasks[0])) for run in runner.runs()):
-            return task
-    return None
+            alike = filter(task.batches_with, queued) if task.is_batchable else ()
+            return [task, *islice(alike, runner.batch_max - 1)]
+    return []
 
 
 def summoned(

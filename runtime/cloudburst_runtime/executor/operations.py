@@ -226,7 +226,7 @@ class Operations:
     def on_mail(self, message: Mail, now: Millis) -> Effects:
         """Mail for a task that runs is put into its mailbox, other mail is dropped."""
         self._clock.observe(message.clock)
-        for task in self._runner.begun():
+        for task in self._runner.on_stack():
             if self.mail_id(task) == message.to:
                 task.mailbox.append((message.sender, message.body))
         return []

@@ -5,14 +5,14 @@ as many as fit in the longest that the client has waited for: nor are thousands 
 Of one client's tasks, what a call has begun, or what has waited at another executor, goes before calls that
 have not begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited
 elsewhere; else in order of readiness. Those of urgent calls go before all these. No operation costs more the
-more tasks there are.
+more tasks there are, but to `Queue.remove` one from the middle.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from itertools import chain, filterfalse, islice, zip_longest
+from itertools import chain, filterfalse, islice
 from operator import attrgetter
 from typing import TypeAlias
 
@@ -22,6 +22,9 @@ from cloudburst_runtime.ids import Millis, PeerName
 Lanes: TypeAlias = tuple[deque[Task], deque[Task], deque[Task], deque[Task]]
 """The tasks of one client."""
 URGENT, BEGUN, PREFERRED, FRESH = range(4)
+
+LATEST = 256
+"""One that is to be removed is first looked for among so many that came last."""
 
 _is_cancelled = attrgetter("cancelled")
 
@@ -163,12 +166,13 @@ class Queue:
         return taken
 
     def remove(self, task: Task) -> None:
-        """Take out one that is here. It is looked for from both ends: mostly it came first, or last."""
+        """Take out one that is here. Mostly it came first, or among the last; else that takes a search."""
         lanes = self._lanes_of(task.id.client)
-        ends = [walk(tasks) for tasks in lanes for walk in (iter, reversed)]
-        depth, met = next(each for each in enumerate(zip_longest(*ends)) if task in each[1])
-        lane, is_behind = divmod(met.index(task), 2)
-        del lanes[lane][~depth if is_behind else depth]
+        latest = next((tasks for tasks in lanes if task in islice(reversed(tasks), LATEST)), None)
+        if latest is None:
+            next(tasks for tasks in lanes if task in tasks).remove(task)
+        else:
+            del latest[latest.index(task, -LATEST)]
         self.count -= 1
         self._tidy()
 

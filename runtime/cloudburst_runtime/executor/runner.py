@@ -1,7 +1,7 @@
 """What is ready and what runs: the queue, batches, rows, and tasks that another executor takes over.
 
 Law: one task, one batch or one row runs at a time; a task gets here with everything that it needs, and what
-becomes of it afterwards is not known here.
+becomes of it afterwards is not known here. Others may be suspended below it (`inlining`).
 
 To ask the core after each call what to run next costs more than a tiny call itself, and so does a message for
 each result. So calls of functions whose last several runs were all short are run as a *row*, in their order:
@@ -86,7 +86,7 @@ class Runner:
 
     def __init__(self, name: PeerName, config: Config, load: LoadWatch, stealing: Stealing) -> None:
         self._name = name
-        self._batch_max = config.batch_max
+        self.batch_max = config.batch_max
         self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
         self._row_queued_min = config.row_queued_min
@@ -163,31 +163,31 @@ class Runner:
                 member.state = "running"
             self.running = row
             return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
-        batch = [task]
-        if task.batching:
-            batch += self._companions(task)
-            for other in batch[1:]:  # the first one reads and writes for all
-                task.hear(other.floor)
-        for member in batch:
-            member.state = "running"
-            if member.unused and member.is_race:
-                member.inputs = [member.unused.pop(0)]
-        self.running = batch
-        effects = [Execute(batch)]
+        companions = self.queue.take(self.batch_max - 1, task.batches_with) if task.is_batchable else ()
+        effects = [Execute(self._begin([task, *companions]))]
         if not self.queue.count:
             return effects
         if task.is_sequel:
             effects.insert(0, news(task, self._name))
         return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
 
-    def inline(self, task: Task, now: Millis) -> Effects:
-        """Run one of the queue on top of what runs."""
-        self.queue.remove(task)
+    def _begin(self, batch: list[Task]) -> list[Task]:
+        for member in batch:
+            member.state = "running"
+            if member is not batch[0]:  # the first one reads and writes for all
+                batch[0].hear(member.floor)
+            if member.unused and member.is_race:
+                member.inputs = [member.unused.pop(0)]
+        self.running = batch
+        return batch
+
+    def inline(self, batch: list[Task], now: Millis) -> Effects:
+        """Run a task or a batch of the queue on top of what runs."""
+        for task in batch:
+            self.queue.remove(task)
         self.suspended.append(Run(self.running, self.since))
-        self.running, self.since, task.state = [task], now, "running"
-        if task.unused and task.is_race:
-            task.inputs = [task.unused.pop(0)]
-        return [Nest(task), *(self._stealing.waits(self, now) if self.queue.count else ())]
+        self.since = now
+        return [Nest(self._begin(batch)), *(self._stealing.waits(self, now) if self.queue.count else ())]
 
     def resume(self) -> None:
         """That has `ended`."""
@@ -198,11 +198,12 @@ class Runner:
         return [*self.suspended, Run(self.running, self.since)]
 
     def unwanted_since(self) -> Millis:
-        """When the outermost suspended run began that is cancelled; if none is, infinity."""
-        return next((since for tasks, since in self.suspended if all(task.cancelled for task in tasks)), inf)
+        """When the outermost suspended run began that is yet to be interrupted; if none is, infinity."""
+        unwanted = (run for run in self.suspended if all(task.cancelled for task in run.tasks))
+        return next((run.since for run in unwanted if not run.tasks[0].interrupted), inf)
 
-    def begun(self) -> list[Task]:
-        """The tasks of all these."""
+    def on_stack(self) -> list[Task]:
+        """The tasks of all `runs`."""
         return [task for run in self.runs() for task in run.tasks] if self.suspended else self.running
 
     def _row(self, first: Task) -> list[Task]:
@@ -250,15 +251,6 @@ class Runner:
             return [first]
         most = min(self._row_max, int(self._row_ms / max(self.mean_run_ms, ROUNDING_MS)))
         return [first, *takewhile(fits, islice(self.queue, max(0, most - 1)))]
-
-    def _companions(self, first: Task) -> list[Task]:
-        """Take the other waiting requests that make a batch with this one, up to its limit."""
-
-        def fits(task: Task) -> bool:
-            is_alike = task.function is first.function and task.header.record == first.header.record
-            return is_alike and task.is_batchable
-
-        return self.queue.take(self._batch_max - 1, fits) if first.is_batchable else []
 
     def ended(self, tasks: list[Task], outcomes: list[Outcome], now: Millis) -> None:
         """What ran has ended; of a row, perhaps only some."""
@@ -326,7 +318,7 @@ class Runner:
     def moved_batch_max(self) -> int:
         """How many requests go elsewhere as one batch: no more than an executor's share, for each may take
         its time (C. Polychronopoulos and D. Kuck, "Guided self-scheduling", IEEE Trans. Computers 1987)."""
-        return max(1, min(self._batch_max, self.queue.count // self._executors_max))
+        return max(1, min(self.batch_max, self.queue.count // self._executors_max))
 
     def give_away(self, places_max: int, but: Collection[str] = ()) -> list[list[Task]]:
         """Take up to so many runs out of the queue, to go elsewhere: each a task, or a batch.
@@ -363,7 +355,7 @@ class Runner:
         """Assert what must hold between events."""
         for task in self.queue:
             assert task.state == "queued", task
-        for task in self.begun():
+        for task in self.on_stack():
             assert task.state == "running", task
         if self.queue:
             assert self.running, "tasks wait, and nothing runs"

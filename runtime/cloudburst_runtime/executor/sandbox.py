@@ -75,7 +75,7 @@ class Loaded(Struct, frozen=True):
 
 
 class Sandbox:
-    """Runs tasks, one call at a time, in the thread that calls `run`.
+    """Runs tasks, one call at a time, in the thread that calls `run`; amid another only by `suspension`.
 
     Parameters
     ----------

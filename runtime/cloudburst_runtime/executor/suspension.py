@@ -1,7 +1,7 @@
 """What a function has of its process is put aside while a call runs on top of it (`inlining`).
 
 Law: neither finds the other's output, figures, random numbers, context variables or working directory. What
-all functions of an executor share, such as modules and locks, these two share as well.
+all functions of an executor share, such as modules, locks and thread-local data, these two share as well.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def is_possible(sandbox: Sandbox) -> bool:
             return False
     if signal.getitimer(signal.ITIMER_REAL)[0]:
         return False
-    others = (each for each in threading.enumerate() if each is not main and "cloudburst" not in each.name)
+    others = (not each.name.startswith("cloudburst-") for each in threading.enumerate() if each is not main)
     return not ((sandbox.library._task or sandbox.witnessing._task) and any(others))
 
 

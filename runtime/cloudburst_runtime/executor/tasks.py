@@ -144,6 +144,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     last_failure: Failure | None = None
     mailbox: list[tuple[str, Value]] = []
     cancelled: bool = False
+    interrupted: bool = False
+    """Whether its user code has been told so."""
     may_be_over: bool = False
     """Whether its call may have ended long before its first input came, until its client says otherwise."""
     hops: int = 0
@@ -185,6 +187,11 @@ class Task(msgspec.Struct, eq=False, gc=False):
         if is_prompt(self.header):
             self.plain = self.known.single
             self.prompt_for = sole_recipient(self.known, self.header, self.id.node, executor)
+
+    def batches_with(self, other: Task) -> bool:
+        """Whether another one may be in the batch that begins with this one."""
+        is_alike = other.function is self.function and other.header.record == self.header.record
+        return is_alike and other.is_batchable
 
     @property
     def is_race(self) -> bool:
@@ -398,9 +405,9 @@ class Execute(Record, frozen=True):
 
 
 class Nest(Record, frozen=True):
-    """Run this task on top of what runs."""
+    """Run this task, or this batch, on top of what runs."""
 
-    task: Task
+    tasks: list[Task]
 
 
 class TakeBack(Record, frozen=True):

@@ -159,6 +159,8 @@ class Pool:
         self.last_reason = ""
         self.is_calling: Callable[[PeerName], bool] = lambda executor: False
         """A hint whether what an executor runs has made calls: without a queue it reports nothing."""
+        self.is_waiting: Callable[[PeerName], bool | None] = lambda executor: None
+        """The same whether it waits for them just now; None: there is no hint."""
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
         self.nesting = self._reserve.nesting
@@ -317,10 +319,13 @@ class Pool:
         return min(times) if len(times) == len(ready) >= self.maximum else None
 
     def is_exhausted(self) -> bool:
-        """Whether there may be no more, and each runs a function that has made calls."""
+        """Whether there may be no more, and each runs a function that waits for calls."""
         ready = self.ready()
-        are_calling = (e.waited_at is not None or self.is_calling(e.name) for e in ready)
-        return len(ready) >= self.maximum and all(are_calling)
+        return len(ready) >= self.maximum and all(map(self._waits, ready))
+
+    def _waits(self, executor: Executor) -> bool:
+        hint = self.is_waiting(executor.name)
+        return executor.waited_at is not None if hint is None else hint
 
     def is_calm(self) -> bool:
         """Whether nobody is avoided for its load."""

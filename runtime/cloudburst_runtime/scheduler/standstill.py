@@ -78,7 +78,7 @@ def words(told: Standstill) -> str:
     each = "the only executor" if count == 1 else f"each of the {count} executors"
     return (
         f"nothing goes on: {each} runs a function that waits for calls ({running}), and calls of {waiting} "
-        f"wait for an executor. A function would run them itself if it waited without a timeout, await or "
-        f"threads. Cancel some, or allow more executors: "
+        f"wait for an executor. They cannot run these themselves, as with a timeout, async def, threads "
+        f"or an instance that calls itself. Cancel some, or allow more executors: "
         f"cb.down(), then cb.up(executors=({count}, {4 * count}))"
     )

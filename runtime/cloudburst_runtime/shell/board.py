@@ -16,6 +16,8 @@ from cloudburst_runtime.ids import PeerName
 PLACES = 4_096
 """An executor's place follows from its name. It writes a checksum of that, for names are never used again."""
 
+_UNSEEN, _WAITS, _GOES_ON = range(3)
+
 
 class Board:
     """Memory that a process shares with those that it forks afterwards.
@@ -38,12 +40,24 @@ class Board:
 
     def __init__(self) -> None:
         self._marks = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
+        self._states = mmap.mmap(-1, PLACES)
         self.own: PeerName = ""
 
     def write(self, name: PeerName) -> None:
         """What the executor of this process runs has made a call."""
         mark, self.own = crc32(name.encode()), name
+        self._states[mark % PLACES] = _UNSEEN
         self._marks[mark % PLACES] = mark
+
+    def note_waiting(self, does: bool) -> None:
+        """It begins to wait for calls, or goes on."""
+        if self.own and self.names(self.own):
+            self._states[crc32(self.own.encode()) % PLACES] = _WAITS if does else _GOES_ON
+
+    def waits(self, name: PeerName) -> bool | None:
+        """What this executor has noted of that; None if nothing, as of a function that polls."""
+        state = self._states[crc32(name.encode()) % PLACES]
+        return state == _WAITS if state != _UNSEEN and self.names(name) else None
 
     def wipe(self) -> None:
         """That has ended."""

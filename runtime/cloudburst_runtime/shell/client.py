@@ -50,11 +50,12 @@ from cloudburst_runtime.lattices.wrap import detached
 from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, inlining, processors, seats
+from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
 from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
+from cloudburst_runtime.shell.inlining import Waits
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
@@ -189,7 +190,9 @@ class ClientShell:
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
         self.trace = _traced(self) if config.trace and near else None
+        self.waits: Waits | None = None
         if self._seen_here is not None:
+            self.waits = Waits(self.core, self.loop, self._interrupts, self._sinks, self._perform)
             inplace.clients.add(self)
             self.core.leases.within = inplace.executor
             self.core.dispatcher.mind_callers(inplace.is_calling)
@@ -438,14 +441,8 @@ class ClientShell:
         if self.closed_because:
             return done()
         now = self._handoff.waited_at = now_ms()
-        if self._seen_here is not None:
-            if sends := self.core.awaiting.waits(inplace.calls(), now):
-                self._perform(sends)
-            if timeout is None and not self._interrupts.is_within():  # as a signal's handler may be
-                self._before_waiting()
-                numbers = (sink._number for sink in of if self._sinks.get(sink._number) is sink)
-                return inlining.wait(self.core, self.loop, done, numbers)
-        return self.loop.wait(done, None if timeout is None else now + timeout * 1000)
+        deadline = None if timeout is None else now + timeout * 1000
+        return self.loop.wait(done, deadline) if self.waits is None else self.waits.wait(done, deadline, of)
 
     def turn_is_due(self) -> bool:
         """Whether an event loop should turn for the sake of others, after what was awaited had come at once.

@@ -163,9 +163,9 @@ class ExecutorProcess:
             self._lending.lend,
         )
         inplace.library, inplace.seen = self.sandbox.library_in_place, self._seen
-        inplace.calls, inplace.is_calling = self._note_calls, board.names
-        inplace.can_inline, inplace.inline = partial(suspension.is_possible, self.sandbox), self._inline
-        self._nested: list[Task] = []
+        inplace.calls, inplace.waits, inplace.is_calling = self._note_calls, self._note_waiting, board.names
+        inplace.can_suspend, inplace.inline = partial(suspension.is_possible, self.sandbox), self._inline
+        self._nested: list[list[Task]] = []
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -191,7 +191,7 @@ class ExecutorProcess:
         self._main = threading.get_ident()
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
-            Nest: lambda effect: self._nested.append(effect.task),
+            Nest: lambda effect: self._nested.append(effect.tasks),
             Reply: lambda effect: self._replies.__setitem__(effect.number, effect.result),
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
@@ -611,6 +611,11 @@ class ExecutorProcess:
             self.loop.post(Told(client.core.floor, client.core.clock.last))
         self._answers_heard = answers
 
+    def _note_waiting(self, does: bool) -> None:
+        """Of the outermost function alone, in its own thread."""
+        if threading.get_ident() == self._main and not (self.core.runner.suspended or self.sandbox.forked):
+            self._board.note_waiting(does)
+
     def _inline(self, wanted: Iterable[TaskId]) -> bool:
         """As `inplace.inline`."""
         sandbox = self.sandbox
@@ -621,27 +626,33 @@ class ExecutorProcess:
             )
         sandbox.in_user_code = False
         try:
-            if (task := self._suspend(wanted)) is not None:
-                loans = len(self._lending.loans)
-                suspension.on_top(sandbox, partial(self._run_next, [task]))
-                self._lending.settle(but=loans)
-                HOLDING.settle()
-                self._answers_heard = -1  # so far, only that task has been told
-                self._sentry.begin()
+            if self._slate.news[0]:
+                self._catch_up()
+            self.loop.glance()
+            self.loop.post(Suspend(wanted))
+            if has_run := bool(self._nested):
+                self._run_on_top(self._nested.pop())
         finally:
             sandbox.in_user_code = True
-        self._raise_if_cancelled()
-        return task is not None
+        if not sandbox.tasks[0].interrupted:  # else it cleans up
+            self._raise_if_cancelled()
+        return has_run
 
-    def _suspend(self, wanted: Iterable[TaskId]) -> Task | None:
-        if self._slate.news[0]:
-            self._catch_up()
-        self.loop.glance()
-        self.loop.post(Suspend(wanted))
-        if not self._nested:
-            return None
-        self._slate.write([task.id for task in self.core.runner.begun()])
-        return self._nested.pop()
+    def _run_on_top(self, tasks: list[Task]) -> None:
+        if self.sandbox.tasks[0].cancelled:  # perhaps only just, when there was nobody to interrupt
+            self._abandon_suspended()
+        loans = len(self._lending.loans)
+        self._note_stack()
+        suspension.on_top(self.sandbox, partial(self._run_next, tasks))
+        self._note_stack()
+        self._lending.settle(but=loans)
+        HOLDING.settle()
+        self._answers_heard = -1  # so far, only those tasks have been told
+        self._sentry.begin()
+
+    def _note_stack(self) -> None:
+        self._slate.write([task.id for task in self.core.runner.on_stack()])
+        self._slate.mark(bool(self.hub.backlogs))
 
     # ------------------------------------------------------------ cancelling
 
@@ -664,6 +675,8 @@ class ExecutorProcess:
 
     def _raise_if_cancelled(self) -> None:
         if threading.get_ident() == self._main and all(task.cancelled for task in self.sandbox.tasks):
+            for task in self.sandbox.tasks:
+                task.interrupted = True
             raise Interrupted
 
     # ------------------------------------------------------------ while user code runs for long

@@ -130,6 +130,7 @@ def run_node(
         replica.keeper.papers = _papers(disk.found)
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
+    node.scheduler.pool.is_waiting = board.waits
     supervised = _Supervised(node, directory, heir)
     core = Journal(
         supervised,

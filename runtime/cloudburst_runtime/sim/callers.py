@@ -86,15 +86,15 @@ class CallingCode(UserCode):
         self._wait(caller)
 
     def _wait(self, caller: Caller) -> None:
-        caller.on_result = lambda: self._go_on(caller, self.ops)
+        caller.on_result = lambda: self._go_on(caller)
         caller.on_result()
 
-    def _go_on(self, caller: Caller, ops: Sequence[int]) -> None:
+    def _go_on(self, caller: Caller) -> None:
         def gathered() -> list[Any]:
             self.process.take(Told(caller.client.core.floor, caller.client.core.clock.last))
-            return [_shown(caller.results[op][1]) for op in ops]
+            return [_shown(caller.results[op][1]) for op in self.ops]
 
-        if not (self._over or any(op in caller.pending for op in ops)):
+        if not (self._over or any(op in caller.pending for op in self.ops)):
             caller.on_result = lambda: None
             self._continue(STEP_MS, gathered)
 
@@ -137,11 +137,20 @@ class CallingExecutor(ExecutorProcess):
             if self.world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
                 self.caller.client.core.dispatcher.mind_callers(self._is_calling)
                 self.world.node().core.scheduler.pool.is_calling = self._is_calling
+                self.world.node().core.scheduler.pool.is_waiting = self._is_waiting
         return self.caller
 
     def _is_calling(self, name: PeerName) -> bool:
         other = self.world.processes.get(name)
         return isinstance(other, CallingExecutor) and other.has_called
+
+    def _is_waiting(self, name: PeerName) -> bool | None:
+        other = self.world.processes.get(name)
+        return (
+            bool(other.connected().pending)
+            if isinstance(other, CallingExecutor) and other.has_called
+            else None
+        )
 
     def end(self) -> None:
         """Its client ends with it."""

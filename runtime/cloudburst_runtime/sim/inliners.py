@@ -59,7 +59,8 @@ class InliningExecutor(CallingExecutor):
         self.world.met["inlined"] += 1
         self._below.append({name: getattr(self, name) for name in OF_A_RUN})
         self._walk, self.connected().on_result = None, lambda: None
-        self._execute(Execute([effect.task]))
+        self._execute(Execute(effect.tasks))
+        self._abandon_suspended()
 
     def take(self, event: Any) -> None:
         """When a run has ended, the one below it goes on."""
@@ -71,8 +72,11 @@ class InliningExecutor(CallingExecutor):
             self.world.after(STEP_MS, self._report, self.code)
             cast(InliningCode, self.code).wait_on()
 
-    def _interrupt(self, effect: Interrupt) -> None:
+    def _abandon_suspended(self) -> None:
         for run, below in zip(self.core.runner.suspended, self._below, strict=False):
             if run.since >= self.core.runner.unwanted_since():
                 self.connected().give_up(below["code"].ops)
+
+    def _interrupt(self, effect: Interrupt) -> None:
+        self._abandon_suspended()
         super()._interrupt(effect)

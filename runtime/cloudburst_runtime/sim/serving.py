@@ -124,7 +124,7 @@ class NodeProcess(ServingProcess):
 
     def _slate(self, name: PeerName) -> tuple[TaskId, ...] | None:
         process = self.world.processes.get(name)
-        return None if process is None else tuple(task.id for task in process.core.runner.begun())
+        return None if process is None else tuple(task.id for task in process.core.runner.on_stack())
 
     def _peek(self, effect: Peek) -> None:
         name, process = effect.executor, self.world.processes.get(effect.executor)

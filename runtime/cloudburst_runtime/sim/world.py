@@ -237,7 +237,7 @@ class World:
             self.at(self.network.last(name, peer, self.now), self._lost, self.processes[peer], name)
         self._links[name].clear()
         if isinstance(process, ExecutorProcess):
-            self._exited(name, reason, tuple(task.id for task in process.core.runner.begun()))
+            self._exited(name, reason, tuple(task.id for task in process.core.runner.on_stack()))
         if isinstance(process, StoreProcess):
             self._exited(name, reason)
         if isinstance(process, FarProcess):
