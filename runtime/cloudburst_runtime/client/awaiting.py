@@ -49,6 +49,8 @@ class Awaiting:
             return []
         if now >= self._again_at:
             self._told, self._again_at = set(), now + AGAIN_MS
+        if len(made) == 1 and (caller, *made[0]) in self._told:  # as with one call after the other
+            return []
         untold = [(caller, *each) for each in made if (caller, *each) not in self._told]
         self._told.update(untold)
         return [Send(NODE, Awaits(*each)) for each in untold]

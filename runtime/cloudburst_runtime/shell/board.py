@@ -1,7 +1,7 @@
 """Which executors run a function that has made calls, written where they and the scheduler can read it.
 
-Law: the board is a hint. It may miss an executor whose place another has taken, and name one that was killed;
-nobody waits for it, and nothing is locked.
+Law: the board is a hint. It may miss an executor whose place another has taken, or mistake the two, and name
+one that was killed; nobody waits for it, and nothing is locked.
 
 To tell each other by messages, all would have to wake all at the beginning and the end of each such run.
 """
@@ -41,18 +41,20 @@ class Board:
     def __init__(self) -> None:
         self._marks = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
         self._states = mmap.mmap(-1, PLACES)
+        self._place = 0
         self.own: PeerName = ""
 
     def write(self, name: PeerName) -> None:
         """What the executor of this process runs has made a call."""
         mark, self.own = crc32(name.encode()), name
-        self._states[mark % PLACES] = _UNSEEN
-        self._marks[mark % PLACES] = mark
+        self._place = mark % PLACES
+        self._states[self._place] = _UNSEEN
+        self._marks[self._place] = mark
 
     def note_waiting(self, does: bool) -> None:
         """It begins to wait for calls, or goes on."""
-        if self.own and self.names(self.own):
-            self._states[crc32(self.own.encode()) % PLACES] = _WAITS if does else _GOES_ON
+        if self.own:
+            self._states[self._place] = _WAITS if does else _GOES_ON
 
     def waits(self, name: PeerName) -> bool | None:
         """What this executor has noted of that; None if nothing, as of a function that polls."""

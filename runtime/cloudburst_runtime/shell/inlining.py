@@ -20,6 +20,9 @@ from cloudburst_runtime.shell.loop import Loop
 if TYPE_CHECKING:
     from cloudburst_runtime.shell.client import Sink
 
+UNTOLD_MS = 20.0
+"""A shorter wait is not noted on the board: that would show in the time of a short call."""
+
 
 class Waits:
     """Those by one client of an executor's functions.
@@ -56,13 +59,17 @@ class Waits:
 
     def wait(self, done: Callable[[], bool], deadline: Millis | None, of: Iterable[Sink]) -> bool:
         """As `Loop.wait`, for what the ends of these calls make true."""
-        if sends := self._core.awaiting.waits(inplace.calls(), now_ms()):
+        core, now = self._core, now_ms()
+        if sends := core.awaiting.waits(inplace.calls(), now):
             self._perform(sends)
+        soon = now + UNTOLD_MS if deadline is None else min(now + UNTOLD_MS, deadline)
+        if not core.may_inline(now) and self._loop.wait(done, soon):
+            return True
         try:
             inplace.waits(True)
             if deadline is not None or self._interrupts.is_within():  # as a signal's handler may be
                 return self._loop.wait(done, deadline)
-            return self._wait_or_run(done, Wanted(self._core.calls, self._numbers(of)))
+            return self._wait_or_run(done, Wanted(core.calls, self._numbers(of)))
         finally:
             inplace.waits(False)
 
