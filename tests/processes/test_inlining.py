@@ -7,6 +7,7 @@ import io
 import os
 import random
 import signal
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -313,3 +314,14 @@ def test_each_has_its_own_large_arguments(single):
         return [*(cb.get_function("deeper")(array, n - 1).get() if n else ()), array.sum()]
 
     assert cb.function(deeper)(np.zeros(1 << 20), 3).get(LIMIT) == [0, 1, 2, 3]
+
+
+def test_a_caller_keeps_what_it_has_made_of_its_path_and_environment(single, tmp_path):
+    def outer():
+        os.chdir(tmp_path)
+        sys.path.insert(0, "mine")
+        os.environ["PATH"] = "mine"
+        cb.get_function("inner")().get()
+        return sys.path[0], os.environ["PATH"]
+
+    assert around(lambda: 1, outer)().get(LIMIT) == ("mine", "mine")

@@ -46,6 +46,8 @@ class Whereabouts:
         self._directory = ""
         self._lent: Set[str] = frozenset()
         """The variables that the last client to have some has given."""
+        self._suspended: list[tuple[list[str], dict[str, str]] | None] = []
+        """For each call that is put `aside`, its path and environment, once another's are laid over them."""
 
     def known(self, context: Context) -> Context:
         """Equal contexts as one object, so that a change of function is seldom a change of place."""
@@ -57,6 +59,8 @@ class Whereabouts:
 
     def enter(self, context: Context) -> None:
         """Be where the function was registered: working directory, environment, import path."""
+        if self._suspended and self._suspended[-1] is None:
+            self._suspended[-1] = sys.path.copy(), os.environ.copy()
         self.context = None  # should it fail, the next call is not to take this place for that one
         if context.cwd:
             try:
@@ -77,6 +81,7 @@ class Whereabouts:
         """For another call amid the one that runs, which comes back to where it is."""
         context, directory = self.context, _directory()
         self.strayed = True
+        self._suspended.append(None)
         try:
             yield
         finally:
@@ -84,6 +89,9 @@ class Whereabouts:
                 if context is not None and self.context is not context:
                     self.enter(context)
                 os.chdir(directory)
+            if (own := self._suspended.pop()) is not None:
+                sys.path[:], environ = own
+                os.environ.update(environ)
 
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""
