@@ -25,6 +25,8 @@ from tests.processes.watching import (
 pytestmark = pytest.mark.usefixtures("alone")
 
 LIMIT = 30.0
+NOT_INLINE = 3600.0
+"""A function that waits with a timeout runs no call itself: so it shows whether an executor is there."""
 
 
 def meet(cloudburst, me, others):
@@ -132,7 +134,7 @@ def test_functions_that_wait_for_calls_which_no_executor_can_take_are_told_of():
             cloudburst.put("outer", {x})
             while len(cloudburst.get("outer")) < 2:
                 time.sleep(0.005)
-            return cloudburst_nb.get_function("inner")(x).get(3600)  # without a timeout it would run inline
+            return cloudburst_nb.get_function("inner")(x).get(NOT_INLINE)
 
         assert inner(1).get(LIMIT) == 1
         futures = [outer(1), outer(2)]
@@ -152,7 +154,7 @@ def test_a_recursion_that_is_deeper_than_there_are_executors_is_told_of():
         def down(n):
             import cloudburst_nb
 
-            return n and cloudburst_nb.get_function("down")(n - 1).get(3600)
+            return n and cloudburst_nb.get_function("down")(n - 1).get(NOT_INLINE)
 
         future = down(3)
         with pytest.warns(RuntimeWarning, match=r"each of the 3 .* \('down'\), and calls of 'down'") as told:
@@ -580,7 +582,7 @@ def test_more_calls_that_wait_for_calls_than_there_may_be_executors_all_end():
 
         @cb.function
         def outer(x):
-            return sum(cb.gather(cb.get_function("inner").map([x, x])))
+            return sum(cb.gather(cb.get_function("inner").map([x, x]), timeout=NOT_INLINE))
 
         cb.gather(outer.map(range(4)), timeout=LIMIT)  # now it is known that it waits for calls
         assert cb.gather(outer.map(range(100)), timeout=2 * LIMIT) == [2 * x * x for x in range(100)]
@@ -615,7 +617,7 @@ def test_calls_that_wait_for_each_other_get_all_executors_though_their_function_
         @cb.function
         def meets(number, count):
             if not count:
-                cb.get_function("inner")().get()
+                cb.get_function("inner")().get(NOT_INLINE)
             (tmp_path / f"{count}-{number}").touch()
             while len([*tmp_path.glob(f"{count}-*")]) < count:
                 time.sleep(0.02)
@@ -631,9 +633,9 @@ def test_calls_that_meet_while_they_make_calls_get_all_executors_but_one(tmp_pat
         @cb.function
         def meets(number, count):
             (tmp_path / f"{count}-{number}").touch()
-            cb.get_function("inner")().get()
+            cb.get_function("inner")().get(NOT_INLINE)
             while len([*tmp_path.glob(f"{count}-*")]) < count:
-                cb.get_function("inner")().get()
+                cb.get_function("inner")().get(NOT_INLINE)
             return number
 
         cb.gather([meets(number, 1) for number in range(4)], timeout=LIMIT)  # now it is known to make calls
@@ -684,7 +686,7 @@ def test_the_log_says_why_a_copy_could_not_be_built(tmp_path):
 
 def test_more_callers_of_callers_than_executors_all_end():
     def branch(below):
-        return cb.get_function(below[0])(below[1:]).get() if below else 1
+        return cb.get_function(below[0])(below[1:]).get(NOT_INLINE) if below else 1
 
     with runtime(executors_min=2, executors_max=8):
         top, *_ = (cb.function(branch, name=name) for name in ("top", "middle", "leaf"))
