@@ -33,6 +33,13 @@ class Board:
     >>> board.write("e1")
     >>> board.names("e1"), board.names("e2")
     (True, False)
+    >>> board.waits("e1") is None
+    True
+    >>> for does in (True, False):
+    ...     board.note_waiting(does)
+    ...     board.waits("e1")
+    True
+    False
     >>> board.wipe()
     >>> board.names("e1")
     False

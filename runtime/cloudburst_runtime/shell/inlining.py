@@ -74,7 +74,11 @@ class Waits:
             inplace.waits(False)
 
     def _numbers(self, of: Iterable[Sink]) -> Iterator[int]:
-        """Those of a list in the order of the queues; all else may be waited for anew after each call."""
+        """The numbers of those that are this client's, and unfinished.
+
+        A list is sorted, for a queue gives up its first task at once and has to search for others. Not so the
+        dict of ``as_completed``, which waits anew after each call.
+        """
         numbers = (sink._number for sink in of if self._sinks.get(sink._number) is sink)
         yield from sorted(numbers) if isinstance(of, list) else numbers
 
