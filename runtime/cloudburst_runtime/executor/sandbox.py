@@ -24,10 +24,10 @@ from msgspec.structs import replace
 from cloudburst_runtime import bytecode, inplace
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
+from cloudburst_runtime.executor.ballast import Ballast
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
-from cloudburst_runtime.executor.reserve import Reserve
 from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Outcome, Sessionless, Task, wanted_of
 from cloudburst_runtime.executor.whereabouts import Whereabouts
@@ -126,7 +126,7 @@ class Sandbox:
         self._loaded: dict[tuple[str, int], Loaded] = {}
         self._setbacks: dict[tuple[str, int], setbacks.Setback] = {}
         self.whereabouts = Whereabouts()
-        self.reserve = Reserve()
+        self.ballast = Ballast()
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
         self._asyncio: asyncio.AbstractEventLoop | None = None
@@ -336,7 +336,7 @@ class Sandbox:
 
     def _failure(self, error: BaseException, task: Task, started: float) -> Failure:
         """What it means that the function of a task, begun then, has raised this."""
-        self.reserve.spend(error)
+        self.ballast.spend(error)
         assert task.function is not None
         name = task.function.name
         if isinstance(error, Interrupted):
@@ -348,7 +348,7 @@ class Sandbox:
         if self.forked:
             _end_child(error)
         hints.add_to(error, task)
-        self.reserve.explain(error)
+        self.ballast.explain(error)
         return failures.failure_of(error, name, OWN_FILES)
 
     def _tidy(self) -> None:
@@ -449,8 +449,8 @@ class Sandbox:
         try:
             loaded = self._load(function)
         except (Exception, SystemExit) as error:
-            self.reserve.spend(error)
-            self.reserve.explain(error)
+            self.ballast.spend(error)
+            self.ballast.explain(error)
             failure, ended = failures.failure_of(error, function.name, OWN_FILES), monotonic() * 1000.0
             self._setbacks[key] = setbacks.after(setback, self.tasks[0], failure, began, ended)
             raise

@@ -14,7 +14,7 @@ import os
 import resource
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.executor.reserve import RESERVE_BYTES
+from cloudburst_runtime.executor.ballast import BALLAST_BYTES
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell import memory
 
@@ -42,7 +42,7 @@ class Ceiling:
 
     def __init__(self, config: Config) -> None:
         further = min(config.threads, os.cpu_count() or 1) - 1
-        self._soft = config.executor_memory_bytes + further * THREAD_BYTES + RESERVE_BYTES
+        self._soft = config.executor_memory_bytes + further * THREAD_BYTES + BALLAST_BYTES
         self._hard = self._soft + GRACE_BYTES_MAX
         self._due: Millis = 0.0
 

@@ -249,7 +249,7 @@ class ExecutorProcess:
         client = followed = ""
         heap.keep()
         if self.core.config.executor_memory_bytes:
-            sandbox.reserve.renew()
+            sandbox.ballast.renew()
         while True:
             while not todo:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager, chore):  # type: ignore[arg-type]
@@ -259,8 +259,8 @@ class ExecutorProcess:
             self._slate.unmark()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
-            if sandbox.reserve.is_spent:
-                sandbox.reserve.renew()
+            if sandbox.ballast.is_spent:
+                sandbox.ballast.renew()
             if loans:
                 self._lending.settle()
             if HOLDING.ended:

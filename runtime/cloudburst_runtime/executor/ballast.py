@@ -10,10 +10,10 @@ from __future__ import annotations
 import gc
 import mmap
 
-RESERVE_BYTES = 4 << 20
+BALLAST_BYTES = 4 << 20
 
 
-class Reserve:
+class Ballast:
     """Nothing, until it is first renewed."""
 
     def __init__(self) -> None:
@@ -44,4 +44,4 @@ class Reserve:
 
 
 def _mapped() -> mmap.mmap:
-    return mmap.mmap(-1, RESERVE_BYTES, mmap.MAP_PRIVATE)
+    return mmap.mmap(-1, BALLAST_BYTES, mmap.MAP_PRIVATE)
