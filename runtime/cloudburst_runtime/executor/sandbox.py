@@ -14,6 +14,7 @@ import contextlib
 import os
 import pickle
 import sys
+import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn, cast
@@ -126,6 +127,7 @@ class Sandbox:
         self._loaded: dict[tuple[str, int], Loaded] = {}
         self._setbacks: dict[tuple[str, int], setbacks.Setback] = {}
         self.whereabouts = Whereabouts()
+        self.thread = threading.get_ident()
         self.ballast = Ballast()
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
@@ -136,6 +138,13 @@ class Sandbox:
         self.forked = True
 
     # ------------------------------------------------------------ running
+
+    def raise_if_cancelled(self) -> None:
+        """Interrupt what runs, if nobody wants any of it; only in the thread that runs it."""
+        if threading.get_ident() == self.thread and all(task.cancelled for task in self.tasks):
+            for task in self.tasks:
+                task.interrupted = True
+            raise Interrupted
 
     def is_unwanted(self, task: Task) -> bool:
         """Whether user code that asks for this task may stop: of a batch, all have to be cancelled."""

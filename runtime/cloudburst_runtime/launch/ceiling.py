@@ -1,7 +1,7 @@
 """The ``memory_limit`` of executors, which gives way a little.
 
 Law: no executor stays without any memory for longer than `LOOK_MS`; none has more than its limit, its
-reserve and `GRACE_BYTES_MAX`.
+ballast and `GRACE_BYTES_MAX`.
 
 To carry an exception through a ``with`` or ``finally``, CPython needs memory for one integer. Without that it
 tries again for ever, and neither a signal nor another thread gets a turn: help has to come from outside.

@@ -13,27 +13,25 @@ import itertools
 import os
 import signal
 import sys
-import threading
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
 from io import FileIO
 from typing import Any, NoReturn, TypeVar
 
 from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Hand, Send, SetTimer, Told
+from cloudburst_runtime.effects import Hand, Send, SetTimer
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.executor import arrears, fusion, runner, stealing, suspension
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
-from cloudburst_runtime.executor.functions import name_of_first
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
-from cloudburst_runtime.executor.sandbox import Interrupted, Sandbox
+from cloudburst_runtime.executor.sandbox import Sandbox
 from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
@@ -53,7 +51,6 @@ from cloudburst_runtime.executor.tasks import (
     Ran,
     Reply,
     StillRunning,
-    Suspend,
     TakeBack,
     Task,
 )
@@ -66,6 +63,7 @@ from cloudburst_runtime.shell import descriptors, heap, holding, interrupts, una
 from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.board import Board
+from cloudburst_runtime.shell.calling import Calling
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
@@ -109,9 +107,6 @@ UNREPORTED_MS = 25.0
 
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
-
-NESTED_MAX = 200
-"""So many runs may be suspended. Each takes of the C stack, and a recursion without end is to fail."""
 
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
@@ -162,10 +157,7 @@ class ExecutorProcess:
             self.core.cache.derived,
             self._lending.lend,
         )
-        inplace.library, inplace.seen = self.sandbox.library_in_place, self._seen
-        inplace.calls, inplace.waits, inplace.is_calling = self._note_calls, self._note_waiting, board.names
-        inplace.can_suspend, inplace.inline = partial(suspension.is_possible, self.sandbox), self._inline
-        self._nested: list[list[Task]] = []
+        inplace.library = self.sandbox.library_in_place
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -185,13 +177,11 @@ class ExecutorProcess:
         """How often it has written something, or told of its progress."""
         self._polls = Polls()
         inplace.asks = self._polls.by_client
-        self._answers_heard = 0
         self._shown_for: TaskId | None = None
         self._reported_at = 0.0
-        self._main = threading.get_ident()
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
-            Nest: lambda effect: self._nested.append(effect.tasks),
+            Nest: lambda effect: self._calling.nested.append(effect.tasks),
             Reply: lambda effect: self._replies.__setitem__(effect.number, effect.result),
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
@@ -211,6 +201,9 @@ class ExecutorProcess:
         self.loop.with_precedence = self._precedence.take
         self._polling = Polling(self.loop, FRESH_MS)
         self._sentry = Sentry(self.loop)
+        self._calling = Calling(
+            self.core, self.sandbox, self.loop, slate, board, self._catch_up, self._run_inline
+        )
         self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
@@ -297,8 +290,8 @@ class ExecutorProcess:
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
         if self._board.own and not self.core.runner.suspended:
             self._board.wipe()
-        if inplace.answers != self._answers_heard:
-            self._hear_clients()
+        if inplace.answers != self._calling.heard:
+            self._calling.hear()
         if task.header.output_key is not None and len(tasks) == 1:
             self._leave_output(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
@@ -309,6 +302,13 @@ class ExecutorProcess:
             self._wait_for_store(tasks, wait_ms)
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
+
+    def _run_inline(self, tasks: list[Task]) -> None:
+        loans = len(self._lending.loans)
+        suspension.on_top(self.sandbox, partial(self._run_next, tasks))
+        self._lending.settle(but=loans)
+        HOLDING.settle()
+        self._sentry.begin()
 
     def _build(self, task: Task) -> None:
         self._sentry.begin()
@@ -352,8 +352,8 @@ class ExecutorProcess:
         run, done, outcomes = self.sandbox.run_one, row.done, []
         for task in row:
             outcome = run(task, True)
-            if inplace.answers != self._answers_heard:
-                self._hear_clients()
+            if inplace.answers != self._calling.heard:
+                self._calling.hear()
             outcomes.append(outcome)
             done((task, outcome))
         if self._board.own:
@@ -480,8 +480,8 @@ class ExecutorProcess:
             self._told += 1
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
-        if inplace.answers != self._answers_heard:
-            self._in_between(self._hear_clients)
+        if inplace.answers != self._calling.heard:
+            self._in_between(self._calling.hear)
         return self._outside(self._write if kind == "write" else self._ask, task, kind, arguments)
 
     def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
@@ -497,7 +497,7 @@ class ExecutorProcess:
             sandbox.in_user_code = was
             self.interrupts.end()
         if task.cancelled:
-            self._raise_if_cancelled()  # nobody was interrupted out there
+            sandbox.raise_if_cancelled()  # nobody was interrupted out there
         return result
 
     def _write(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
@@ -552,8 +552,8 @@ class ExecutorProcess:
 
     def _freshen(self) -> None:
         """User code is about to read the cache: the background thread would bring it news only late."""
-        if inplace.answers != self._answers_heard:
-            self._in_between(self._hear_clients)
+        if inplace.answers != self._calling.heard:
+            self._in_between(self._calling.hear)
         now = monotonic() * 1000.0  # as `now_ms`: a call more would show in each read
         if now > self._polling.due and self._polling.is_due(now):
             self._in_between(partial(self._look_and_report, now))
@@ -589,95 +589,17 @@ class ExecutorProcess:
             if finished or (deadline is not None and now_ms() >= deadline):
                 return finished
 
-    # ------------------------------------------------------------ what user code does by clients of its own
-
-    def _seen(self) -> Told:
-        tasks = self.sandbox.tasks
-        return Told(self.core.operations.levels.floor(tasks[0]) if tasks else {}, self.core.clock.last)
-
-    def _note_calls(self) -> str:
-        """Write on the board that what runs makes calls, and return its name.
-
-        Not for a thread or a process that a function has left behind: nobody would wipe that.
-        """
-        if not self._board.own and self.sandbox.tasks and not self.sandbox.forked:
-            self._board.write(self.core.name)
-        return name_of_first(self.sandbox.tasks)
-
-    def _hear_clients(self) -> None:
-        """What runs has seen all that they have: what it has put by them, and what its calls have."""
-        answers = inplace.answers
-        for client in list(inplace.clients):
-            self.loop.post(Told(client.core.floor, client.core.clock.last))
-        self._answers_heard = answers
-
-    def _note_waiting(self, does: bool) -> None:
-        """Of the outermost function alone, in its own thread."""
-        if threading.get_ident() == self._main and not (self.core.runner.suspended or self.sandbox.forked):
-            self._board.note_waiting(does)
-
-    def _inline(self, wanted: Iterable[TaskId]) -> bool:
-        """As `inplace.inline`."""
-        sandbox = self.sandbox
-        if len(self.core.runner.suspended) >= NESTED_MAX:
-            raise RecursionError(
-                f"calls that wait for calls are nested {NESTED_MAX} deep in one executor, at "
-                f"{name_of_first(sandbox.tasks)!r}: end the recursion sooner, or make a loop of it"
-            )
-        sandbox.in_user_code = False
-        try:
-            if self._slate.news[0]:
-                self._catch_up()
-            self.loop.glance()
-            self.loop.post(Suspend(wanted))
-            if has_run := bool(self._nested):
-                self._run_on_top(self._nested.pop())
-        finally:
-            sandbox.in_user_code = True
-        if not sandbox.tasks[0].interrupted:  # else it cleans up
-            self._raise_if_cancelled()
-        return has_run
-
-    def _run_on_top(self, tasks: list[Task]) -> None:
-        if self.sandbox.tasks[0].cancelled:  # perhaps only just, when there was nobody to interrupt
-            self._abandon_suspended()
-        loans = len(self._lending.loans)
-        self._note_stack()
-        suspension.on_top(self.sandbox, partial(self._run_next, tasks))
-        self._note_stack()
-        self._lending.settle(but=loans)
-        HOLDING.settle()
-        self._answers_heard = -1  # so far, only those tasks have been told
-        self._sentry.begin()
-
-    def _note_stack(self) -> None:
-        self._slate.write([task.id for task in self.core.runner.on_stack()])
-        self._slate.mark(bool(self.hub.backlogs))
-
     # ------------------------------------------------------------ cancelling
-
-    def _abandon_suspended(self) -> None:
-        """Such a run is interrupted when what is on top of it has ended: so its calls are given up first."""
-        sinks = [sink for client in list(inplace.clients) for sink in client.unfinished().values()]
-        since = self.core.runner.unwanted_since()  # only now: another function may have begun meanwhile
-        for sink in sinks:
-            sink.abandon(since)
 
     def _interrupt(self) -> None:
         if self.core.runner.suspended:
-            self.loop.afterwards.append(self._abandon_suspended)
+            self.loop.afterwards.append(self._calling.abandon_suspended)
         if self.sandbox.in_user_code:
-            signal.pthread_kill(self._main, INTERRUPT_SIGNAL)
+            signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
 
     def _on_interrupt(self, number: int, frame: Any) -> None:
         if self.sandbox.in_user_code:
-            self._raise_if_cancelled()
-
-    def _raise_if_cancelled(self) -> None:
-        if threading.get_ident() == self._main and all(task.cancelled for task in self.sandbox.tasks):
-            for task in self.sandbox.tasks:
-                task.interrupted = True
-            raise Interrupted
+            self.sandbox.raise_if_cancelled()
 
     # ------------------------------------------------------------ while user code runs for long
 
@@ -685,18 +607,13 @@ class ExecutorProcess:
         """Whether this process computes, and what it may wait for."""
         if not sys.modules.keys().isdisjoint(self.core.config.preload_on_demand):
             self._slate.demand()  # before the report, which may bring more executors
-        clients = list(inplace.clients)
         hits = sum(task.hits for task in self.core.running)
         looks = self._looks + sum(task.misses for task in self.core.running)
         polls = self._polls.rate(looks, self._told, hits, started_ms())
-        looks += hits + sum(client.looks for client in clients)
+        looks += hits + sum(client.looks for client in list(inplace.clients))
         looking, self._looks_known = looks != self._looks_known, looks
-        calling = any(client.has_calls for client in clients)
-        if self.core.runner.suspended:  # those of the runs below do not count
-            calling = any(client.core.has_calls_since(self.core.runner.since) for client in clients)
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
-        keys, running = self._polls.keys(), name_of_first(self.core.running)
-        called = tuple(sorted({name for client in clients for name in client.core.called(running)}))
+        calling, called, keys = self._calling.has_calls(), self._calling.called(), self._polls.keys()
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called)
         self.loop.perform(self.core.handle(measured, now_ms()))
 
