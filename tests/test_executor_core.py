@@ -8,6 +8,7 @@ from cloudburst_runtime.effects import Hand, PeerLost, Received, Send, SetTimer,
 from cloudburst_runtime.executor import endings
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.load import AHEAD_MAX
+from cloudburst_runtime.executor.runner import NESTED_MAX
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
     Computed,
@@ -17,11 +18,14 @@ from cloudburst_runtime.executor.tasks import (
     Leave,
     Measure,
     Measured,
+    Nest,
     Op,
     Outcome,
     Ran,
     Reply,
     StillRunning,
+    Suspend,
+    TooDeep,
 )
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import LWW, Counter, Max
@@ -162,6 +166,22 @@ def test_one_call_runs_at_a_time_and_the_others_in_order(bench):
     bench.call(3)
     assert executed(bench.ran()) == [["c1.2.0.0"]]
     assert executed(bench.ran()) == [["c1.3.0.0"]]
+
+
+def test_the_depth_of_inline_calls_is_limited_only_for_those_that_would_run_here(bench):
+    def wait_for(number):
+        effects = bench.take(Suspend([Header("c1", number, 0, SINGLE, ["e1"]).task(0)]))
+        return [type(effect) for effect in effects]
+
+    bench.call(1)
+    for number in range(2, NESTED_MAX + 2):
+        bench.call(number)
+        assert wait_for(number) == [Nest]
+    assert wait_for(999) == []
+    bench.call(999)
+    assert wait_for(999) == [TooDeep]
+    bench.ran()
+    assert wait_for(999) == [Nest]
 
 
 def test_a_repeated_call_runs_once_and_has_its_outcome_sent_again(bench):

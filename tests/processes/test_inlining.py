@@ -10,6 +10,7 @@ import signal
 import sys
 import threading
 import time
+import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
@@ -325,3 +326,21 @@ def test_a_caller_keeps_what_it_has_made_of_its_path_and_environment(single, tmp
         return sys.path[0], os.environ["PATH"]
 
     assert around(lambda: 1, outer)().get(LIMIT) == ("mine", "mine")
+
+
+def test_a_failure_does_not_tell_of_the_exception_that_its_caller_handles(single):
+    def inner():
+        try:
+            return [][0]
+        except IndexError:
+            return 1 / 0
+
+    def outer():
+        try:
+            return {}["absent"]
+        except KeyError:
+            return "".join(traceback.format_exception(cb.get_function("inner")().exception()))
+
+    told = around(inner, outer)().get(LIMIT)
+    assert "IndexError" in told
+    assert "KeyError" not in told

@@ -101,3 +101,13 @@ def test_an_executor_that_keeps_all_that_it_is_given_is_replaced(pid):
     with pytest.raises(ExecutorLost, match="out of the memory"):
         insists().get(PATIENCE)
     assert pid().get(PATIENCE) != before
+
+
+def test_calls_that_run_inline_fail_each_time_too(pid):
+    def outer():
+        return ["".join(cb.get_function("fill")().exception().__notes__) for _ in range(3)]
+
+    before = pid().get(PATIENCE)
+    cb.function(fill, retries=0)
+    assert all("memory_limit" in told for told in cb.function(outer, retries=0)().get(PATIENCE))
+    assert pid().get(PATIENCE) == before

@@ -6,6 +6,7 @@ import contextlib
 import io
 import linecache
 import pickle
+import sys
 import traceback
 from collections.abc import Iterator
 from types import CodeType, FunctionType, TracebackType
@@ -24,6 +25,8 @@ TOLD_WITH_FRAMES = (BaseExceptionGroup, NameError, AttributeError, ImportError)
 """What Python says of these depends on more than they have: "Did you mean …?" looks at the variables."""
 
 _stacks: dict[tuple[tuple[CodeType, str, int], ...], list[str]] = {}
+_handled: list[BaseException | None] = []
+"""What the suspended functions of this executor are handling."""
 
 
 def remember_cells(cells: dict[str, str]) -> None:
@@ -31,6 +34,25 @@ def remember_cells(cells: dict[str, str]) -> None:
     _stacks.clear()
     for filename, text in cells.items():
         linecache.cache[filename] = (len(text), None, text.splitlines(keepends=True), filename)
+
+
+@contextlib.contextmanager
+def aside() -> Iterator[None]:
+    """What fails meanwhile has nothing to do with the exception that is being handled, if one is."""
+    _handled.append(sys.exception())
+    try:
+        yield
+    finally:
+        _handled.pop()
+
+
+def _detach(error: BaseException | None, handled: BaseException) -> None:
+    seen = set()  # user code can make a cycle
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
+        if error.__context__ is handled:
+            error.__context__ = None
+        error = error.__context__
 
 
 def failure_of(error: BaseException, function: str, own_files: tuple[str, ...]) -> Failure:
@@ -45,6 +67,8 @@ def failure_of(error: BaseException, function: str, own_files: tuple[str, ...]) 
     own_files
         Source files of the runtime: their frames at the top of the traceback are left out.
     """
+    if _handled and (handled := _handled[-1]) is not None:
+        _detach(error, handled)
     text = _format(error, own_files)
     if isinstance(error, CloudburstError) and type(error).__name__ in ErrorKinds.by_name:
         return Failure(type(error).__name__, _message(error), text)

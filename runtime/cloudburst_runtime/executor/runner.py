@@ -28,10 +28,13 @@ from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
-from cloudburst_runtime.executor.tasks import Execute, Nest, Outcome, TakeBack, Task, is_prompt
+from cloudburst_runtime.executor.tasks import Execute, Nest, Outcome, TakeBack, Task, TooDeep, is_prompt
 from cloudburst_runtime.ids import Millis, PeerName
 
 Effects = list[Any]
+
+NESTED_MAX = 200
+"""So many runs may be suspended. Each takes of the C stack, and a recursion without end is to fail."""
 
 TIMER = "row"
 
@@ -183,6 +186,8 @@ class Runner:
 
     def inline(self, batch: list[Task], now: Millis) -> Effects:
         """Run a task or a batch of the queue on top of what runs."""
+        if len(self.suspended) >= NESTED_MAX:
+            return [TooDeep(NESTED_MAX)]
         for task in batch:
             self.queue.remove(task)
         self.suspended.append(Run(self.running, self.since))

@@ -13,7 +13,7 @@ import sys
 import threading
 from collections.abc import Callable
 
-from cloudburst_runtime.executor import figures, seeding
+from cloudburst_runtime.executor import failures, figures, seeding
 from cloudburst_runtime.executor.sandbox import Sandbox
 from cloudburst_runtime.imported import imported
 
@@ -47,7 +47,13 @@ def on_top(sandbox: Sandbox, run: Callable[[], None]) -> None:
     limit = sys.getrecursionlimit()
     sys.setrecursionlimit(limit + FRAMES)
     try:
-        with sandbox.streams.aside(), sandbox.whereabouts.aside(), figures.aside(), seeding.aside():
+        with (
+            sandbox.streams.aside(),
+            sandbox.whereabouts.aside(),
+            figures.aside(),
+            seeding.aside(),
+            failures.aside(),
+        ):
             contextvars.Context().run(run)
     finally:
         sandbox.tasks, sandbox.load_ms, library._task, witnessing._task = before

@@ -410,6 +410,12 @@ class Nest(Record, frozen=True):
     tasks: list[Task]
 
 
+class TooDeep(Record, frozen=True):
+    """In place of `Nest`: so many runs are suspended already. The wait of what runs is to fail."""
+
+    depth: int
+
+
 class TakeBack(Record, frozen=True):
     """A row takes longer than was to be expected: give back what of it has not begun. `TakenBack` follows."""
 

@@ -16,14 +16,11 @@ from cloudburst_runtime.executor import suspension
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.functions import name_of_first
 from cloudburst_runtime.executor.sandbox import Sandbox
-from cloudburst_runtime.executor.tasks import Suspend, Task
+from cloudburst_runtime.executor.tasks import Nest, Suspend, Task, TooDeep
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.slate import Slate
-
-NESTED_MAX = 200
-"""So many runs may be suspended. Each takes of the C stack, and a recursion without end is to fail."""
 
 
 class Calling:
@@ -43,7 +40,7 @@ class Calling:
     heard
         What `inplace.answers` was when the core was last told what the clients have seen.
     nested
-        What the core has said to run inline.
+        The core's answer to `Suspend`, until it is taken.
     """
 
     def __init__(
@@ -64,7 +61,7 @@ class Calling:
         self._catch_up = catch_up
         self._run_inline = run_inline
         self.heard = 0
-        self.nested: list[list[Task]] = []
+        self.nested: list[Nest | TooDeep] = []
         inplace.seen, inplace.is_calling = self._seen, board.names
         inplace.calls, inplace.waits = self._note_calls, self._note_waiting
         inplace.can_suspend, inplace.inline = partial(suspension.is_possible, sandbox), self._inline
@@ -118,11 +115,6 @@ class Calling:
 
     def _inline(self, wanted: Iterable[TaskId]) -> bool:
         sandbox = self._sandbox
-        if len(self._core.runner.suspended) >= NESTED_MAX:
-            raise RecursionError(
-                f"calls that wait for calls are nested {NESTED_MAX} deep in one executor, at "
-                f"{name_of_first(sandbox.tasks)!r}: end the recursion sooner, or make a loop of it"
-            )
         sandbox.in_user_code = False
         try:
             if self._slate.news[0]:
@@ -137,11 +129,16 @@ class Calling:
             sandbox.raise_if_cancelled()
         return has_run
 
-    def _run_on_top(self, tasks: list[Task]) -> None:
+    def _run_on_top(self, answer: Nest | TooDeep) -> None:
+        if isinstance(answer, TooDeep):
+            raise RecursionError(
+                f"calls that wait for calls are nested {answer.depth} deep in one executor, at "
+                f"{name_of_first(self._sandbox.tasks)!r}: end the recursion sooner, or make a loop of it"
+            )
         if self._sandbox.tasks[0].cancelled:  # perhaps only just, when there was nobody to interrupt
             self.abandon_suspended()
         self._note_stack()
-        self._run_inline(tasks)
+        self._run_inline(answer.tasks)
         self._note_stack()
         self.heard = -1  # so far, only those tasks have been told
 

@@ -53,6 +53,7 @@ from cloudburst_runtime.executor.tasks import (
     StillRunning,
     TakeBack,
     Task,
+    TooDeep,
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
@@ -181,7 +182,8 @@ class ExecutorProcess:
         self._reported_at = 0.0
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
-            Nest: lambda effect: self._calling.nested.append(effect.tasks),
+            Nest: lambda effect: self._calling.nested.append(effect),
+            TooDeep: lambda effect: self._calling.nested.append(effect),
             Reply: lambda effect: self._replies.__setitem__(effect.number, effect.result),
             TakeBack: lambda effect: self._take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
@@ -306,6 +308,8 @@ class ExecutorProcess:
     def _run_inline(self, tasks: list[Task]) -> None:
         loans = len(self._lending.loans)
         suspension.on_top(self.sandbox, partial(self._run_next, tasks))
+        if self.sandbox.ballast.is_spent:
+            self.sandbox.ballast.renew()
         self._lending.settle(but=loans)
         HOLDING.settle()
         self._sentry.begin()
