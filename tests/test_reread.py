@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from cloudburst_runtime.lattices import lub
 from cloudburst_runtime.lattices.reread import ITEM_BYTES_MAX
 from cloudburst_runtime.lattices.wrap import delta, reveal
+from cloudburst_runtime.messages import Put
 from cloudburst_runtime.values import as_bytes
-from cloudburst_runtime.wire import pack
+from cloudburst_runtime.wire import pack, unpack
 
 WORDS = sorted(f"word {n}" for n in range(100))
 COUNTS = dict.fromkeys(WORDS, 1)
@@ -45,3 +49,49 @@ def test_who_asks_for_bytes_gets_bytes() -> None:
     for _ in range(3):
         assert type(reveal(lattice)[WORDS[0]]) is int
         assert type(reveal(lattice, as_bytes)[WORDS[0]]) is bytes
+
+
+ODD = st.sampled_from(
+    [None, True, 1.0, 2.5, math.nan, 2**70, b"", (1, 2), (1.0, 2), (math.nan,), frozenset({1})]
+)
+NAMES = st.lists(st.integers(-5, 600) | st.text(max_size=2) | ODD, min_size=1, max_size=3)
+
+
+@pytest.mark.parametrize("kind", [kind for kind, _ in KINDS])
+@given(size=st.sampled_from([250, 500]), steps=st.lists(st.tuples(NAMES, st.integers(1, 3)), max_size=8))
+def test_any_version_after_any_other_is_read_as_if_it_were_the_first(
+    kind: str, size: int, steps: Any
+) -> None:
+    def of(names: Any, stamp: int) -> Any:
+        return delta(dict.fromkeys(names, stamp) if "map" in kind else list(names), kind, "c1", stamp)
+
+    def told(lattice: Any) -> object:
+        found = reveal(lattice)
+        return sorted(map(repr, found)) if kind == "set" and "nan" in repr(found) else repr(found)
+
+    versions = [of(range(size), 1)]
+    assert told(versions[0]) == told(versions[0])
+    for stamp, (names, back) in enumerate(steps, 2):
+        versions.append(lub(versions[-back:][0], of(names, stamp)))
+        assert told(versions[-1]) == told(unpack(pack(Put(1, "k", versions[-1]))).lattice)
+
+
+@pytest.mark.parametrize("kind", [kind for kind, _ in KINDS])
+def test_what_was_there_is_not_decoded_again_however_the_layers_are_merged(kind: str) -> None:
+    def of(numbers: Any) -> Any:
+        words = [f"word {n}" for n in numbers]
+        return delta(dict.fromkeys(words, 1) if "map" in kind else words, kind, "c1", 1)
+
+    lattice = of(range(300))
+    reveal(lattice)
+    first = min(reveal(lattice))
+    for number in range(300, 600):
+        lattice = lub(lattice, of([number]))
+        assert min(reveal(lattice)) is first
+
+
+def test_what_can_be_changed_is_not_shared_if_it_comes_later() -> None:
+    lattice = delta(COUNTS, "map", "c1", 1)
+    assert reveal(lattice) == reveal(lattice)
+    lattice = lub(lattice, delta({"odd": [1]}, "map", "c1", 2))
+    assert reveal(lattice)["odd"] is not reveal(lattice)["odd"]

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, Self, TypeAlias
 
 from cloudburst_runtime.canonical import all_from_canonical
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices.reread import reread
+from cloudburst_runtime.lattices.reread import pass_on, reread
 from cloudburst_runtime.values import Value
 
 from .base import Lattice
@@ -91,15 +91,12 @@ class _Elements(Lattice, frozen=True, array_like=True, dict=True):
         if len(merged.elements) > COUNTED_MIN:
             new = sum(len(element) for element in other.elements if element not in self.elements)
             merged.__dict__["counted"] = self.nbytes + new
+            pass_on(self, merged)
         return merged
 
     def __le__(self, other: Self) -> bool:
         mine, theirs = self.elements, other.elements
         return len(mine) <= len(theirs) and all(map(theirs.__contains__, mine))
-
-    def _decoded(self) -> list[Any]:
-        # In one order whatever order they came in: a set's own order depends on it where hashes collide.
-        return all_from_canonical(sorted(self.elements))
 
     @property
     def nbytes(self) -> int:
@@ -117,7 +114,8 @@ class SetLattice(_Elements, tag="set", frozen=True, array_like=True):
     name: ClassVar[str] = "set"
 
     def reveal(self) -> set[Any]:
-        return set(reread(self, self._decoded) if len(self.elements) > COUNTED_MIN else self._decoded())
+        elements = self.elements
+        return set(reread(self, elements, _decoded) if len(elements) > COUNTED_MIN else _decoded(elements))
 
 
 class OrderedSet(_Elements, tag="ordered-set", frozen=True, array_like=True):
@@ -129,12 +127,20 @@ class OrderedSet(_Elements, tag="ordered-set", frozen=True, array_like=True):
     name: ClassVar[str] = "ordered-set"
 
     def reveal(self) -> list[Any]:
-        return reread(self, self._in_order) if len(self.elements) > COUNTED_MIN else self._in_order()
+        if len(self.elements) <= COUNTED_MIN:
+            return _in_order(self.elements)
+        return reread(self, self.elements, _in_order, rank).copy()
 
-    def _in_order(self) -> list[Any]:
-        elements = set(self._decoded())  # to Python 1, 1.0 and True are one
-        is_plain = set(map(type, elements)) in ({int}, {str})  # these are in that order by themselves
-        return sorted(elements, key=None if is_plain else rank)
+
+def _decoded(elements: Iterable[bytes]) -> list[Any]:
+    # In one order whatever order they came in: a set's own order depends on it where hashes collide.
+    return all_from_canonical(sorted(elements))
+
+
+def _in_order(elements: Iterable[bytes]) -> list[Any]:
+    values = set(_decoded(elements))  # to Python 1, 1.0 and True are one
+    is_plain = set(map(type, values)) in ({int}, {str})  # these are in that order by themselves
+    return sorted(values, key=None if is_plain else rank)
 
 
 def rank(element: object) -> tuple[Any, ...]:

@@ -22,6 +22,7 @@ from .causal import Causal
 from .counters import Counter, Grow, VectorClock
 from .custom import Custom
 from .layers import flat, updated
+from .reread import pass_on
 
 K = TypeVar("K", bytes, str)
 
@@ -43,9 +44,11 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         merged = MapLattice(_key_by_key(self.entries, other.entries))
         if len(merged.entries) > COUNTED_MIN:
             if 2 * len(other.entries) <= len(merged.entries):  # else it is sooner counted anew
-                self._pass_on(merged, other.entries)
+                self._tally_on(merged, other.entries)
             if "sole" in self.__dict__ and other.entries:
                 merged.__dict__["sole"] = self.sole_type if self.sole_type is other.sole_type else None
+                if merged.sole_type not in (None, Custom):  # a user's type may be defined anew
+                    pass_on(self, merged)
         return merged
 
     @property
@@ -59,7 +62,7 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
             self.__dict__["sole"] = sole
         return sole
 
-    def _pass_on(self, merged: MapLattice, changed: Iterable[bytes]) -> None:
+    def _tally_on(self, merged: MapLattice, changed: Iterable[bytes]) -> None:
         """Tell what has become of this map, and of these entries in it, what it comes to."""
         nbytes, latest = self.tally
         for key in changed:

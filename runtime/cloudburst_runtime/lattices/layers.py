@@ -76,10 +76,43 @@ def updated(before: Mapping[K, V], changes: Mapping[K, V]) -> Mapping[K, V]:
     top = flat(changes)
     if len(before) <= COPIED_MAX:
         return flat(before) | top
-    below = before.dicts if type(before) is Layers else (flat(before),)
+    below = _dicts(before)
     while below and len(below[0]) <= max(COPIED_MAX, RATIO * len(top)):
         top, below = below[0] | top, below[1:]
     return Layers((top, *below), len(before) + sum(key not in before for key in changes)) if below else top
+
+
+def changes_of(before: Mapping[K, V], after: Mapping[K, V], count_max: int) -> dict[K, V] | None:
+    """The entries by which one is `updated` to the other; None if they are too many, or a key is gone.
+
+    Values are compared by identity, and layers that both have are not looked at.
+
+    Examples
+    --------
+    >>> large = dict.fromkeys(range(1000))
+    >>> after = updated(large, {7: "new", 8: None, 1000: None})
+    >>> changes_of(large, after, 2), changes_of(large, after, 1), changes_of(after, large, 2)
+    ({7: 'new', 1000: None}, None, None)
+    """
+    if not 0 <= len(after) - len(before) <= count_max:
+        return None
+    older, newer = _dicts(before), _dicts(after)
+    while older and newer and older[-1] is newer[-1]:
+        older, newer = older[:-1], newer[:-1]
+    old, new = _joined(older), _joined(newer)
+    if not old.keys() <= new.keys():
+        return None
+    changes = {}
+    for key, value in new.items():
+        if old.get(key, _ABSENT) is not value and before.get(key, _ABSENT) is not value:
+            changes[key] = value
+            if len(changes) > count_max:
+                return None
+    return changes
+
+
+def _dicts(entries: Mapping[K, V]) -> tuple[dict[K, V], ...]:
+    return entries.dicts if type(entries) is Layers else (flat(entries),)
 
 
 def flat(entries: Mapping[K, V]) -> dict[K, V]:
@@ -87,8 +120,12 @@ def flat(entries: Mapping[K, V]) -> dict[K, V]:
     if isinstance(entries, dict):
         return entries
     assert isinstance(entries, Layers), entries
+    return _joined(entries.dicts)
+
+
+def _joined(dicts: tuple[dict[K, V], ...]) -> dict[K, V]:
     whole: dict[K, V] = {}
-    for layer in reversed(entries.dicts):
+    for layer in reversed(dicts):
         whole.update(layer)
     return whole
 

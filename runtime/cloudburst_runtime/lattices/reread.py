@@ -1,35 +1,111 @@
-"""A large set or map that is read again and again is decoded twice, and copied from then on.
+"""A large set or map that is read again and again is decoded twice; from then on, only what changes of it.
 
-Law: no reader can tell: each gets a collection of its own, and shares only what nobody can change. What is
-kept goes with the lattice, and nothing is kept of one that is read once.
+Law: no reader can tell: each gets a collection of its own, in the same order, and shares only what nobody can
+change. Nothing is kept of a lattice that is read once. Its versions have one `Memo` among them, with the one
+that was read last: so what is kept does not grow with the versions that snapshots or a recording hold.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any, TypeVar
+from bisect import bisect_left
+from collections.abc import Callable, Mapping
+from typing import Any, TypeAlias, TypeVar
 
-from cloudburst_runtime.canonical import BARE
+from cloudburst_runtime.canonical import BARE, canonical
 from cloudburst_runtime.lattices.base import Lattice
+from cloudburst_runtime.lattices.layers import changes_of
 
 Decoded = TypeVar("Decoded", list[Any], dict[Any, Any])
+Entries: TypeAlias = Mapping[bytes, Any]
+SortKey: TypeAlias = Callable[[Any], Any]
 
 ITEM_BYTES_MAX = 256
 """Longer items are not kept: caches would not know of that memory, and to decode them is mostly to copy."""
 
+ITEMS_PER_CHANGE = 64
+"""So many are decoded in the time that it takes to find the place of one."""
 
-def reread(lattice: Lattice, decode: Callable[[], Decoded]) -> Decoded:
-    """What ``decode`` makes of a lattice each time: canonical values in a list, or as the keys of a dict."""
-    notes = lattice.__dict__
-    kept: Decoded | None = notes.get("decoded")
-    if kept is not None:
-        return kept.copy()
-    decoded = decode()
-    notes["reads"] = reads = notes.get("reads", 0) + 1
-    if reads == 2 and lattice.nbytes <= ITEM_BYTES_MAX * len(decoded) and _is_flat(decoded):
-        notes["decoded"] = decoded.copy()
+
+class Memo:
+    """The entries that were read last, and what they came to. Neither is ever changed: no lock."""
+
+    __slots__ = ("last",)
+
+    def __init__(self) -> None:
+        self.last: tuple[Entries, Any] | None = None
+
+
+def pass_on(before: Lattice, after: Lattice) -> None:
+    """One has become the other by a merge."""
+    if "memo" in before.__dict__:
+        after.__dict__["memo"] = before.__dict__["memo"]
+
+
+def reread(
+    lattice: Lattice, entries: Entries, decode: Callable[[Entries], Decoded], key: SortKey = canonical
+) -> Decoded:
+    """What ``decode`` makes of the entries of a lattice; whoever hands it to a reader is to copy it.
+
+    That is canonical values in a list, or as the keys of a dict, sorted by ``key``.
+    """
+    memo: Memo | None = lattice.__dict__.get("memo")
+    if memo is None:
+        lattice.__dict__["memo"] = Memo()
+        return decode(entries)
+    decoded: Decoded | None = None
+    if (last := memo.last) is not None:
+        kept: Decoded = last[1]
+        if last[0] is entries:
+            return kept
+        changes = changes_of(last[0], entries, len(entries) // ITEMS_PER_CHANGE)
+        if changes is not None and _is_flat(fresh := decode(changes)):
+            decoded = _patched(kept, fresh, key)
+    is_short = lattice.nbytes <= ITEM_BYTES_MAX * len(entries)
+    if decoded is not None and len(decoded) == len(entries):  # else some are one to Python, as 1 and 1.0
+        memo.last = (entries, decoded) if is_short else None
+        return decoded
+    decoded = decode(entries)
+    memo.last = (entries, decoded) if is_short and _is_flat(decoded) else None
     return decoded
 
 
 def _is_flat(decoded: Decoded) -> bool:
     return isinstance(decoded, list) or BARE.issuperset(map(type, decoded.values()))
+
+
+def _patched(kept: Decoded, fresh: Decoded, key: SortKey) -> Decoded | None:
+    """Both in one; None if the order is in doubt."""
+    if isinstance(kept, list):
+        places = _places(kept, fresh, key)
+        return None if places is None else _spliced(kept, fresh, places)
+    new = [name for name in fresh if name not in kept]
+    if not new:
+        return kept | fresh
+    names = list(kept)
+    if (places := _places(names, new, key)) is None:
+        return None
+    values = _spliced(list(kept.values()), [None] * len(new), places)
+    patched = dict(zip(_spliced(names, new, places), values, strict=True))
+    patched.update(fresh)
+    return patched
+
+
+def _places(items: list[Any], new: list[Any], key: SortKey) -> list[int] | None:
+    """In front of which item each new one belongs; None if one sorts as equal to an item."""
+    places = []
+    for sought in map(key, new):
+        place = bisect_left(items, sought, key=key)
+        if place < len(items) and key(items[place]) == sought:
+            return None
+        places.append(place)
+    return places
+
+
+def _spliced(items: list[Any], new: list[Any], places: list[int]) -> list[Any]:
+    spliced, start = [], 0
+    for item, place in zip(new, places, strict=True):
+        spliced += items[start:place]
+        spliced.append(item)
+        start = place
+    spliced += items[start:]
+    return spliced

@@ -39,7 +39,7 @@ from cloudburst_runtime.lattices.causal import Causal, Context, draft, is_draft,
 from cloudburst_runtime.lattices.compound import FAMILIES, WITHOUT_VALUES, MapLattice, Mixed, by_key, called
 from cloudburst_runtime.lattices.counters import Counter, Grow, VectorClock
 from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
-from cloudburst_runtime.lattices.reread import reread
+from cloudburst_runtime.lattices.reread import Entries, reread
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import NO_BUFFERS, Value, encode
@@ -142,10 +142,14 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
         return lattice.priority, decode(lattice.value.readable())
     if isinstance(lattice, MapLattice):
         if len(lattice.entries) > COUNTED_MIN and decode is values.decode:
-            return reread(lattice, partial(_revealed_map, lattice, decode, key))
+            return reread(lattice, lattice.entries, partial(_revealed_entries, lattice, key)).copy()
         return _revealed_map(lattice, decode, key)
     assert isinstance(lattice, Mixed), lattice
     raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
+
+
+def _revealed_entries(lattice: MapLattice, key: str, entries: Entries) -> dict[Any, Any]:
+    return _revealed_map(lattice if entries is lattice.entries else MapLattice(entries), values.decode, key)
 
 
 def _revealed_map(lattice: MapLattice, decode: Callable[[Value], Any], key: str) -> dict[Any, Any]:
