@@ -66,6 +66,7 @@ from cloudburst_runtime.messages import (
     Retire,
     Returns,
     Running,
+    Seen,
     Session,
     Shed,
     Trigger,
@@ -202,6 +203,14 @@ def test_what_refers_to_shared_memory_is_handed_over(bench):
     bench.call(2, CHAIN)
     [hand] = bench.take(Ran(list(bench.core.running), [outcome]))[:1]
     assert (type(hand), hand.peer, type(hand.message)) == (Hand, "e2", Trigger)
+
+
+@pytest.mark.parametrize(("read", "way", "again"), [(encode(1), Send, Result), (SHARED, Hand, Gone)])
+def test_much_that_a_recorded_call_has_read_is_held_only_until_its_client_has_it(bench, read, way, again):
+    bench.call(1, record=True)
+    bench.core.running[0].seen.append(Seen("get", ["k"], [LWW(1, "c1", read)]))
+    assert type(bench.ran()[0]) is way
+    assert one(bench.call(1, record=True), again)
 
 
 def test_the_client_hears_of_an_input_that_lay_in_memory_that_is_gone(bench):

@@ -40,8 +40,9 @@ from cloudburst_nb.records.format import (
 
 HEAD, LOG, VALUES, NOTEBOOK = "record.json", "log", "values", "notebook.ipynb"
 PROBE_BYTES = 65_536
-WORTH_IT = 0.9
-"""Data is compressed if its beginning shrinks to less than this."""
+WORTH_IT, WORTH_IT_LONG = 0.9, 0.6
+"""Data is compressed if its beginning shrinks to less than this. The less it does, the longer that takes: of
+floats, a sixth is saved at 35 MB/s."""
 CAREFUL_BYTES_MAX = 2**20
 """More is compressed in haste: care takes five times as long and more, to save a tenth to a third."""
 HELD_BYTES_MAX = 256 * 2**20
@@ -114,9 +115,12 @@ def squeezed(data: bytes | memoryview) -> bytes:
     --------
     >>> loosened(squeezed(b"abc" * 1000)) == b"abc" * 1000
     True
+    >>> import array, random
+    >>> squeezed(array.array("d", [100 + random.random() for _ in range(20_000)]).tobytes())[:1]
+    b'r'
     """
     probe = bytes(data[:PROBE_BYTES])
-    if len(zlib.compress(probe, 1)) < WORTH_IT * len(probe):
+    if len(zlib.compress(probe, 1)) < (WORTH_IT if len(data) <= PROBE_BYTES else WORTH_IT_LONG) * len(probe):
         return b"z" + zlib.compress(data, 6 if len(data) <= CAREFUL_BYTES_MAX else 1)
     return b"r" + bytes(data)
 

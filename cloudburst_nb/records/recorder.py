@@ -2,6 +2,7 @@
 
 Law: user code does not notice. What happens is noted where it happens, in microseconds, and written by a
 thread of its own; what cannot be written ends the recording, not the run, and is said when it is closed.
+Only a run that is far ahead of that thread waits for it (`pacing`).
 
 A client that is watched has a `WatchedShell` in the place of its shell: the one place where calls and
 operations on the store leave a client, so nothing else needs to know of recordings.
@@ -24,6 +25,7 @@ from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.format import Called, Dag, Kept, LogEntry, Runtime, Stored
 from cloudburst_nb.records.keeping import Keeper
+from cloudburst_nb.records.pacing import NOTE_BYTES, Pace, bytes_of, bytes_of_call
 from cloudburst_runtime import messages
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.config import Config
@@ -85,6 +87,7 @@ class Recorder:
         self._open: dict[int, Opened] = {}
         self._indices = itertools.count()
         self._queue: queue.SimpleQueue[Note | threading.Event] = queue_for_threading()
+        self._pace = Pace(self._mark)
         self._closed = False
         self._clients = 0
         _RECORDERS.add(self)
@@ -155,7 +158,8 @@ class Recorder:
         """A call has its outcome."""
         opened = self._open.pop(index, None)
         if opened is not None:
-            self.note(lambda: _called(self.keeper, index, opened, result, at))
+            nbytes = bytes_of_call(opened.args.values(), result)
+            self.note(lambda: _called(self.keeper, index, opened, result, at), nbytes)
 
     def asked(self, client: int, message: Any, answer: Any) -> None:
         """The client asked its node for something."""
@@ -174,13 +178,22 @@ class Recorder:
             lambda: Stored(
                 client, kind, at, keys, [self.keeper.lattice(each) for each in lattices],
                 self.keeper.failure(failure), cell,
-            )
+            ),
+            bytes_of(lattices),
         )  # fmt: skip
 
-    def note(self, note: Note) -> None:
-        """Have an entry written."""
+    def note(self, note: Note, nbytes: int = 0) -> None:
+        """Have an entry written; until then it holds values of so many bytes."""
         if not self._closed:
+            self._pace.noted += NOTE_BYTES + nbytes
             self._queue.put(note)
+
+    def keep_pace(self, shell: ClientShell) -> None:
+        """Wait if too much is unwritten; not so a finalizer that would hold up a loop, or the writer."""
+        if self._pace.is_due and not (
+            self._closed or shell.loop.amid() or threading.current_thread() is self._thread
+        ):
+            self._pace.keep()
 
     # ------------------------------------------------------------ writing
 
@@ -190,6 +203,7 @@ class Recorder:
             notes = self._gathered()
             flags = [note for note in notes if isinstance(note, threading.Event)]
             self._write_block([note for note in notes if not isinstance(note, threading.Event)])
+            del notes  # their values may be large, and the next note hours away
             for flag in flags:
                 flag.set()
             if self._closed and self._queue.empty():
@@ -209,19 +223,25 @@ class Recorder:
         if self.failure is not None or not notes:
             return
         try:
-            self.log.append([note() for note in notes])
+            self.log.append([self._entry(note) for note in notes])
         except RecordError as error:
             self.failure = error
         except Exception as error:  # a defect of ours must not end the run
             self.failure = RecordError(f"the recording stopped: {type(error).__name__}: {error}")
 
-    def flush(self) -> None:
-        """Wait until all that was noted is written."""
-        if self._closed:
-            return
+    def _entry(self, note: Note) -> LogEntry:
+        self._pace.made += 1
+        return note()
+
+    def _mark(self) -> threading.Event:
         written = threading.Event()
         self._queue.put(written)
-        written.wait()
+        return written
+
+    def flush(self) -> None:
+        """Wait until all that was noted is written."""
+        if not self._closed:
+            self._mark().wait()
 
     def close(self) -> None:
         """End the recording; calls without an outcome are written down as such.
@@ -238,7 +258,7 @@ class Recorder:
                 self.resolved(index, result, now_ms())
             self.flush()
             self._closed = True
-            self._queue.put(threading.Event())
+            self._mark()
             self._thread.join()
         if self.failure is not None:
             raise self.failure
@@ -273,11 +293,13 @@ class WatchedShell:
 
     def submit(self, call: OwnedCall, future: CloudburstFuture) -> None:
         """As of the shell."""
+        self._recorder.keep_pace(self._shell)
         self._watch(call, future)
         self._shell.submit(call, future)
 
     def submit_all(self, calls: list[OwnedCall], futures: Sequence[CloudburstFuture]) -> None:
         """As of the shell."""
+        self._recorder.keep_pace(self._shell)
         for call, future in zip(calls, futures, strict=True):
             self._watch(call, future)
         self._shell.submit_all(calls, futures)
@@ -329,6 +351,7 @@ class WatchedShell:
             self._recorder.stored(self._client, kind, arguments, failure)
             raise
         self._recorder.stored(self._client, kind, arguments, answer)
+        self._recorder.keep_pace(self._shell)  # only now: a write has its stamp already
         return answer
 
 

@@ -30,9 +30,10 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.content import content_of
 from cloudburst_nb.headless import replays
 from cloudburst_nb.headless.replays import replay, replay_of
-from cloudburst_nb.records import again, speed
+from cloudburst_nb.records import again, pacing, speed
 from cloudburst_nb.records.comparing import first_divergence
 from cloudburst_nb.records.errors import RecordError
+from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.record import Record, read
 from cloudburst_nb.records.recorder import Recorder, WatchedShell
 from cloudburst_nb.records.replaying import Replay
@@ -781,3 +782,60 @@ def test_a_replay_that_had_to_leave_steps_out_does_not_exit_as_one_that_did_all(
     asked = argparse.Namespace(record="r", speed=False, json=False, all=False, rtol=0.0, atol=0.0)
     assert replays.replay_command(asked) == 1
     assert "not executed, 5 times" in capsys.readouterr().out
+
+
+@pytest.fixture
+def gate(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
+    """Until it is set, nothing is written; each `HEAVY` value is a lot of its own."""
+    opened, append = threading.Event(), Log.append
+    monkeypatch.setattr(pacing, "LOT_BYTES", HEAVY.nbytes)
+    monkeypatch.setattr(Log, "append", lambda log, entries: opened.wait(60) and append(log, entries))
+    return opened
+
+
+HEAVY = np.ones(100_000)
+
+
+@pytest.mark.parametrize("how", ["put", "argument", "result", "reference"])
+def test_a_run_does_not_get_far_ahead_of_its_record(gate: threading.Event, tmp_path: Path, how: str) -> None:
+    cb.put("heavy", HEAVY)
+    call, made = cb.function(lambda given, length: np.ones(length), name="ones"), []
+    act = {
+        "put": lambda: cb.put("heavy", HEAVY),
+        "argument": lambda: call(HEAVY, 1).get(60),
+        "result": lambda: call(0, len(HEAVY)).get(60),
+        "reference": lambda: call(cb.ref("heavy"), 1).get(60),
+    }[how]
+    with cb.record(tmp_path / "r"):
+        threading.Timer(0.3, gate.set).start()
+        for _ in range(20):
+            act()
+            made.append(gate.is_set())
+    assert made.count(False) <= 6
+
+
+def test_but_it_goes_on_while_the_writer_stands_still(
+    gate: threading.Event, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(pacing, "STILL_S", 0.01)
+    length = cb.function(lambda given: len(given), name="length")
+    with cb.record(tmp_path / "r"):
+        for _ in range(10):
+            length(HEAVY).get(60)
+        gate.set()
+    assert len(read(tmp_path / "r").calls) == 10
+
+
+def test_large_values_that_calls_have_put_and_deleted_are_in_the_record(tmp_path: Path) -> None:
+    """When the client looks, nothing holds them but the results on their way."""
+
+    @cb.function
+    def passing(cloudburst: Any, number: int) -> float:
+        cloudburst.put(f"k{number}", np.full(20_000, number))
+        found = cloudburst.get(f"k{number}").sum()
+        cloudburst.delete(f"k{number}")
+        return found
+
+    with cb.record(tmp_path / "r"):
+        futures = passing.map(range(50))
+        assert cb.gather(futures, timeout=60) == [cb.replay(each) for each in futures]

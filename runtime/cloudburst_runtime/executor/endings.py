@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.anna import sessions
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send
+from cloudburst_runtime.effects import Hand, Send
 from cloudburst_runtime.executor.departures import OUTCOME_BYTES_MAX, in_one
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import (
@@ -326,11 +326,12 @@ class Endings:
         floor = joined(task.floor, self._operations.cache.floor)
         sent = outputs(task, value, failure, targets, self._clock.last, floor)
         leg = self._cut_trail(task, [each for _, each in sent if type(each) is Trigger]) if targets else []
+        saw_much = not targets and self._saw_much(task)
         is_kept = self._is_kept(value) and not (
-            self._is_with_others(task, targets, sent) or self._takes_much_along(task, targets)
+            saw_much or self._is_with_others(task, targets, sent) or self._takes_much_along(task, targets)
         )
         self._past.finish(task.id, sent if is_kept else None)
-        effects = self._deliver(sent, now) + leg
+        effects = [Hand(*sent[0])] if saw_much else self._deliver(sent, now) + leg
         if task.is_race and _lacks_inputs(task):
             self._past.outran(task.id, task.hops)
             effects += [Send(*question) for question in self._past.ask_ended(self._name)]
@@ -374,6 +375,11 @@ class Endings:
         if task.session is None or not task.session.writes or not targets:
             return False
         return sum(value.nbytes for value in sessions.written(task.session)) > self._output_kept_bytes_max
+
+    def _saw_much(self, task: Task) -> bool:
+        """Whether a recorded task's result is as a large one, for all that it tells of reads and writes."""
+        witness = None if task.step is None else task.step.witness
+        return witness is not None and witness.nbytes > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""

@@ -114,6 +114,14 @@ class Witness(Wire):
     size: int = 1
     built: Value | None = None
 
+    @property
+    def nbytes(self) -> int:
+        """Of all the values in it."""
+        held = [self.value, self.built, *self.refs]
+        for seen in self.seen:
+            held += (*seen.lattices, *[body for _, body in seen.mail])
+        return sum([each.nbytes for each in held if each is not None])
+
 
 class Arrival(Wire):
     """A predecessor's result as it reached a task: whose, its size in bytes, and when (host clock, ms)."""
