@@ -105,6 +105,18 @@ class Growth(Runtime):
         return timed(lambda: self.cb.put("added", counts, lattice="map[counter]"), each=count)
 
     def get_counts(self, count: int) -> Probe:
+        """Of a key that was never read: nothing of it is at hand."""
+        names, key = (f"counts{number}" for number in itertools.count()), "counts0"
+
+        def anew() -> None:
+            nonlocal key
+            self.cb.delete(key)
+            key = next(names)
+            self.cb.put(key, work.counts_of(count), lattice="map[counter]")
+
+        return timed(lambda: len(self.cb.get(key)), expect=count, before=anew, each=count)
+
+    def get_counts_again(self, count: int) -> Probe:
         self.cb.put("counts", work.counts_of(count), lattice="map[counter]")
         return timed(
             lambda: len(self.cb.get("counts")),

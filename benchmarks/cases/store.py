@@ -76,9 +76,10 @@ def other_data(effort: Effort) -> list[Case]:
 @cases_of
 def counts(effort: Effort) -> list[Case]:
     """A map of counters, as of words: the store does nothing else while it merges one."""
+    ways = (("put", "put_counts"), ("get", "get_counts"), ("get, after each addition,", "get_counts_again"))
     return [
-        Case(GROUP, f"{way} of a map of {WORDS:,} counters", f"{way}_counts", (WORDS,), each="counter")
-        for way in (() if effort.quick else ("put", "get"))
+        Case(GROUP, f"{way} of a map of {WORDS:,} counters", probe, (WORDS,), each="counter")
+        for way, probe in (() if effort.quick else ways)
     ]
 
 

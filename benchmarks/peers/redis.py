@@ -110,6 +110,8 @@ class Redis(Contender):
             each=count,
         )
 
+    get_counts_again = get_counts
+
     def get(self, size: int) -> Probe:
         value = work.value_of(size)
         self.client.set(f"value{size}", value if isinstance(value, bytes) else value.tobytes())

@@ -3,7 +3,8 @@
 Law: an entry in the cache only ever moves forward, in (generation, lattice). The file decides what a read
 may show, what must be asked for, and whom to ask. `writes` does all that changes the store, `subscription`
 keeps informed what is held; `shelf` keeps the entries, `freshness` knows how far they are informed,
-`interest` what a client holds, `sources` which store is asked, and `outbox` what has not been answered.
+`interest` what a client holds, `unwatched` what it keeps without that, `sources` which store is asked, and
+`outbox` what has not been answered.
 
 A key that is *held* misses no update (`subscription`). So a read at ``floor`` may be answered from the cache
 once that is synced up to there. Held entries include the known absence of a key.
@@ -38,6 +39,7 @@ from cloudburst_runtime.anna.outbox import (
 from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.subscription import Subscription
+from cloudburst_runtime.anna.unwatched import Unwatched
 from cloudburst_runtime.anna.writes import Writes
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer
@@ -114,6 +116,7 @@ class CacheCore:
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
         self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max)
+        self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""
         self._held, self._unread = shelf.entries, shelf.unread
@@ -217,6 +220,8 @@ class CacheCore:
         """
         if sync is None:
             sync = self.sync
+        if self._unwatched.entries:
+            self._unwatched.drop(key)
         if self.own.missing:
             terms = self.own.terms(lattice, terms)
         if counts(lattice):
@@ -225,6 +230,7 @@ class CacheCore:
 
     def delete(self, op: int, key: str, now: Millis) -> list[Effect]:
         """Delete a key; answered when the store has done so."""
+        self._unwatched.drop(key)
         return self._writes.delete(op, key, now)
 
     def cancel(self, op: int) -> list[Effect]:
@@ -301,6 +307,8 @@ class CacheCore:
                 effects.append(self._subscription.announce(fresh))
             asked = self._sources.asked(floor)
             heads = self._with_values(some) if first and self._held else []
+            if first and len(keys) == 1 and keys[0] in self._unwatched.entries:  # several: at one moment
+                heads = some
             get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, heads)
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)
             reading.floor = floor
@@ -338,16 +346,21 @@ class CacheCore:
     ) -> None:
         """Note what a reading has found: not a value that is lost, nor a head of more than is held."""
         heads = set(request.message.heads)
+        holds = self._caching or (self.interest is not None and self._sources.are_one)
         for key, entry in zip(request.message.keys, entries, strict=False):
             known = entry or Entry(0, None)
             self._subscription.observe(key, known)
             if self.interest is not None:
-                self.interest.asked(key, known.version)
+                self.interest.asked(key, known.version, self._held.get(key, known).lattice)
             if is_lost(known.lattice):
                 request.lost = True
                 continue
             if key in heads and not self._subscription.has_all(key, known):
-                continue
+                if (kept := self._unwatched.confirmed(key, known)) is None:
+                    continue
+                known = kept
+            elif not holds and len(request.keys) == 1:
+                self._unwatched.note(key, known)
             if key in to_hold and key not in self._held:
                 self._shelf.put(key, known)
                 self._sources.hold(key, store)

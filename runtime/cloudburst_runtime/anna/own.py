@@ -11,6 +11,7 @@ from typing import TypeAlias
 
 import msgspec
 
+from cloudburst_runtime.anna.interest import patience
 from cloudburst_runtime.anna.outbox import UNMARKED, Outbox, Terms
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.anna.shelf import Shelf
@@ -190,6 +191,8 @@ class Own:
             return self._replace(key, delta, trust)
         if type(delta) is MapLattice and not trust.takes(delta):
             return None
+        if key in self._shelf.entries and self._stays_held(key):
+            return None
         draft = None
         if trust.counts:
             try:
@@ -212,6 +215,13 @@ class Own:
             return trust
         del self.keys[key]
         return None
+
+    def _stays_held(self, key: str) -> bool:
+        """Who adds to a long set and reads it in turn had better wait for the store than fetch it anew."""
+        held = self._shelf.entries[key].lattice
+        if held is None or held.nbytes <= READ_BYTES_MAX:
+            return False
+        return self._shelf.unread.get(key, 0) < patience(held)
 
     def _grow(self, key: str, delta: AnyLattice, trust: _Trust) -> AnyLattice | None:
         """Hold a key no longer that is added to; returns what it has then, if that is to be kept."""

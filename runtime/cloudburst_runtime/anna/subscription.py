@@ -98,11 +98,14 @@ class Subscription:
         return effects + self._watch_gap(fresh)
 
     def _absorb(self, update: Update, interest: Interest | None) -> list[Effect]:
-        wanted = (self._shelf if interest is None else interest).changed(update.key)
+        key = update.key
+        wanted = (
+            self._shelf.changed(key) if interest is None else interest.changed(key, self._held[key].lattice)
+        )
         if wanted and not is_lost(update.entry.lattice) and self._goes_on(update):
-            self._shelf.absorb(update.key, update.entry)
+            self._shelf.absorb(key, update.entry)
             return self.shrink()
-        return self.give_up([update.key])
+        return self.give_up([key])
 
     def _goes_on(self, update: Update) -> bool:
         """Whether what is held has what an update goes on from."""
