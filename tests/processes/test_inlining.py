@@ -332,8 +332,9 @@ def test_a_failure_does_not_tell_of_the_exception_that_its_caller_handles(single
     def inner():
         try:
             return [][0]
-        except IndexError:
-            return 1 / 0
+        except IndexError as error:
+            errors = [error]
+        raise ValueError from ExceptionGroup("all tries", errors)
 
     def outer():
         try:

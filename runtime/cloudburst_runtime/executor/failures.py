@@ -46,13 +46,16 @@ def aside() -> Iterator[None]:
         _handled.pop()
 
 
-def _detach(error: BaseException | None, handled: BaseException) -> None:
+def _detach(error: BaseException, handled: BaseException) -> None:
+    left: list[BaseException | None] = [error]
     seen = set()  # user code can make a cycle
-    while error is not None and id(error) not in seen:
-        seen.add(id(error))
-        if error.__context__ is handled:
-            error.__context__ = None
-        error = error.__context__
+    while left:
+        if (each := left.pop()) is not None and id(each) not in seen:
+            seen.add(id(each))
+            if each.__context__ is handled:
+                each.__context__ = None
+            left += (each.__context__, each.__cause__)
+            left += each.exceptions if isinstance(each, BaseExceptionGroup) else ()
 
 
 def failure_of(error: BaseException, function: str, own_files: tuple[str, ...]) -> Failure:

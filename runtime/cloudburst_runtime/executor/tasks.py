@@ -343,7 +343,7 @@ class TakenBack(Record, frozen=True):
 
 
 class Suspend(Record, frozen=True):
-    """What runs waits for these, and would run one itself (`inlining`): `Nest`, if one can run."""
+    """What runs waits for these, and would run one itself (`inlining`): `Nest` or `TooDeep` may follow."""
 
     wanted: Iterable[TaskId]
 
