@@ -190,6 +190,10 @@ class Contender:
         return None
 
     def get_counts(self, count: int) -> Probe | None:
+        """Read them as a dict of numbers by name, with nothing of them at hand; the time for one."""
+        return None
+
+    def get_counts_again(self, count: int) -> Probe | None:
         """Read them as a dict of numbers by name, just after one has changed; the time for one."""
         return None
 

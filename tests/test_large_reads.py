@@ -9,7 +9,7 @@ import pytest
 
 from cloudburst_runtime.anna import unwatched
 from cloudburst_runtime.anna.cache import CacheCore
-from cloudburst_runtime.anna.interest import ITEMS_PER_UPDATE, UNREAD_MAX, Interest
+from cloudburst_runtime.anna.interest import ITEMS_PER_UPDATE, SHY_READS, UNREAD_MAX, Interest
 from cloudburst_runtime.anna.outbox import Answer
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
@@ -62,6 +62,28 @@ def test_a_short_set_that_changes_is_not_worth_holding() -> None:
     for version in range(3):
         interest.asked("k", {NODE: version}, delta(set(range(100)), None, "p", 1))
     assert not interest.wants(["k"])
+
+
+def test_a_set_that_grows_by_much_is_let_go_soon_and_for_a_while() -> None:
+    interest, many, wanted = Interest(), delta(MANY, None, "p", 1), []
+    for version in range(2):
+        interest.asked("k", {NODE: version}, many)
+    assert [interest.changed("k", many, many) for _ in range(2)] == [True, False]
+    for version in range(SHY_READS + 1):
+        interest.asked("k", {NODE: version}, many)
+        wanted.append(interest.wants(["k"]))
+    assert wanted == [False] * SHY_READS + [True]
+
+
+@pytest.mark.parametrize("is_informed", [True, False])
+def test_sets_take_a_clients_room_as_the_objects_that_they_are(is_informed: bool) -> None:
+    reader = Reader(interest=Interest() if is_informed else None, cache_bytes_max=100 * len(MANY))
+    for key in "ab":
+        reader.bench.put("e1", MANY, key=key)
+        assert [reader.get(key) for _ in range(3)] == [MANY] * 3
+    before = reader.fetched
+    assert (reader.get("b"), reader.fetched) == (MANY, before), "one always fits"
+    assert (reader.get("a"), reader.fetched) == (MANY, before + 1)
 
 
 def test_who_is_not_kept_informed_gets_each_version_twice_at_most() -> None:

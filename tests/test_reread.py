@@ -95,3 +95,12 @@ def test_what_can_be_changed_is_not_shared_if_it_comes_later() -> None:
     assert reveal(lattice) == reveal(lattice)
     lattice = lub(lattice, delta({"odd": [1]}, "map", "c1", 2))
     assert reveal(lattice)["odd"] is not reveal(lattice)["odd"]
+
+
+def test_two_versions_that_are_read_in_turn_are_both_kept() -> None:
+    older = delta(COUNTS, "map", "c1", 1)
+    reveal(older)
+    newer = lub(older, delta({"zebra": 1}, "map", "c1", 2))
+    firsts = [min(reveal(each)) for each in (newer, older) * 3]
+    assert firsts[-1] is firsts[-3]
+    assert firsts[-2] is firsts[-4]

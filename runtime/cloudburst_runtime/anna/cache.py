@@ -115,7 +115,7 @@ class CacheCore:
         self._next_req = next_req
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
-        self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max)
+        self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max, not caching)
         self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""
@@ -346,7 +346,7 @@ class CacheCore:
     ) -> None:
         """Note what a reading has found: not a value that is lost, nor a head of more than is held."""
         heads = set(request.message.heads)
-        holds = self._caching or (self.interest is not None and self._sources.are_one)
+        may_watch = self._caching or (self.interest is not None and self._sources.are_one)
         for key, entry in zip(request.message.keys, entries, strict=False):
             known = entry or Entry(0, None)
             self._subscription.observe(key, known)
@@ -359,7 +359,7 @@ class CacheCore:
                 if (kept := self._unwatched.confirmed(key, known)) is None:
                     continue
                 known = kept
-            elif not holds and len(request.keys) == 1:
+            elif not may_watch and len(request.keys) == 1:
                 self._unwatched.note(key, known)
             if key in to_hold and key not in self._held:
                 self._shelf.put(key, known)

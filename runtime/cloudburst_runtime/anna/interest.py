@@ -1,16 +1,17 @@
-"""Which keys a client is kept informed of: those that it reads again and again while they stay as they are.
+"""Which keys a client is kept informed of: those that it reads again and again while they change little.
 
-Law: keys, versions and counts only. An executor holds what it has read once, for others will ask for it,
+Law: keys, versions and sizes only. An executor holds what it has read once, for others will ask for it,
 until that keeps changing unread (`shelf`); a notebook reads most keys once, and each that it watches costs
-the store a message per change, and the notebook the time to read it. A large set or map is worth
-that also while it changes: only what is added comes then.
+the store a message per change, and the notebook the time to read it. So a key has to stay as it is between
+two reads, unless it is a large set or map: of those only what is added comes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cloudburst_runtime.lattices import AnyLattice, MapLattice, OrderedSet, SetLattice
+from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.compound import count_items
 from cloudburst_runtime.vectors import Vector
 
 KEYS_MAX = 512
@@ -22,14 +23,16 @@ UNREAD_MAX = 2
 ITEMS_PER_UPDATE = 512
 """So many items of a set or map are fetched and decoded in the time that a writer waits for the store."""
 
+ADDED_PER_CHANGE = 64
+"""An update counts as one more change for each so many items that it brings."""
 
-def patience(lattice: AnyLattice | None) -> int:
+SHY_READS = 16
+"""A set or map that was let go is fetched so many times before it is held again while it changes."""
+
+
+def changes_worth(lattice: AnyLattice | None) -> int:
     """How many additions to a set or map that is held cost as much as to fetch it anew; 0 for other types."""
-    if type(lattice) is MapLattice:
-        return len(lattice.entries) // ITEMS_PER_UPDATE
-    if type(lattice) is SetLattice or type(lattice) is OrderedSet:
-        return len(lattice.elements) // ITEMS_PER_UPDATE
-    return 0
+    return count_items(lattice) // ITEMS_PER_UPDATE
 
 
 class Interest:
@@ -52,6 +55,7 @@ class Interest:
     def __init__(self) -> None:
         self._versions: dict[str, Vector] = {}
         self._steady: dict[str, int] = {}  # keys that are worth holding: changes not read
+        self._shy: dict[str, int] = {}  # how many of those are left
 
     def wants(self, keys: Iterable[str]) -> bool:
         """Whether these keys, which are about to be asked for, are worth being held."""
@@ -60,7 +64,9 @@ class Interest:
     def asked(self, key: str, version: Vector, lattice: AnyLattice | None = None) -> None:
         """The store was asked for the key, and has this version of it."""
         before = self._versions.pop(key, None)
-        if before is not None and patience(lattice):
+        if shy := self._shy.pop(key, 0):
+            self._shy[key] = shy - 1
+        if before is not None and not shy and changes_worth(lattice):
             self._steady[key] = 0
         elif before == version:
             self._steady.setdefault(key, 0)
@@ -71,17 +77,19 @@ class Interest:
             oldest = next(iter(self._versions))
             del self._versions[oldest]
             self._steady.pop(oldest, None)
+            self._shy.pop(oldest, None)
 
     def used(self, key: str) -> None:
         """The key was read from what is held."""
         if self._steady.get(key):
             self._steady[key] = 0
 
-    def changed(self, key: str, held: AnyLattice | None = None) -> bool:
+    def changed(self, key: str, held: AnyLattice | None = None, added: AnyLattice | None = None) -> bool:
         """The key that is held has changed; whether to go on holding it."""
-        if key in self._steady and self._steady[key] + 1 < UNREAD_MAX + patience(held):
-            self._steady[key] += 1
+        if key in self._steady and self._steady[key] + 1 < UNREAD_MAX + changes_worth(held):
+            self._steady[key] += 1 + count_items(added) // ADDED_PER_CHANGE
             return True
         self._steady.pop(key, None)
-        self._versions.pop(key, None)
+        if self._versions.pop(key, None) is not None and changes_worth(held):
+            self._versions[key], self._shy[key] = {}, SHY_READS
         return False

@@ -11,7 +11,7 @@ from typing import TypeAlias
 
 import msgspec
 
-from cloudburst_runtime.anna.interest import patience
+from cloudburst_runtime.anna.interest import changes_worth
 from cloudburst_runtime.anna.outbox import UNMARKED, Outbox, Terms
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.anna.shelf import Shelf
@@ -217,11 +217,14 @@ class Own:
         return None
 
     def _stays_held(self, key: str) -> bool:
-        """Who adds to a long set and reads it in turn had better wait for the store than fetch it anew."""
+        """Who adds to a long set and reads it in turn had better wait for the store than fetch it anew.
+
+        The shelf counts an executor's unread changes; a client's `Interest` lets go after about as many.
+        """
         held = self._shelf.entries[key].lattice
         if held is None or held.nbytes <= READ_BYTES_MAX:
             return False
-        return self._shelf.unread.get(key, 0) < patience(held)
+        return self._shelf.unread.get(key, 0) < changes_worth(held)
 
     def _grow(self, key: str, delta: AnyLattice, trust: _Trust) -> AnyLattice | None:
         """Hold a key no longer that is added to; returns what it has then, if that is to be kept."""

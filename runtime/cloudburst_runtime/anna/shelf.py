@@ -13,6 +13,7 @@ from typing import Any
 
 from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices import AnyLattice, lub
+from cloudburst_runtime.lattices.compound import ITEM_BYTES, count_items
 from cloudburst_runtime.lattices.wrap import lighten, private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import covers, joined
@@ -48,6 +49,8 @@ class Shelf:
         How much it may hold after `evict`.
     shared_bytes_max
         And how much in shared memory, where what came first goes first; None: any amount.
+    counts_items
+        Whether a set or map counts as the objects that it is; these for half of the room at most.
 
     Examples
     --------
@@ -58,7 +61,10 @@ class Shelf:
     (Max(value=3), [])
     """
 
-    def __init__(self, bytes_max: int, shared_bytes_max: int | None = None) -> None:
+    def __init__(
+        self, bytes_max: int, shared_bytes_max: int | None = None, counts_items: bool = False
+    ) -> None:
+        self._counts_items = counts_items
         self.entries: OrderedDict[str, Entry] = OrderedDict()
         self.unread: dict[str, int] = {}
         """How often keys have changed since they were read; who reads one takes it out, from any thread."""
@@ -79,6 +85,8 @@ class Shelf:
         size = (
             ENTRY_OVERHEAD_BYTES + len(key) + (0 if entry.lattice is None else private_bytes(entry.lattice))
         )
+        if self._counts_items:
+            size += min(ITEM_BYTES * count_items(entry.lattice), self._bytes_max // 2)
         self.nbytes += size - self._sizes.get(key, 0)
         self._sizes[key] = size
         if self._shared_max is not None:

@@ -99,9 +99,10 @@ class Subscription:
 
     def _absorb(self, update: Update, interest: Interest | None) -> list[Effect]:
         key = update.key
-        wanted = (
-            self._shelf.changed(key) if interest is None else interest.changed(key, self._held[key].lattice)
-        )
+        if interest is None:
+            wanted = self._shelf.changed(key)
+        else:
+            wanted = interest.changed(key, self._held[key].lattice, update.entry.lattice)
         if wanted and not is_lost(update.entry.lattice) and self._goes_on(update):
             self._shelf.absorb(key, update.entry)
             return self.shrink()

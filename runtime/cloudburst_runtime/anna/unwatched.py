@@ -8,7 +8,7 @@ That is for a client on another host, or among several stores. Others hold such 
 
 from __future__ import annotations
 
-from cloudburst_runtime.anna.interest import Interest, patience
+from cloudburst_runtime.anna.interest import Interest, changes_worth
 from cloudburst_runtime.anna.shelf import Shelf
 from cloudburst_runtime.lattices.wrap import is_shared
 from cloudburst_runtime.messages import Entry
@@ -28,13 +28,13 @@ class Unwatched:
 
     def __init__(self, bytes_max: int) -> None:
         self._interest = Interest()
-        self._shelf = Shelf(bytes_max)
+        self._shelf = Shelf(bytes_max, counts_items=True)
         self.entries = self._shelf.entries
 
     def note(self, key: str, entry: Entry) -> None:
         """A store has sent the whole of a key: keep it if it has sent the same before."""
         lattice = entry.lattice
-        if lattice is None or not (patience(lattice) or lattice.nbytes >= BYTES_MIN):
+        if lattice is None or not (changes_worth(lattice) or lattice.nbytes >= BYTES_MIN):
             return
         self._interest.asked(key, entry.version)
         if self._interest.wants([key]) and not is_shared(lattice):  # which would keep its writer's memory

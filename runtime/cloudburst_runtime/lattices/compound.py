@@ -200,6 +200,17 @@ FAMILIES = {above.name: least.name for least, above in LIFTS if least not in _ab
 """Types that merge with another one, by the name of the least that they merge with."""
 
 
+ITEM_BYTES = 200
+"""What Python takes for an item of a set or map besides its bytes, roughly."""
+
+
+def count_items(held: object) -> int:
+    """How many a set or a map has; 0 of all else."""
+    if type(held) is MapLattice:
+        return len(held.entries)
+    return len(held.elements) if type(held) is SetLattice or type(held) is OrderedSet else 0
+
+
 def newest(lattice: AnyLattice | None) -> Micros:
     """The latest stamp in an element, 0 if there is none: what a hybrid clock must not fall behind."""
     if type(lattice) in WITHOUT_VALUES:

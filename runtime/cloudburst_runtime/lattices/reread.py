@@ -2,7 +2,7 @@
 
 Law: no reader can tell: each gets a collection of its own, in the same order, and shares only what nobody can
 change. Nothing is kept of a lattice that is read once. Its versions have one `Memo` among them, with the one
-that was read last: so what is kept does not grow with the versions that snapshots or a recording hold.
+that was read last; only a version to which a reader comes back, such as a snapshot, gets one of its own.
 """
 
 from __future__ import annotations
@@ -48,15 +48,19 @@ def reread(
 
     That is canonical values in a list, or as the keys of a dict, sorted by ``key``.
     """
-    memo: Memo | None = lattice.__dict__.get("memo")
+    notes = lattice.__dict__
+    memo: Memo | None = notes.get("memo")
+    was_read, notes["read"] = "read" in notes, True
     if memo is None:
-        lattice.__dict__["memo"] = Memo()
+        notes["memo"] = Memo()
         return decode(entries)
     decoded: Decoded | None = None
     if (last := memo.last) is not None:
         kept: Decoded = last[1]
         if last[0] is entries:
             return kept
+        if was_read:
+            memo = notes["memo"] = Memo()
         changes = changes_of(last[0], entries, len(entries) // ITEMS_PER_CHANGE)
         if changes is not None and _is_flat(fresh := decode(changes)):
             decoded = _patched(kept, fresh, key)

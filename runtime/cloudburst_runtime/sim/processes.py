@@ -163,7 +163,7 @@ class _Keen(Interest):
     def wants(self, keys: Iterable[str]) -> bool:
         return True
 
-    def changed(self, key: str, held: object = None) -> bool:
+    def changed(self, key: str, held: object = None, added: object = None) -> bool:
         return True
 
 
