@@ -41,8 +41,8 @@ from cloudburst_nb.records.format import (
 HEAD, LOG, VALUES, NOTEBOOK = "record.json", "log", "values", "notebook.ipynb"
 PROBE_BYTES = 65_536
 WORTH_IT, WORTH_IT_LONG = 0.9, 0.6
-"""Data is compressed if its beginning shrinks to less than this. The less it does, the longer that takes: of
-floats, a sixth is saved at 35 MB/s."""
+"""Data is compressed if its beginning shrinks to less than this; the second, if it is longer than that probe.
+The less it shrinks, the longer that takes: of floats, a sixth is saved at 35 MB/s."""
 CAREFUL_BYTES_MAX = 2**20
 """More is compressed in haste: care takes five times as long and more, to save a tenth to a third."""
 HELD_BYTES_MAX = 256 * 2**20

@@ -1,17 +1,24 @@
 """A run that makes data faster than it is recorded goes at the recorder's pace: back-pressure.
 
-Law: whoever has noted a lot waits until the lot before it is written, so about two are in memory. Nobody
-waits for a writer that stands still: that may wait for him, to import the module that he is executing.
+Law: whoever has noted a lot waits, when he next uses his client, until the lot before it is written. Calls
+that are under way are not held up. Nobody waits for a writer that stands still: that may wait for him, to
+import the module that he is executing.
 """
 
 from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable
+from math import inf
+from typing import TypeAlias
 
-from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.messages import Args, Result, Witness
+from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices.compound import ITEM_BYTES, count_items
+from cloudburst_runtime.messages import Args, Result
+from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
+
+Held: TypeAlias = Value | AnyLattice | None
 
 LOT_BYTES = 64 * 2**20
 NOTE_BYTES = 2_048
@@ -30,14 +37,13 @@ class Pace:
 
     Attributes
     ----------
-    noted
-        Bytes in the present lot.
     made
         How many entries the writer has made.
     """
 
     def __init__(self, mark: Callable[[], threading.Event]) -> None:
-        self.noted = self.made = 0
+        self.made = self._noted = 0
+        self._places: set[object] = set()
         self._mark = mark
         self._last: threading.Event | None = None
         self._stood_at = -1
@@ -45,22 +51,41 @@ class Pace:
     @property
     def is_due(self) -> bool:
         """Whether the present lot is full."""
-        return self.noted >= LOT_BYTES
+        return self._noted >= LOT_BYTES
 
-    def keep(self) -> None:
-        """Wait for the lot before the present one, and begin another."""
-        last = self._last
-        while last is not None and (made := self.made) != self._stood_at and not last.wait(STILL_S):
+    def count(self, held: Iterable[Held]) -> None:
+        """A note holds these until it is written. What lies in shared memory counts once."""
+        nbytes = NOTE_BYTES
+        for each in held:
+            value = each.value if type(each) is LWW else each
+            if value is not None and not (type(value) is Value and self._was_counted(value)):
+                nbytes += value.nbytes + ITEM_BYTES * count_items(value)
+        self._noted += nbytes
+
+    def _was_counted(self, value: Value) -> bool:
+        if value.shared is None:
+            return False
+        was = value.shared.places in self._places
+        self._places.add(value.shared.places)
+        return was
+
+    def keep(self, timeout: float | None) -> None:
+        """Wait for the lot before the present one, for so many seconds at most, and then begin another."""
+        last, deadline = self._last, monotonic() + (inf if timeout is None else timeout)
+        while last is not None and (made := self.made) != self._stood_at:
+            if last.wait(min(STILL_S, deadline - monotonic())):
+                break
+            if monotonic() >= deadline:
+                return
             self._stood_at = made
         if self.is_due:  # else another thread has
-            self.noted, self._last = 0, self._mark()
+            self._noted, self._last = 0, self._mark()
 
 
-def bytes_of(held: Iterable[Value | AnyLattice | Witness | None]) -> int:
-    """How many these have together."""
-    return sum([each.nbytes for each in held if each is not None])
-
-
-def bytes_of_call(args: Iterable[Args], result: Result) -> int:
-    """How many a call was given, has read and written, and gave; what calls share counts for each."""
-    return bytes_of([result.value, *[each.value for each in args], *[step.witness for step in result.steps]])
+def held_by_call(args: Iterable[Args], result: Result) -> list[Held]:
+    """What a call was given, has read and written, and gave."""
+    held: list[Held] = [result.value, *[each.value for each in args]]
+    for step in result.steps:
+        if step.witness is not None:
+            held += step.witness.held
+    return held

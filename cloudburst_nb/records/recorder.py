@@ -25,7 +25,7 @@ from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.format import Called, Dag, Kept, LogEntry, Runtime, Stored
 from cloudburst_nb.records.keeping import Keeper
-from cloudburst_nb.records.pacing import NOTE_BYTES, Pace, bytes_of, bytes_of_call
+from cloudburst_nb.records.pacing import Held, Pace, held_by_call
 from cloudburst_runtime import messages
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.config import Config
@@ -158,8 +158,8 @@ class Recorder:
         """A call has its outcome."""
         opened = self._open.pop(index, None)
         if opened is not None:
-            nbytes = bytes_of_call(opened.args.values(), result)
-            self.note(lambda: _called(self.keeper, index, opened, result, at), nbytes)
+            held = held_by_call(opened.args.values(), result)
+            self.note(lambda: _called(self.keeper, index, opened, result, at), held)
 
     def asked(self, client: int, message: Any, answer: Any) -> None:
         """The client asked its node for something."""
@@ -179,21 +179,21 @@ class Recorder:
                 client, kind, at, keys, [self.keeper.lattice(each) for each in lattices],
                 self.keeper.failure(failure), cell,
             ),
-            bytes_of(lattices),
+            lattices,
         )  # fmt: skip
 
-    def note(self, note: Note, nbytes: int = 0) -> None:
-        """Have an entry written; until then it holds values of so many bytes."""
+    def note(self, note: Note, held: Sequence[Held] = ()) -> None:
+        """Have an entry written; until then it holds these values."""
         if not self._closed:
-            self._pace.noted += NOTE_BYTES + nbytes
+            self._pace.count(held)
             self._queue.put(note)
 
-    def keep_pace(self, shell: ClientShell) -> None:
+    def keep_pace(self, shell: ClientShell, timeout: float | None = None) -> None:
         """Wait if too much is unwritten; not so a finalizer that would hold up a loop, or the writer."""
         if self._pace.is_due and not (
             self._closed or shell.loop.amid() or threading.current_thread() is self._thread
         ):
-            self._pace.keep()
+            self._pace.keep(timeout)
 
     # ------------------------------------------------------------ writing
 
@@ -351,7 +351,7 @@ class WatchedShell:
             self._recorder.stored(self._client, kind, arguments, failure)
             raise
         self._recorder.stored(self._client, kind, arguments, answer)
-        self._recorder.keep_pace(self._shell)  # only now: a write has its stamp already
+        self._recorder.keep_pace(self._shell, options.get("timeout"))  # only now: a write has its stamp
         return answer
 
 

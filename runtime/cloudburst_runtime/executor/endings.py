@@ -377,9 +377,9 @@ class Endings:
         return sum(value.nbytes for value in sessions.written(task.session)) > self._output_kept_bytes_max
 
     def _saw_much(self, task: Task) -> bool:
-        """Whether a recorded task's result is as a large one, for all that it tells of reads and writes."""
+        """Whether what a recorded task has read and written is too large to be kept for a repetition."""
         witness = None if task.step is None else task.step.witness
-        return witness is not None and witness.nbytes > self._output_kept_bytes_max
+        return witness is not None and sum(each.nbytes for each in witness.held) > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""

@@ -9,7 +9,7 @@ from cloudburst_runtime.values import Value
 
 
 class Wire(msgspec.Struct, array_like=True, gc=False):
-    """The base of everything below."""
+    """The base of all messages and their parts."""
 
 
 class Failure(Wire):

@@ -115,12 +115,12 @@ class Witness(Wire):
     built: Value | None = None
 
     @property
-    def nbytes(self) -> int:
-        """Of all the values in it."""
+    def held(self) -> list[Value | AnyLattice]:
+        """All the values in it."""
         held = [self.value, self.built, *self.refs]
         for seen in self.seen:
             held += (*seen.lattices, *[body for _, body in seen.mail])
-        return sum([each.nbytes for each in held if each is not None])
+        return [each for each in held if each is not None]
 
 
 class Arrival(Wire):
