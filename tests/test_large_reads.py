@@ -130,3 +130,15 @@ def test_they_could_if_versions_were_not_compared(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(unwatched.Unwatched, "confirmed", lambda self, key, head: self.entries.get(key))
     found = [each for seed in range(3) for each in run(seed, scenario="dsc/stores").violations]
     assert [each for each in found if not each.startswith("crash")]
+
+
+@pytest.mark.parametrize("caching", [True, False])
+def test_who_only_adds_what_a_held_set_has_soon_waits_no_more(caching: bool) -> None:
+    reader = Reader(caching, None if caching else Interest())
+    for added in (MANY, {-1}, {-2}):
+        reader.bench.put("p", added)
+        reader.get("k")
+    were_left = [reader.bench.put("p", {known}) for known in range(50)]
+    assert were_left == [False] * PATIENCE + [True] * (50 - PATIENCE)
+    reader.bench.put("p", {0, -3})
+    assert reader.get("k") == MANY | {-1, -2, -3}

@@ -20,7 +20,7 @@ from cloudburst_runtime.anna.withdrawals import ALL, Withdrawals, lot_of
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import HybridClock, Micros
 from cloudburst_runtime.lattices import LWW, AnyLattice, MapLattice, OrderedSet, lub
-from cloudburst_runtime.lattices.compound import WITHOUT_VALUES, newest
+from cloudburst_runtime.lattices.compound import WITHOUT_VALUES, below, newest
 from cloudburst_runtime.lattices.wrap import counts
 from cloudburst_runtime.messages import Put, PutReply
 from cloudburst_runtime.vectors import Vector
@@ -192,6 +192,8 @@ class Own:
         if type(delta) is MapLattice and not trust.takes(delta):
             return None
         if key in self._shelf.entries and self._stays_held(key):
+            if below(delta, self._shelf.entries[key].lattice):
+                self._shelf.changed(key)  # it costs as much as a change, and the store will tell of none
             return None
         draft = None
         if trust.counts:
