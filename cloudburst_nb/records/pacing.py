@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterable
 from math import inf
 from typing import TypeAlias
 
-from cloudburst_runtime.lattices import LWW, AnyLattice
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.compound import ITEM_BYTES, count_items
+from cloudburst_runtime.lattices.wrap import shared_in
 from cloudburst_runtime.messages import Args, Result
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
@@ -57,17 +58,14 @@ class Pace:
         """A note holds these until it is written. What lies in shared memory counts once."""
         nbytes = NOTE_BYTES
         for each in held:
-            value = each.value if type(each) is LWW else each
-            if value is not None and not (type(value) is Value and self._was_counted(value)):
-                nbytes += value.nbytes + ITEM_BYTES * count_items(value)
+            if each is None:
+                continue
+            nbytes += each.nbytes + ITEM_BYTES * count_items(each)
+            for shared in filter(None, [each.shared]) if isinstance(each, Value) else shared_in(each):
+                if (places := shared.places) in self._places:
+                    nbytes -= shared.nbytes
+                self._places.add(places)
         self._noted += nbytes
-
-    def _was_counted(self, value: Value) -> bool:
-        if value.shared is None:
-            return False
-        was = value.shared.places in self._places
-        self._places.add(value.shared.places)
-        return was
 
     def keep(self, timeout: float | None) -> None:
         """Wait for the lot before the present one, for so many seconds at most, and then begin another."""

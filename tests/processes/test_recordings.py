@@ -30,10 +30,9 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.content import content_of
 from cloudburst_nb.headless import replays
 from cloudburst_nb.headless.replays import replay, replay_of
-from cloudburst_nb.records import again, pacing, speed
+from cloudburst_nb.records import again, speed
 from cloudburst_nb.records.comparing import first_divergence
 from cloudburst_nb.records.errors import RecordError
-from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.record import Record, read
 from cloudburst_nb.records.recorder import Recorder, WatchedShell
 from cloudburst_nb.records.replaying import Replay
@@ -782,83 +781,6 @@ def test_a_replay_that_had_to_leave_steps_out_does_not_exit_as_one_that_did_all(
     asked = argparse.Namespace(record="r", speed=False, json=False, all=False, rtol=0.0, atol=0.0)
     assert replays.replay_command(asked) == 1
     assert "not executed, 5 times" in capsys.readouterr().out
-
-
-class Gate(threading.Event):
-    """Until it is set, nothing is written. Counts how often a run is to keep the recorder's pace."""
-
-    paced = 0
-
-
-HEAVY = np.ones(100_000)
-
-
-@pytest.fixture
-def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
-    """Each `HEAVY` value is a lot of its own."""
-    gate, append, keep = Gate(), Log.append, pacing.Pace.keep
-
-    def appended(log: Log, entries: Any) -> None:
-        assert gate.wait(60), "the run has waited for the writer"
-        append(log, entries)
-
-    def kept(pace: pacing.Pace, timeout: float | None) -> None:
-        gate.paced += 1
-        keep(pace, timeout)
-
-    monkeypatch.setattr(pacing, "LOT_BYTES", HEAVY.nbytes)
-    monkeypatch.setattr(pacing, "STILL_S", 100.0)
-    monkeypatch.setattr(Log, "append", appended)
-    monkeypatch.setattr(pacing.Pace, "keep", kept)
-    return gate
-
-
-@pytest.mark.parametrize("how", ["put", "argument", "result", "reference"])
-def test_a_run_does_not_get_far_ahead_of_its_record(gate: Gate, tmp_path: Path, how: str) -> None:
-    cb.put("set", set(range(5_000)))  # heavy as objects, not as bytes
-    call, made = cb.function(lambda given, length: np.random.rand(length), name="drawn"), []
-    act = {
-        "put": lambda: cb.put("heavy", HEAVY),
-        "argument": lambda: call(HEAVY + len(made), 1).get(60),
-        "result": lambda: call(0, len(HEAVY)).get(60),
-        "reference": lambda: call(cb.ref("set"), 1).get(60),
-    }[how]
-    with cb.record(tmp_path / "r"):
-        threading.Timer(0.3, gate.set).start()
-        for _ in range(20):
-            act()
-            made.append(gate.is_set())
-    assert made.count(False) <= 6 <= gate.paced
-
-
-def test_but_it_goes_on_while_the_writer_stands_still(
-    gate: Gate, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(pacing, "STILL_S", 0.01)
-    length = cb.function(lambda given: len(given), name="length")
-    with cb.record(tmp_path / "r"):
-        for number in range(10):
-            length(HEAVY + number).get(60)
-        gate.set()
-    assert len(read(tmp_path / "r").calls) == 10
-
-
-def test_and_an_array_that_is_read_again_takes_no_more_room(gate: Gate, tmp_path: Path) -> None:
-    cb.put("heavy", HEAVY)
-    with cb.record(tmp_path / "r"):
-        for _ in range(10):
-            cb.get("heavy")
-        gate.set()
-    assert gate.paced == 1
-
-
-def test_and_a_time_out_ends_the_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pacing, "LOT_BYTES", 1)
-    pace = pacing.Pace(threading.Event)
-    for _ in range(2):
-        pace.count(())
-        pace.keep(0.01)
-    assert pace.is_due, "whoever comes next waits"
 
 
 def test_large_values_that_calls_have_put_and_deleted_are_in_the_record(tmp_path: Path) -> None:

@@ -281,14 +281,14 @@ def is_shared(lattice: AnyLattice | None) -> bool:
     """Whether a value of an element lies in shared memory. Of maps, only records have such values."""
     if type(lattice) is LWW:
         return lattice.value.shared is not None
-    return type(lattice) not in WITHOUT_VALUES and bool(_shared(lattice))
+    return type(lattice) not in WITHOUT_VALUES and bool(shared_in(lattice))
 
 
 def is_lost(lattice: AnyLattice | None) -> bool:
     """Whether a value of an element lies in shared memory that has it no longer, or cannot be reached."""
     if type(lattice) is LWW:
         return lattice.value.shared is not None and lattice.value.shared.held is None
-    return any(shared.held is None for shared in _shared(lattice))
+    return any(shared.held is None for shared in shared_in(lattice))
 
 
 def plain(lattice: AnyLattice) -> AnyLattice:
@@ -316,7 +316,7 @@ def shared_bytes(lattice: AnyLattice) -> int:
     """How many bytes of an element lie in shared memory."""
     if type(lattice) is LWW:
         return 0 if lattice.value.shared is None else lattice.value.shared.nbytes
-    found = _shared(lattice)
+    found = shared_in(lattice)
     return sum(shared.nbytes for shared in found) if found else 0
 
 
@@ -335,7 +335,7 @@ def lighten(lattice: AnyLattice | None) -> None:
                 sibling.value.buffers = NO_BUFFERS
 
 
-def _shared(lattice: AnyLattice | None) -> list[Shared]:
+def shared_in(lattice: AnyLattice | None) -> list[Shared]:
     """Where those values of an element lie that are in shared memory."""
     return [value.shared for value in _values(lattice) if value.shared is not None]
 
