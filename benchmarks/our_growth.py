@@ -106,12 +106,12 @@ class Growth(Runtime):
 
     def get_counts(self, count: int) -> Probe:
         """Of a key that was never read: nothing of it is at hand."""
-        names, key = (f"counts{number}" for number in itertools.count()), "counts0"
+        key = f"counts{next(self._names)}"
 
         def anew() -> None:
             nonlocal key
             self.cb.delete(key)
-            key = next(names)
+            key = f"counts{next(self._names)}"
             self.cb.put(key, work.counts_of(count), lattice="map[counter]")
 
         return timed(lambda: len(self.cb.get(key)), expect=count, before=anew, each=count)

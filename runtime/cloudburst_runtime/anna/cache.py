@@ -307,7 +307,8 @@ class CacheCore:
                 effects.append(self._subscription.announce(fresh))
             asked = self._sources.asked(floor)
             heads = self._with_values(some) if first and self._held else []
-            if first and len(keys) == 1 and keys[0] in self._unwatched.entries:  # several: at one moment
+            # Not of several: one that had to be asked for again would be of a later moment than the others.
+            if first and len(keys) == 1 and keys[0] in self._unwatched.entries:
                 heads = some
             get = Get(self._next_req(), some, wait, watch, lost or self.plain, asked, heads)
             reading = Reading(op, get, keys, found, fresh.epoch, fresh.confirmed)

@@ -55,7 +55,7 @@ class Interest:
     def __init__(self) -> None:
         self._versions: dict[str, Vector] = {}
         self._steady: dict[str, int] = {}  # keys that are worth holding: changes not read
-        self._shy: dict[str, int] = {}  # how many of those are left
+        self._shy: dict[str, int] = {}  # by key, how many of `SHY_READS` are left
 
     def wants(self, keys: Iterable[str]) -> bool:
         """Whether these keys, which are about to be asked for, are worth being held."""
