@@ -15,8 +15,8 @@ from cloudburst_runtime.ids import NODE, HybridClock
 from cloudburst_runtime.messages import Args, Call, Cancel, FunctionSpec, Header, Pin, Probe, Shed, Trigger
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
+from tests.client_bench import PLANS, Bench
 from tests.executors import ARGS, NAMES
-from tests.test_client_core import PLANS, Bench
 
 KEPT = 2
 LARGE = Args(encode((("x" * Config().riding_bytes_max,), {})))

@@ -13,7 +13,7 @@ from cloudburst_runtime.ids import NODE, TaskId
 from cloudburst_runtime.launch.zygote import Supervisor
 from cloudburst_runtime.messages import ExecutorLost, Kill
 from cloudburst_runtime.shell.slate import Slate
-from tests.test_client_core import Bench
+from tests.client_bench import Bench
 
 
 def three_in_no_order(**options):

@@ -8,7 +8,7 @@ from cloudburst_runtime.client.dispatch import BRIEF_MIN
 from cloudburst_runtime.messages import Call, Intake, Result, Step
 from cloudburst_runtime.shell.board import PLACES, Board
 from cloudburst_runtime.values import encode
-from tests.test_client_core import Bench, busy, one, plain_calls
+from tests.client_bench import Bench, busy, one, plain_calls
 
 ALL = ("e1", "e2", "e3", "e4")
 BRIEF_MS, SHORT_MS, SLOW_MS = 0.001, 0.1, 5.0

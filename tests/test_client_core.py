@@ -16,13 +16,11 @@ from cloudburst_runtime.client.calls import (
     Submit,
     SubmitAll,
 )
-from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN, LATE_MS
 from cloudburst_runtime.client.leases import ALIKE_MAX, ASKING_MAX, REFERRING_MAX
 from cloudburst_runtime.client.recovery import SPARED_MAX, WIDEN_TIMER
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, Send, Timer, Unreached
-from cloudburst_runtime.ids import HybridClock
+from cloudburst_runtime.effects import PeerLost, Timer, Unreached
 from cloudburst_runtime.lattices import Max
 from cloudburst_runtime.messages import (
     A_DAG,
@@ -30,7 +28,6 @@ from cloudburst_runtime.messages import (
     AskCallsEnded,
     Astray,
     Call,
-    Calls,
     CallsEnded,
     Cancel,
     DagNode,
@@ -71,89 +68,12 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, decode, encode
-
-FAN = [(0, 1), (0, 2), (0, 3), (1, 4), (2, 4), (3, 4)]
-PLANS = {
-    "f": Plan(1, "f", [DagNode("f")], [1], []),
-    "slow": Plan(2, "slow", [DagNode("slow")], [1], [], timeout=2.0),
-    "p": Plan(3, "p", [DagNode("a"), DagNode("b")], [1, 1], [(0, 1)]),
-    "wide": Plan(5, "wide", [DagNode(name) for name in "abcde"], [1] * 5, FAN),
-    "race": Plan(6, "race", [DagNode("a"), DagNode("b"), DagNode("c", [])], [1, 1, 1], [(0, 2), (1, 2)]),
-    "two": Plan(4, "two", [DagNode("a"), DagNode("b"), DagNode("c")], [1, 1, 1], [(0, 2), (1, 2)]),
-}
-
-
-class Bench:
-    """A client ``c1`` and what it did; ``place`` answers as the scheduler would."""
-
-    def __init__(self):
-        self.core = ClientCore(Config(), "c1", HybridClock(0), lambda: 0.5)
-        self.core.start(0.0)
-        self.now = 0.0
-        self.serial = 0
-        self.plans = {}
-
-    def take(self, event):
-        effects = self.core.handle(event, self.now)
-        self.core.validate()
-        return effects
-
-    def tell(self, peer, message):
-        return self.take(Received(peer, message))
-
-    def tick(self, seconds=1.0):
-        self.now += seconds * 1000
-        return self.take(Timer("tick"))
-
-    def submit(self, number, target="f", args=None, **options):
-        kind = "dag" if target in ("p", "two", "wide", "race") else "function"
-        given = {None: Args(encode(((number,), {})))} if args is None else args
-        return self.take(Submit(OwnedCall(number, kind, target, given, **options)))
-
-    def place(self, effects, places=("e1",), serial=None):
-        """Grant the lease that was asked for."""
-        _, place = one(effects, Place)
-        self.serial = serial or self.serial + 1
-        plan = self.plans[place.target] if place.kind == "plan" else PLANS[place.target]
-        self.plans[str(plan.number)] = plan
-        lease = Lease(plan, [list(places)] * len(plan.nodes), "locality", self.serial)
-        return self.tell("node", Placed(place.req, lease))
-
-    def running(self, number, target="f", places=("e1",), **options):
-        """Submit a call, and place it."""
-        return self.place(self.submit(number, target, **options), places)
-
-    def result(self, number, value="v", failure=None, attempt=0, **session):
-        given = None if failure else encode(value)
-        return self.tell("e1", Result(number, attempt, given, [], failure, **session))
+from tests.client_bench import PLANS, Bench, busy, messages, one, outcomes, plain_calls
 
 
 @pytest.fixture
 def bench():
     return Bench()
-
-
-def messages(effects, kind=None):
-    """What is sent, and to whom; calls that travel together one by one."""
-    sent = [(e.peer, m) for e in effects if isinstance(e, Send) for m in apart(e.message)]
-    return [(peer, m) for peer, m in sent if kind is None or isinstance(m, kind)]
-
-
-def apart(message):
-    if not isinstance(message, Calls):
-        return [message]
-    return [Call(message.header, node, args) for node, args in zip(message.nodes, message.args, strict=True)]
-
-
-def one(effects, kind):
-    [(peer, message)] = messages(effects, kind)
-    return peer, message
-
-
-def outcomes(effects):
-    """(number, value or kind of failure) of the calls that ended."""
-    ended = [e for e in effects if isinstance(e, Resolve)]
-    return [(e.number, e.result.failure.kind if e.result.failure else decode(e.result.value)) for e in ended]
 
 
 # ---------------------------------------------------------------- leases
@@ -255,15 +175,6 @@ def test_the_scheduler_is_asked_once_and_calls_go_straight_to_executors(bench):
     assert [(peer, call.header.number) for peer, call in calls] == [("e1", 1), ("e1", 2)]
     assert [type(m) for _, m in messages(bench.submit(3))] == [Call]
     assert outcomes(bench.result(1, 7)) == [(1, 7)]
-
-
-def busy(bench):
-    """The executors that have something to do, and how much."""
-    return {name: count for name, count in bench.core.load.items() if count}
-
-
-def plain_calls(*numbers):
-    return [OwnedCall(number, "function", "f", {None: Args(encode(((1,), {})))}, True) for number in numbers]
 
 
 def run_one_after_the_other(bench, *took_ms):

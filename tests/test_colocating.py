@@ -12,7 +12,7 @@ from cloudburst_runtime.client.calls import Held
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.messages import Call, Calls, Crowded, Failure, Intake, Lease, Result, Step
 from cloudburst_runtime.values import encode
-from tests import test_client_core as clients
+from tests import client_bench as clients
 from tests.scheduling import World, dag, fn
 
 AFTER = Config().fuse_after

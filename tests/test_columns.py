@@ -13,7 +13,7 @@ from cloudburst_runtime.executor.tasks import Gave, Outcome, Ran
 from cloudburst_runtime.messages import Call, ExecutorLost, Header, Moved, Probe, Result, Results, Returns
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
-from tests.test_together import Client, Executor, F, own, resolved, sent, shapes
+from tests.together_bench import Client, Executor, F, own, resolved, sent, shapes
 
 
 def three():

@@ -32,8 +32,8 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.messages import Ran as Counted
 from cloudburst_runtime.scheduler.copies import PAUSE_MS
 from cloudburst_runtime.values import encode
+from tests.executor_bench import BATCH, CHAIN, SINGLE, Bench, executed, messages, one
 from tests.scheduling import World, fn, receivers, sent, spawned
-from tests.test_executor_core import BATCH, CHAIN, SINGLE, Bench, executed, messages, one
 
 LOAD_MS = 1_000.0
 F = [("f", 1)]

@@ -9,8 +9,8 @@ from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.messages import Failure, Pin
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.values import encode
-from tests.test_executor_core import CHAIN, SINGLE, Bench
-from tests.test_executor_core import plan as plan_of
+from tests.executor_bench import CHAIN, SINGLE, Bench
+from tests.executor_bench import plan as plan_of
 
 STEP_US = 50.0
 LONG = plan_of(9, ["f", "g", "h"], [(0, 1), (1, 2)])

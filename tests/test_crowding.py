@@ -11,7 +11,7 @@ from cloudburst_runtime.executor.load import GATHERING_MS, HELD_UP_TIMER
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.messages import Args, Call, Crowded, DagNode, Header, Lease, Load, Plan
 from cloudburst_runtime.values import encode
-from tests.test_executor_core import SINGLE, Bench, messages
+from tests.executor_bench import SINGLE, Bench, messages
 
 LONG_MS = Config().pressure_after_ms
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.shell.timers import Timers
-from tests.test_client_core import Bench, outcomes
+from tests.client_bench import Bench, outcomes
 
 
 class Timed(Bench):

@@ -4,9 +4,8 @@ import msgspec
 import pytest
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Hand, PeerLost, Received, Send, SetTimer, Timer
+from cloudburst_runtime.effects import Hand, PeerLost, Send, SetTimer, Timer
 from cloudburst_runtime.executor import endings
-from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.runner import NESTED_MAX
 from cloudburst_runtime.executor.tasks import (
@@ -27,7 +26,6 @@ from cloudburst_runtime.executor.tasks import (
     Suspend,
     TooDeep,
 )
-from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import LWW, Counter, Max
 from cloudburst_runtime.lattices.causal import EMPTY
 from cloudburst_runtime.lattices.wrap import delta, dotted
@@ -75,80 +73,26 @@ from cloudburst_runtime.messages import (
     as_bits,
 )
 from cloudburst_runtime.messages import Forget as ForgetRead
-from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, decode, encode
-
-FUNCTIONS = [FunctionSpec(name, 1, b"") for name in ("f", "g", "h", "batch")]
-SINGLE, CHAIN, JOIN, RACE, BATCH = 1, 2, 3, 4, 5
-INVALID = encode("no good")
-
-
-def plan(number, names, edges=(), multi=(), batching=False):
-    nodes = [DagNode(name, [INVALID] if name in multi else None, batching=batching) for name in names]
-    return Plan(number, "p", nodes, [1] * len(nodes), list(edges))
-
-
-PLANS = [
-    plan(SINGLE, ["f"]),
-    plan(CHAIN, ["f", "g"], [(0, 1)]),
-    plan(JOIN, ["f", "g", "h"], [(0, 2), (1, 2)]),
-    plan(RACE, ["f", "g", "h"], [(0, 2), (1, 2)], multi=["h"]),
-    plan(BATCH, ["batch"], batching=True),
-]
-
-
-class Bench:
-    """An executor ``e1`` that knows everything, and what it did."""
-
-    def __init__(self, **config):
-        self.core = ExecutorCore(Config(**config), "e1", HybridClock(0), peers=lambda: ["node", "c1"])
-        self.now = 0.0
-        self.core.start(0.0)
-        self.tell("node", Pin(FUNCTIONS, PLANS))
-
-    def take(self, event):
-        effects = self.core.handle(event, self.now)
-        self.core.validate()
-        return effects
-
-    def tell(self, peer, message):
-        return self.take(Received(peer, message))
-
-    def call(self, number, plan=SINGLE, schedule=("e1", "e2", "e3"), node=0, args=None, **header):
-        head = Header("c1", number, 0, plan, list(schedule), **header)
-        return self.tell("c1", Call(head, node, args or Args(encode(((number,), {})))))
-
-    def trigger(self, number, source, target, value="v", plan=JOIN, failure=None, **header):
-        head = Header("c1", number, 0, plan, ["e2", "e3", "e1"], **header)
-        given = None if failure else encode(value)
-        return self.tell("e2", Trigger(head, source, target, given, {}, failure))
-
-    def ran(self, value="result", failure=None, invalid=False):
-        """The user code that runs has ended."""
-        outcome = Outcome(None if failure else encode(value), failure, self.now, self.now, invalid=invalid)
-        return self.take(Ran(list(self.core.running), [outcome] * len(self.core.running)))
-
-    def probe(self, number, node=0, plan=SINGLE, schedule=("e1", "e2", "e3"), hops=0, asked=2):
-        return self.tell("c1", Probe(Header("c1", number, 0, plan, list(schedule)), node, hops, asked))
+from tests.executor_bench import (
+    BATCH,
+    CHAIN,
+    JOIN,
+    RACE,
+    SHARED,
+    SINGLE,
+    Bench,
+    executed,
+    messages,
+    one,
+    plan,
+    shed,
+)
 
 
 @pytest.fixture
 def bench():
     return Bench()
-
-
-def messages(effects, kind=None):
-    sent = [(e.peer, e.message) for e in effects if isinstance(e, Send)]
-    return [(peer, m) for peer, m in sent if kind is None or isinstance(m, kind)]
-
-
-def one(effects, kind):
-    [(peer, message)] = messages(effects, kind)
-    return peer, message
-
-
-def executed(effects):
-    return [[str(task.id) for task in e.tasks] for e in effects if isinstance(e, Execute)]
 
 
 # ---------------------------------------------------------------- running
@@ -190,9 +134,6 @@ def test_a_repeated_call_runs_once_and_has_its_outcome_sent_again(bench):
     assert bench.call(1) == []
     result = one(bench.ran(7), Result)
     assert messages(bench.call(1)) == [result]
-
-
-SHARED = Value(b"", [], Shared("gone/e2", 1, 1, 0, [100_000]))
 
 
 def test_what_refers_to_shared_memory_is_handed_over(bench):
@@ -750,10 +691,6 @@ def test_a_repeated_trigger_of_a_task_whose_outcome_was_dropped_is_not_run_again
 
 
 # ---------------------------------------------------------------- handing over
-
-
-def shed(bench, *to):
-    return bench.tell("node", Shed(list(to)))
 
 
 def test_tasks_of_another_function_than_the_one_they_wait_for_are_handed_over_first(bench):

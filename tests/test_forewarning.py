@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.client.dispatch import expected_ms
 from cloudburst_runtime.messages import Call, Intake, Lease, Place, Placed, Result, Step
 from cloudburst_runtime.values import encode
-from tests.test_client_core import PLANS, Bench, one
+from tests.client_bench import PLANS, Bench, one
 
 
 def with_lease(target: str, policy: str = "locality") -> Bench:

@@ -31,6 +31,7 @@ from cloudburst_runtime.messages import (
     Cancel,
     DagNode,
     Entry,
+    ExecutorLost,
     Failure,
     Fetch,
     FunctionSpec,
@@ -62,8 +63,8 @@ from cloudburst_runtime.scheduler.dag import Topology
 from cloudburst_runtime.trails import steps_of
 from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
-from tests import test_client_core as clients
-from tests import test_executor_core as executors
+from tests import client_bench as clients
+from tests import executor_bench as executors
 from tests.scheduling import World, dag, fn
 
 # ---------------------------------------------------------------- the walk
@@ -465,7 +466,7 @@ def test_what_is_lost_afterwards_counts_as_ever(client: clients.Bench) -> None:
     client.submit(10, "wide", retries=0)
     answer(client, 10, SLOW[:2], given={0: encode("a's"), 1: encode("b's")})
     client.now = 10_000.0
-    lost = client.tell("node", clients.ExecutorLost("e2", "killed"))
+    lost = client.tell("node", ExecutorLost("e2", "killed"))
     (resolved,) = [effect for effect in lost if isinstance(effect, clients.Resolve)]
     assert "retries" not in resolved.result.failure.message
 
@@ -699,7 +700,7 @@ def test_what_is_left_of_one_still_has_what_its_future_gave(client: clients.Benc
 def test_another_attempt_is_sent_in_parts(client: clients.Bench) -> None:
     settle(client)
     client.submit(10, "wide")
-    effects = client.place(client.tell("node", clients.ExecutorLost("e1", "killed")), ("e3",))
+    effects = client.place(client.tell("node", ExecutorLost("e1", "killed")), ("e3",))
     _, call = clients.one(effects, Call)
     assert (call.header.plan, call.header.attempt, decode(call.args.value)) == (5, 1, ((10,), {}))
 

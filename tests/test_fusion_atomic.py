@@ -31,7 +31,7 @@ from cloudburst_runtime.messages import (
     Session,
 )
 from cloudburst_runtime.values import decode, encode
-from tests.test_executor_core import Bench, messages, one
+from tests.executor_bench import Bench, messages, one
 from tests.test_fusion import JOIN, walk
 
 WRITTEN = LWW(1, "e1", encode("written"))

@@ -10,8 +10,8 @@ from cloudburst_runtime.executor.tasks import Measured
 from cloudburst_runtime.messages import A_DAG, Load, Shed
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
 from cloudburst_runtime.scheduler.pool import HALF_MAX
+from tests.executor_bench import BATCH, Bench, one
 from tests.scheduling import World, fn, spawned
-from tests.test_executor_core import BATCH, Bench, one
 
 COMPUTES = Load(20, "work", ["work"], 20, computing=True)
 BEHIND = Load(20, "serve", ["work"], 20)

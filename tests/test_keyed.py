@@ -6,7 +6,7 @@ from cloudburst_runtime.client.calls import CancelCall, KeepResult, ResolveAll
 from cloudburst_runtime.effects import PeerLost, Timer
 from cloudburst_runtime.messages import Args, Call, ExecutorLost, Failed, Failure, Put, PutReply, Returns
 from cloudburst_runtime.values import decode, encode
-from tests.test_client_core import Bench, messages, one, outcomes
+from tests.client_bench import Bench, messages, one, outcomes
 
 
 @pytest.fixture

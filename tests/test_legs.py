@@ -25,7 +25,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.trails import after_leg, grown, merged, with_legs
 from cloudburst_runtime.values import encode
 from tests import test_links as links
-from tests.test_client_core import Bench, messages, one, outcomes
+from tests.client_bench import Bench, messages, one, outcomes
 
 
 def step(node: int) -> Step:

@@ -11,8 +11,8 @@ from cloudburst_runtime.messages import Failure, FunctionSpec, Handover, Pin, Re
 from cloudburst_runtime.sim import workload
 from cloudburst_runtime.sim.run import run
 from cloudburst_runtime.values import decode, encode
+from tests.executor_bench import Bench, executed, messages, one, plan
 from tests.scheduling import World, dag, fn
-from tests.test_executor_core import Bench, executed, messages, one, plan
 
 FUNCTIONS = [FunctionSpec("brief", 1, b"", timeout=2.0), FunctionSpec("briefer", 1, b"", timeout=0.5)]
 ALONE, FIRST, RACE, BATCH = 11, 12, 13, 14

@@ -32,7 +32,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.trails import steps_of, trail_of
 from cloudburst_runtime.values import Value, decode, encode
-from tests.test_executor_core import FUNCTIONS, Bench, executed, messages, one, plan
+from tests.executor_bench import FUNCTIONS, Bench, executed, messages, one, plan
 
 LONG, FORK, MEETING = 6, 7, 8
 PLANS = [

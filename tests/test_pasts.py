@@ -12,7 +12,7 @@ from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.messages import Args, Call, Due, Entry, Get, Gone, Result, Session
 from cloudburst_runtime.values import encode
 from tests.blocks_world import part
-from tests.test_client_core import Bench, messages, one
+from tests.client_bench import Bench, messages, one
 from tests.test_sessions import causal
 
 

@@ -29,7 +29,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.values import encode
 from tests.test_silence import PLANS, Client
-from tests.test_together import Executor, sent, shapes
+from tests.together_bench import Executor, sent, shapes
 
 PLAN = PLANS["again"]
 

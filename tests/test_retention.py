@@ -12,7 +12,7 @@ from cloudburst_runtime.messages import AskPlansDone, DeleteDag, Fetch, Pin, Pla
 from cloudburst_runtime.scheduler import registry
 from cloudburst_runtime.values import encode
 from tests.scheduling import World, dag, fn, sent
-from tests.test_together import own
+from tests.together_bench import own
 
 LONG_MS = 60_000.0
 

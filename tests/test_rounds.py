@@ -5,7 +5,7 @@ import pytest
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.messages import Load
-from tests.test_executor_core import BATCH, JOIN, SINGLE, Bench, messages
+from tests.executor_bench import BATCH, JOIN, SINGLE, Bench, messages
 
 
 class Rounds(Bench):

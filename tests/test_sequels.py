@@ -14,14 +14,14 @@ from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.tasks import Outcome, Ran
 from cloudburst_runtime.messages import Args, Calls, Header, Inline
 from cloudburst_runtime.values import encode
-from tests import test_client_core, test_executor_core
+from tests import client_bench, executor_bench
 
 
 class Pair:
     """The cores of a client and of its only executor, where call 1 runs."""
 
     def __init__(self, **options):
-        self.client, self.executor = test_client_core.Bench(), test_executor_core.Bench()
+        self.client, self.executor = client_bench.Bench(), executor_bench.Bench()
         self.count = 1
         self.send(self.client.running(1, **options))
 
@@ -131,9 +131,9 @@ def test_a_sequel_that_is_made_again_waits_for_its_turn(pair):
     assert pair.order() == [2, 3, 4, 5]
 
 
-@pytest.mark.parametrize(("plan", "first"), [(test_executor_core.SINGLE, 3), (test_executor_core.BATCH, 2)])
+@pytest.mark.parametrize(("plan", "first"), [(executor_bench.SINGLE, 3), (executor_bench.BATCH, 2)])
 def test_a_sequel_is_known_among_calls_that_come_together_unless_it_batches(plan, first):
-    bench, value = test_executor_core.Bench(), encode(((None,), {}))
+    bench, value = executor_bench.Bench(), encode(((None,), {}))
     bench.call(1)
     args = [Args(value), Args(value, [], [Inline(0, value, sequel=True)])]
     bench.tell("c1", Calls(Header("c1", 2, 0, plan, ["e1"]), [2, 3], [0, 0], args))

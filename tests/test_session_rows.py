@@ -28,7 +28,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.values import encode
 from tests.test_columns import row_of
 from tests.test_sessions import causal
-from tests.test_together import Client, Executor, F, own, sent, shapes
+from tests.together_bench import Client, Executor, F, own, sent, shapes
 
 
 def made_in(session, *numbers):

@@ -20,8 +20,8 @@ from cloudburst_runtime.messages import (
     Steal,
     Trigger,
 )
+from tests.executor_bench import BATCH, JOIN, SHARED, SINGLE, Bench, executed, messages, one, shed
 from tests.scheduling import World, fn, receivers
-from tests.test_executor_core import BATCH, JOIN, SHARED, SINGLE, Bench, executed, messages, one, shed
 
 
 def behind_another(plans, **config):

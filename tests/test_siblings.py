@@ -34,8 +34,8 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.trails import legs_of, steps_of
 from cloudburst_runtime.values import decode, encode
-from tests.test_executor_core import SHARED
-from tests.test_together import EDGES, JOIN, PLANS, RACE, Executor, sent
+from tests.executor_bench import SHARED
+from tests.together_bench import EDGES, JOIN, PLANS, RACE, Executor, sent
 
 NO_ARGS = Args(encode(((), {})))
 SCATTER, TWO_JOINS, OTHER = 5, 6, 7

@@ -9,7 +9,7 @@ from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.messages import Result, Revoke, Step
 from cloudburst_runtime.values import encode
 from tests.test_silence import PLANS, Client, slate_of
-from tests.test_together import Executor, sent
+from tests.together_bench import Executor, sent
 
 SHORT_MS, SLOW_MS = 0.05, 5.0
 

@@ -26,9 +26,9 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.scheduler.stealing import Broker
 from cloudburst_runtime.values import Value, encode
+from tests.executor_bench import BATCH, JOIN, RACE, SINGLE, Bench, messages, one
 from tests.scheduling import World, fn, receivers
 from tests.test_crowding import end
-from tests.test_executor_core import BATCH, JOIN, RACE, SINGLE, Bench, messages, one
 
 AFTER_MS = Config().steal_after_ms
 FREE = Free(["c1"])

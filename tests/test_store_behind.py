@@ -24,7 +24,7 @@ from cloudburst_runtime.messages import (
     Session,
 )
 from cloudburst_runtime.values import Value, encode
-from tests.test_executor_core import BATCH, CHAIN, Bench, one, plan
+from tests.executor_bench import BATCH, CHAIN, Bench, one, plan
 
 MUCH = 2_000_000
 RING = Ring(1, Members(["node", "s2"]), replication=1, live=["node", "s2"])

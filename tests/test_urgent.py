@@ -8,7 +8,7 @@ from cloudburst_runtime.client.silence import SILENT_LOAD
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.messages import Args, Call, ExecutorLost, Handover, Shed
 from cloudburst_runtime.values import encode
-from tests.test_together import SOURCES, Client, Executor, own, sent
+from tests.together_bench import SOURCES, Client, Executor, own, sent
 
 MANY = 20
 

@@ -28,7 +28,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.test_columns import row_of
-from tests.test_together import PLANS, Client, Executor, F, G, own, resolved, sent, shapes
+from tests.together_bench import PLANS, Client, Executor, F, G, own, resolved, sent, shapes
 
 NEW_G = replace(PLANS[G], number=9, versions=[2])
 

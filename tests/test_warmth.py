@@ -31,7 +31,7 @@ from cloudburst_runtime.messages import (
     Step,
 )
 from cloudburst_runtime.values import encode
-from tests import test_client_core as clients
+from tests import client_bench as clients
 
 LOAD_MS = 1_000.0
 AFTER = Config().fuse_after

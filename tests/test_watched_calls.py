@@ -19,10 +19,10 @@ from cloudburst_runtime.messages import (
     Unknown,
 )
 from cloudburst_runtime.values import decode, encode
-from tests.test_client_core import Bench as Client
-from tests.test_client_core import messages, one
-from tests.test_executor_core import CHAIN, JOIN
-from tests.test_executor_core import Bench as Executor
+from tests.client_bench import Bench as Client
+from tests.client_bench import messages, one
+from tests.executor_bench import CHAIN, JOIN
+from tests.executor_bench import Bench as Executor
 
 STEP = Step(0, "e1", 1.0, 2.0, 3.0)
 

@@ -21,7 +21,7 @@ from cloudburst_runtime.messages import (
     Step,
 )
 from cloudburst_runtime.values import encode
-from tests.test_client_core import PLANS, Bench, messages, outcomes
+from tests.client_bench import PLANS, Bench, messages, outcomes
 from tests.test_pasts import replaced
 from tests.test_sessions import causal
 
