@@ -4,7 +4,7 @@ Law: a segment is written only under its exclusive lock, and named to others onl
 does not fit (the arenas' limit, a full ``/dev/shm``, more segments than the table has lines) stays in the
 message: it is slower, and takes more memory; if there is none for that either, it is an error.
 
-What lies here already need not be written again: who gives one array to fifty calls has it here once.
+What lies here already need not be written again (`repeats`).
 
 `reclaim` gives memory back at once: of an arena whose process is gone, as the node drops the values that are
 in it; and of all others, when an arena is full. What is free for some seconds `returning` gives back.
@@ -17,7 +17,6 @@ import fcntl
 import mmap
 import os
 from collections.abc import Callable
-from contextlib import AbstractContextManager
 from functools import partial
 
 from cloudburst_runtime.lattices import LWW, AnyLattice, Causal
@@ -31,16 +30,10 @@ from cloudburst_runtime.shell.brief import CALLS
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.descriptors import TO_SPARE, is_shortage, shortage
 from cloudburst_runtime.shell.memory import check, spare
-from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, PARTS_MAX, Repeats, Seen, runs_of
+from cloudburst_runtime.shell.repeats import Once, Section
 from cloudburst_runtime.shell.returning import bury, discard
 from cloudburst_runtime.steady import monotonic
-from cloudburst_runtime.values import Value, in_one_piece, with_ends_apart
-
-TRAVELLING_BYTES_MIN = 1 << 17
-"""What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
-
-REPEATED_BYTES_MIN, REPEATS_MIN = 1 << 14, 12
-"""Unless so many calls that wait together get it: each of their messages would have a copy."""
+from cloudburst_runtime.values import Value
 
 RECLAIM_SECONDS = 1.0
 """How often a full arena looks for memory in the others."""
@@ -51,8 +44,6 @@ SPARE_SECONDS = 0.05
 USED_COPIES = 2
 """So often a value must fit into what is left: who uses it has one of his own, and so has the store while it
 writes it to disk."""
-
-Section = Callable[[], AbstractContextManager[object]]
 
 
 class _File:
@@ -82,7 +73,7 @@ class _File:
             os.close(fd)
 
 
-class Arena:
+class Arena(Once):
     """One process's arena; its first file is made when the first large value is put.
 
     Parameters
@@ -102,17 +93,15 @@ class Arena:
     """
 
     def __init__(self, runtime: str, name: str, bytes_max: int | None, section: Section) -> None:
+        super().__init__(section, usable=bytes_max != 0)
         self._runtime = runtime
         self._name = name
         self._bytes_max = bytes_max
-        self._section = section
         self._files: list[_File] = []
         self._pool: Pool | None = None
-        self._usable = bytes_max != 0
         self._reclaimed_at = 0.0
         self._spare = 0
         self._spare_until = 0.0
-        self._repeats = Repeats()
 
     def moved(self, lattice: AnyLattice, soon: Callable[[], None] = lambda: None) -> AnyLattice:
         """The same element without a view of the writer's memory: in shared memory, if it is a large
@@ -131,52 +120,6 @@ class Arena:
 
     def _moved(self, value: Value, soon: Callable[[], None]) -> Value:
         return self._written(value, soon, SHARED_BYTES_MIN) or copied(value)
-
-    def shared(
-        self, value: Value, soon: Callable[[], None] = lambda: None, crowded: bool = False
-    ) -> Value | None:
-        """The same value, which a call is to get or has given, with its buffers in shared memory; None if
-        they are small, or there is no room. ``crowded``: many calls wait, and may have got it, too."""
-        size = sum(map(len, value.buffers))
-        if size < (REPEATED_BYTES_MIN if crowded else TRAVELLING_BYTES_MIN) or not self._usable:
-            return None
-        return self._once(value, soon, TRAVELLING_BYTES_MIN)
-
-    def apart(self, value: Value) -> Value | None:
-        """The same of arguments of which other calls may get only some: each large buffer lies by itself.
-        None if there is nothing to part, or no room."""
-        cut = with_ends_apart(value, APART_BYTES_MIN)
-        runs = runs_of(cut.buffers) if self._usable else []
-        if len(runs) > PARTS_MAX:
-            cut = with_ends_apart(in_one_piece(value), APART_BYTES_MIN)
-            runs = runs_of(cut.buffers)
-        if not 1 < len(runs) <= PARTS_MAX:
-            return None
-        whole = self._seen(value).find(value.buffers)  # the first of many calls got them in one segment
-        if whole is not None:
-            return Value(value.data, [], whole)
-        parts = []
-        for buffers in runs:
-            part = self._once(Value(b"", buffers), lambda: None, 0)
-            if part is None or part.shared is None:
-                return None
-            parts.append(part.shared)
-        return Value(cut.data, [], Shared.joined(parts))
-
-    def _seen(self, value: Value) -> Seen:
-        with self._section():
-            return self._repeats.like(value.buffers)
-
-    def _once(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
-        seen = self._seen(value)
-        shared = seen.find(value.buffers)
-        if shared is not None:
-            soon()
-            return Value(value.data, [], shared)
-        written = self._written(value, soon, bytes_min if seen.times < REPEATS_MIN else 0)
-        if written is not None and written.shared is not None:
-            seen.written(written.shared)
-        return written
 
     def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         lengths = [buffer.nbytes for buffer in value.buffers]

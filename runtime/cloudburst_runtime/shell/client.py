@@ -51,7 +51,7 @@ from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
-from cloudburst_runtime.shell.arena import REPEATED_BYTES_MIN, Arena, copied
+from cloudburst_runtime.shell.arena import Arena, copied
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
@@ -62,6 +62,7 @@ from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import reach
+from cloudburst_runtime.shell.repeats import REPEATED_BYTES_MIN
 from cloudburst_runtime.shell.threads import NoThread
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.values import Value, in_buffers

@@ -7,9 +7,19 @@ nothing is held by being known here.
 from __future__ import annotations
 
 import weakref
+from abc import ABC, abstractmethod
 from collections import OrderedDict
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 
 from cloudburst_runtime.shared import Shared
+from cloudburst_runtime.values import Value, in_one_piece, with_ends_apart
+
+TRAVELLING_BYTES_MIN = 1 << 17
+"""What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
+
+REPEATED_BYTES_MIN, REPEATS_MIN = 1 << 14, 12
+"""Unless so many calls that wait together get it: each of their messages would have a copy."""
 
 KNOWN_MAX = 1_024
 """So many values are remembered: a call may get hundreds of parts, and the next one the same."""
@@ -24,6 +34,8 @@ APART_BYTES_MIN = 1 << 19
 """A buffer of this size is worth a segment of its own, which takes as long as to copy it."""
 PARTS_MAX = 16
 """Arguments that would take more segments lie in one: an arena has only so many."""
+
+Section = Callable[[], AbstractContextManager[object]]
 
 
 def runs_of(buffers: list[memoryview]) -> list[list[memoryview]]:
@@ -98,6 +110,73 @@ class Repeats:
         if len(self._known) > KNOWN_MAX:
             self._known.popitem(last=False)
         return seen
+
+
+class Once(ABC):
+    """A place for the large values of calls: who gives one array to fifty calls has it there once.
+
+    Parameters
+    ----------
+    section
+        Makes a context in which nobody else uses this, and which no interrupt cuts short.
+    usable
+        Whether anything may be written.
+    """
+
+    def __init__(self, section: Section, usable: bool = True) -> None:
+        self._section = section
+        self._usable = usable
+        self._repeats = Repeats()
+
+    def shared(
+        self, value: Value, soon: Callable[[], None] = lambda: None, crowded: bool = False
+    ) -> Value | None:
+        """The same value, which a call is to get or has given, with its buffers in shared memory; None if
+        they are small, or there is no room. ``crowded``: many calls wait, and may have got it, too."""
+        size = sum(map(len, value.buffers))
+        if size < (REPEATED_BYTES_MIN if crowded else TRAVELLING_BYTES_MIN) or not self._usable:
+            return None
+        return self._once(value, soon, TRAVELLING_BYTES_MIN)
+
+    def apart(self, value: Value) -> Value | None:
+        """The same of arguments of which other calls may get only some: each large buffer lies by itself.
+        None if there is nothing to part, or no room."""
+        cut = with_ends_apart(value, APART_BYTES_MIN)
+        runs = runs_of(cut.buffers) if self._usable else []
+        if len(runs) > PARTS_MAX:
+            cut = with_ends_apart(in_one_piece(value), APART_BYTES_MIN)
+            runs = runs_of(cut.buffers)
+        if not 1 < len(runs) <= PARTS_MAX:
+            return None
+        whole = self._seen(value).find(value.buffers)  # the first of many calls got them in one segment
+        if whole is not None:
+            return Value(value.data, [], whole)
+        parts = []
+        for buffers in runs:
+            part = self._once(Value(b"", buffers), lambda: None, 0)
+            if part is None or part.shared is None:
+                return None
+            parts.append(part.shared)
+        return Value(cut.data, [], Shared.joined(parts))
+
+    def _seen(self, value: Value) -> Seen:
+        with self._section():
+            return self._repeats.like(value.buffers)
+
+    def _once(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+        seen = self._seen(value)
+        shared = seen.find(value.buffers)
+        if shared is not None:
+            soon()
+            return Value(value.data, [], shared)
+        written = self._written(value, soon, bytes_min if seen.times < REPEATS_MIN else 0)
+        if written is not None and written.shared is not None:
+            seen.written(written.shared)
+        return written
+
+    @abstractmethod
+    def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+        """The same value with a copy of its buffers there; None if they have fewer bytes, or no room."""
 
 
 def _are_equal(one: memoryview, other: memoryview) -> bool:
