@@ -58,6 +58,7 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
     ----------
     arena
         Whose memory it is: a runtime's directory of arenas, and the name of the process that wrote it.
+        Empty of a `deposit`, and of one that has parts.
     segment, generation
         Which part of it, and how often that part has been given out.
     offset, lengths
@@ -84,7 +85,7 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
             holds = [part.held for part in self.parts]
             self.__dict__["_held"] = None if None in holds else holds[0]
         else:
-            self.__dict__["_held"] = None if memory is None else memory.hold(self)
+            self.__dict__["_held"] = None if memory is None or not self.arena else memory.hold(self)
 
     @property
     def held(self) -> Held | None:
@@ -101,6 +102,13 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
     def joined(cls, parts: list[Shared]) -> Shared:
         """One that has the buffers of all these, and keeps them alive."""
         return cls("", 0, 0, 0, [], tuple(parts))
+
+    @classmethod
+    def deposit(cls, number: int, lengths: list[int], copy: Held) -> Shared:
+        """One that only this process has, and a gateway knows by its number (`shell.deposits`)."""
+        made = cls("", number, 0, 0, lengths)
+        made.__dict__["_held"] = copy
+        return made
 
     def within(self, start: int, lengths: list[int]) -> Shared:
         """One with the same hold on some of these buffers, which begin so many bytes behind the first."""
@@ -129,6 +137,11 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
             return [view for part in self.parts for view in part.views()]
         views: list[memoryview] | None = self.__dict__.get("_views")
         if views is None:
+            if self.held is None and not self.arena:
+                raise RuntimeUnavailable(
+                    "the runtime's host had no memory for the arguments of this call: make fewer such calls "
+                    "at a time, make room in its /dev/shm, or give what many calls need by cb.ref"
+                )
             if self.held is None:
                 raise RuntimeUnavailable(
                     f"the shared memory {self.arena!r} no longer has this value: read its key again "

@@ -10,8 +10,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.records.record import read
 from cloudburst_nb.records.replaying import args_of
-from cloudburst_runtime.shell.client import CROWD_MIN
-from cloudburst_runtime.shell.repeats import REPEATS_MIN
+from cloudburst_runtime.shell.repeats import CROWD_MIN, REPEATS_MIN
 
 CALLS = 120
 COPIES_MAX = CROWD_MIN + REPEATS_MIN

@@ -119,9 +119,10 @@ class Arena(Once):
         return detached(lattice)
 
     def _moved(self, value: Value, soon: Callable[[], None]) -> Value:
-        return self._written(value, soon, SHARED_BYTES_MIN) or copied(value)
+        return self.written(value, soon, SHARED_BYTES_MIN) or copied(value)
 
-    def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+    def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+        """As of `Once`."""
         lengths = [buffer.nbytes for buffer in value.buffers]
         starts, size = spans(lengths)
         if size < bytes_min or not self._usable:

@@ -61,11 +61,11 @@ from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.polling import Polling
-from cloudburst_runtime.shell.reaching import reach
-from cloudburst_runtime.shell.repeats import REPEATED_BYTES_MIN
+from cloudburst_runtime.shell.reaching import for_arguments, reach
+from cloudburst_runtime.shell.repeats import CROWD_MIN
 from cloudburst_runtime.shell.threads import NoThread
 from cloudburst_runtime.shell.ticket import Ticket
-from cloudburst_runtime.values import Value, in_buffers
+from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import covers
 from cloudburst_runtime.wire import check_readable
 
@@ -75,8 +75,6 @@ if TYPE_CHECKING:
 
 LOOK_MS = 5.0
 """How often a thread that submits call after call looks for results."""
-CROWD_MIN = 4
-"""With so many calls under way, it is worth finding out whether they get the same."""
 
 DOZES_MS = 0.1
 """An executor that has answered no longer ago is up at once: rung before a call is encoded, it would find
@@ -187,6 +185,7 @@ class ClientShell:
         near = where if isinstance(where, str) else ""
         shares = bool(near) and arena_file.is_reachable(near)
         self.arena = Arena(near, self.name, config.arena_bytes_max if shares else 0, lambda: self.loop.lock)
+        self._given = for_arguments(self.hub, lambda: self.loop.lock) or self.arena
         self.core.requests.store.plain = not shares
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
@@ -237,15 +236,11 @@ class ClientShell:
         """The same value, whatever its owner does to his arrays from now on; or a MemoryError."""
         if self.loop.amid():
             return copied(value)
-        arena, under_way = self.arena, len(self._sinks)
-        apart = arena.apart(value) if under_way else None
-        return apart or arena.shared(value, crowded=under_way >= CROWD_MIN) or copied(value)
+        return self._given.arguments(value, len(self._sinks)) or copied(value)
 
     def passed_on(self, result: Value) -> Value:
         """What a call has given, as another is to get it: in shared memory, if many that wait do."""
-        if len(self._sinks) < CROWD_MIN or result.shared is not None or result.nbytes < REPEATED_BYTES_MIN:
-            return result
-        return self.arena.shared(in_buffers(result), crowded=True) or result
+        return self._given.passed_on(result, len(self._sinks))
 
     def submit(self, call: OwnedCall, sink: Sink) -> None:
         """Start a call; ``sink`` gets its outcome."""
@@ -664,6 +659,7 @@ class ClientShell:
         if self._alarm is not None:
             self._alarm.close()
         self.arena.close()
+        self._given.close()
         self._clock.close()
         failure = Failure("RuntimeUnavailable", because)
         for number, sink in list(self._sinks.items()):

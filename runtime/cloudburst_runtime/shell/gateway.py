@@ -1,8 +1,8 @@
 """The gateway process: clients and stores on other hosts, over TCP, encrypted and authenticated by CURVE.
 
-Law: this file carries out what the `relay` core says, and never looks into what it relays. ZeroMQ decodes
-nothing of a peer that has not proven to hold the client key of this runtime: it is asked for the key
-during the handshake, and answered by `_answer_zap`, in this very loop.
+Law: this file carries out what the `relay` core says, and looks into nothing that it relays but calls that
+name deposits (`depot`). ZeroMQ decodes nothing of a peer that has not proven to hold the client key of this
+runtime: it is asked for the key during the handshake, and answered by `_answer_zap`, in this very loop.
 
 For each channel there is one unix connection to the peer meant. Who does not read is not read from: while
 a client's queue is full, its unix connections are left alone, and whoever writes to them keeps the bytes.
@@ -37,6 +37,7 @@ from cloudburst_runtime.shell import zeromq
 from cloudburst_runtime.shell.attention import Attention, Key
 from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
 from cloudburst_runtime.shell.connection import Connection, frame
+from cloudburst_runtime.shell.depot import Depot, kept_bytes_max
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.names import GATEWAY_NAME, LAGGING_SUFFIX
 from cloudburst_runtime.shell.relay import (
@@ -47,6 +48,7 @@ from cloudburst_runtime.shell.relay import (
     REFUSED,
     RUNTIME_ENDED,
     TIME,
+    UNKNOWN,
     WELCOME,
     Accept,
     Arrived,
@@ -56,11 +58,14 @@ from cloudburst_runtime.shell.relay import (
     Disconnect,
     Echoed,
     Ended,
+    Fill,
     Flag,
+    Keep,
     Lagged,
     Listen,
     Pass,
     RelayCore,
+    Release,
     Report,
     Said,
     Tell,
@@ -127,6 +132,8 @@ class Gateway:
         self.look_at: list[float] = []
         self.attention = Attention()
         self.lags: dict[bytes, Lag] = {}
+        self.depots: dict[bytes, Depot] = {}
+        self._arena_bytes_max = config.arena_bytes_max
         self._lags_due: float | None = None
         self._resend_ms = config.resend_ms
         self._context = zmq.Context()
@@ -260,12 +267,17 @@ class Gateway:
         """The runtime's, also if the wall clock was set forward and the node has slept since."""
         return max(self._clock.read(), wall_us())
 
+    def _measured(self, kind: bytes) -> list[bytes]:
+        """The last frames of what a client is told, which no core knows."""
+        if kind == WELCOME:
+            return [b"%d" % self._time(), b"%d" % kept_bytes_max(self._arena_bytes_max)]
+        return [b"%d" % self._time()] if kind == TIME else []
+
     def _handle(self, event: Any) -> None:
         for effect in self.core.handle(event):
             kind = type(effect)
             if kind is Tell:
-                time_of_day = [b"%d" % self._time()] if effect.frames[0] in (WELCOME, TIME) else []
-                self._tell(effect.route, effect.frames + time_of_day)
+                self._tell(effect.route, effect.frames + self._measured(effect.frames[0]))
             elif kind is Pass:
                 self._pass(effect)
             elif kind is Connect:
@@ -275,8 +287,29 @@ class Gateway:
             elif kind is Watch:
                 key = (effect.route, effect.channel)
                 self.attention.watch(key, effect.number, time.monotonic() * 1000)
+            elif kind in (Keep, Fill, Release):
+                self._act_for_depot(effect)
             else:
                 self._act_for_store(effect)
+
+    def _act_for_depot(self, effect: Keep | Fill | Release) -> None:
+        route = effect.route
+        if isinstance(effect, Keep):
+            if route not in self.depots:
+                self.depots[route] = Depot(self.directory, effect.name, self._arena_bytes_max)
+            self.depots[route].keep(effect.number, effect.pieces)
+        elif isinstance(effect, Fill):
+            try:
+                data = self.depots[route].filled(effect.body)
+            except (KeyError, msgspec.MsgspecError):  # other clients are not to lose their gateway for it
+                self._tell(route, [REFUSED, UNKNOWN.encode()])
+            else:
+                self._pass(Pass(route, effect.channel, data))
+        elif route in self.depots:
+            if effect.number is None:
+                self.depots.pop(route).close()
+            else:
+                self.depots[route].release(effect.number)
 
     def _act_for_store(self, effect: Echoed | Flag | Listen | Accept | Unlisten | Report) -> None:
         if isinstance(effect, Echoed):

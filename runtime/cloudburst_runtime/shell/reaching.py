@@ -15,6 +15,7 @@ from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.messages import Hello
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, SCHEME
+from cloudburst_runtime.shell.repeats import Once, Section
 from cloudburst_runtime.shell.roaming import CLIENT_TURNS_MAX
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.shell.transport import Hub
@@ -33,6 +34,15 @@ def reach(where: str | Ticket, hello: Hello) -> tuple[Hub, Config]:
         If no runtime listens there, or it does not let this client in.
     """
     return _near(where, hello) if isinstance(where, str) else _far(where, hello)
+
+
+def for_arguments(hub: Hub, section: Section) -> Once | None:
+    """What takes the place of an arena for large arguments, if the runtime is on another host."""
+    if hub.kept_bytes_max is None:
+        return None
+    from cloudburst_runtime.shell.deposits import Deposits
+
+    return Deposits(section, hub.kept_bytes_max)
 
 
 def _near(directory: str, hello: Hello) -> tuple[Hub, Config]:

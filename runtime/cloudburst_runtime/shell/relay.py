@@ -14,9 +14,14 @@ the store itself believes, nobody hears of it any more, and no new owner of its 
 ::
 
     client → gateway                               gateway → client
-    HELLO, protocol version, Python version        WELCOME, configuration, its time   or REFUSED, why
+    HELLO, protocol version, Python version        WELCOME, configuration, its time, room for deposits
+                                                   or REFUSED, why
     OPEN, channel, peer
     DATA, channel, bytes                           DATA, channel, bytes
+    PIECE, where it begins, bytes
+    DEPOSIT, number, its name: the pieces are one
+    FILL, channel: they are calls that name some
+    RELEASE, number
     SHUT, channel                                  LOST, channel, reason
     ASK, channel, number                           READ, channel, number, whether its peer has read all
     SERVE, name of a store                         CALLED, channel: a peer has opened it
@@ -45,8 +50,10 @@ OPEN, DATA, SHUT, LOST, NOTHING = b"O", b"D", b"X", b"L", b""
 SERVE, CALLED = b"S", b"C"
 ASK, READ, TIME = b"A", b"E", b"T"
 ECHO, ECHOED, LAGGING = b"P", b"Q", b"B"
+PIECE, DEPOSIT, FILL, RELEASE = b"I", b"K", b"F", b"G"
 RUNTIME_ENDED = "the runtime has ended"
 """What a store on another host is refused with when that is so."""
+UNKNOWN = "it does not know what this client said"
 
 CHUNK_BYTES = 262_144
 """The most bytes of a stream in one frame. What claims to be larger is not received, known or not."""
@@ -57,6 +64,7 @@ CHANNELS_MAX = 4_096
 _reachable = re.compile(r"node|[es][0-9]{1,9}")
 """The peers that clients speak to, and no other file in the runtime's directory."""
 _servable = re.compile(r"s[0-9]{1,9}")
+_depositor = re.compile(rb"c[0-9a-f]{1,32}")
 _GONE = "its connection ended, or nothing came from it for too long"
 
 
@@ -130,6 +138,30 @@ class Pass(Record, frozen=True):
     route: bytes
     channel: bytes
     data: bytes
+
+
+class Keep(Record, frozen=True):
+    """Keep a deposit of the client of this name (`depot`)."""
+
+    route: bytes
+    name: PeerName
+    number: int
+    pieces: list[bytes]
+
+
+class Release(Record, frozen=True):
+    """Keep it no longer; without a number, none of them."""
+
+    route: bytes
+    number: int | None = None
+
+
+class Fill(Record, frozen=True):
+    """Send a packed message to the peer of this channel, with what the deposits in it stand for."""
+
+    route: bytes
+    channel: bytes
+    body: bytes
 
 
 class Watch(Record, frozen=True):
@@ -211,6 +243,7 @@ class RelayCore:
         self.clients: dict[bytes, dict[bytes, PeerName]] = {}
         self.serving: dict[bytes, PeerName] = {}
         self._lagging: dict[bytes, PeerName] = {}
+        self._pieces: dict[bytes, list[bytes]] = {}
         self._called = 0
 
     def handle(self, event: Any) -> list[Any]:
@@ -237,6 +270,8 @@ class RelayCore:
         """The order matters: once a store's end is reported, nothing of it may be on its way."""
         channels, name = self.clients.pop(route, {}), self.serving.pop(route, None)
         effects: list[Any] = [] if name is None else [Unlisten(route, name)]
+        if self._pieces.pop(route, None) is not None:
+            effects.append(Release(route))
         effects += [Disconnect(route, channel) for channel in channels]
         return effects if name is None else [*effects, Report(name, _GONE), *self._lagged(route, False)]
 
@@ -292,7 +327,28 @@ class RelayCore:
             case [kind, channel] if kind == SHUT:
                 known = self.clients.get(route, {}).pop(channel, None) is not None
                 return [Disconnect(route, channel)] if known else []
-        return [Tell(route, [REFUSED, b"it does not know what this client said"])]
+        return self._of_deposits(route, frames)
+
+    def _of_deposits(self, route: bytes, frames: list[bytes]) -> list[Any]:
+        pieces = self._pieces.get(route)
+        match frames:
+            case [kind, b"0", piece] if kind == PIECE and route in self.clients:
+                self._pieces[route] = [piece]  # a signal's handler may have cut the last ones short
+                return []
+            case [kind, _, piece] if kind == PIECE and pieces:
+                pieces.append(piece)
+                return []
+            case [kind, number, name] if (
+                kind == DEPOSIT and pieces and number.isdigit() and _depositor.fullmatch(name)
+            ):
+                self._pieces[route] = []
+                return [Keep(route, name.decode(), int(number), pieces)]
+            case [kind, channel] if kind == FILL and pieces:
+                self._pieces[route] = []
+                return [Fill(route, channel, b"".join(pieces))] if channel in self.clients[route] else []
+            case [kind, number] if kind == RELEASE and number.isdigit():
+                return [Release(route, int(number))]
+        return self._refuse(route, UNKNOWN)
 
     def _hello(self, route: bytes, protocol: bytes, python: bytes) -> list[Any]:
         if protocol != PROTOCOL:

@@ -1,7 +1,7 @@
 """A client's or a store's connections to a runtime on another host: the `Hub` of a process that reaches its
 peers, and is reached by them, through the runtime's gateway.
 
-Law: as `transport`, this moves messages and knows nothing of what they mean. One ZeroMQ socket, encrypted
+Law: as `transport`, this moves messages; of calls it sees their `deposits`. One ZeroMQ socket, encrypted
 by CURVE, carries a channel per peer (frames in `relay`); each channel looks like a socket to the
 `Connection` on top of it, which frames and decodes as it does on one host.
 
@@ -25,24 +25,30 @@ from cloudburst_runtime.config import PYTHON, Config
 from cloudburst_runtime.effects import PeerLost
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, PeerName
-from cloudburst_runtime.messages import Hello
+from cloudburst_runtime.messages import Call, Calls, Hello
+from cloudburst_runtime.shared import Shared, spans
 from cloudburst_runtime.shell import relay, zeromq
 from cloudburst_runtime.shell.clock import RemoteClock, now_ms, uptime_us
 from cloudburst_runtime.shell.connection import Connection, frame
+from cloudburst_runtime.shell.deposits import Sent, deposited_in
 from cloudburst_runtime.shell.lag import Lag
 from cloudburst_runtime.shell.relay import (
     ASK,
     CALLED,
     CHUNK_BYTES,
     DATA,
+    DEPOSIT,
     ECHO,
     ECHOED,
+    FILL,
     LAGGING,
     LOST,
     OPEN,
+    PIECE,
     PROTOCOL,
     READ,
     REFUSED,
+    RELEASE,
     SERVE,
     SHUT,
     TIME,
@@ -51,6 +57,7 @@ from cloudburst_runtime.shell.relay import (
 from cloudburst_runtime.shell.ticket import Ticket, split_address
 from cloudburst_runtime.shell.transport import READABLE, Hub
 from cloudburst_runtime.steady import monotonic
+from cloudburst_runtime.wire import pack
 
 CONNECT_SECONDS_MAX = 5.0
 HEARTBEAT_MS = 5_000
@@ -153,6 +160,7 @@ class RemoteHub(Hub):
         self.clock: RemoteClock = RemoteClock()
         self._time_due = 0.0
         self._numbers = itertools.count(1)
+        self._sent = Sent(self.ended)
         self._doubted: dict[Channel, None] = {}
         self._lagging: set[PeerName] = set()  # stores on other hosts, as the gateway says
         self._monitor = self._socket.get_monitor_socket(sum(_ENDED))
@@ -178,6 +186,7 @@ class RemoteHub(Hub):
             frames = zeromq.receive(self._socket)
             if frames is not None and frames[0] == WELCOME:
                 self.clock.begin(int(frames[2]), asked)
+                self.kept_bytes_max = int(frames[3])
                 return msgspec.json.decode(frames[1], type=Config)
             if frames is not None and frames[0] == REFUSED:
                 raise RuntimeUnavailable(f"{self._there()} refuses: {frames[1].decode()}")
@@ -267,9 +276,37 @@ class RemoteHub(Hub):
             self._send([TIME, b"%d" % uptime_us()])
 
     def send(self, peer: PeerName, message: Any) -> None:
-        super().send(peer, message)
+        if type(message) in (Call, Calls) and (found := deposited_in(message)):
+            self._send_with(peer, message, [deposit for _, deposits in found for deposit in deposits])
+        else:
+            super().send(peer, message)
         if type(message) in READ_AT_ONCE:
             self._doubt(peer)
+
+    def _send_with(self, peer: PeerName, message: Call | Calls, deposits: list[Shared]) -> None:
+        """Send calls behind the deposits that they name."""
+        connection = self.peers.get(peer) or self._connect_for(peer, message)
+        if connection is None:
+            return
+        if self._batch is not None:
+            self._send_batch()
+        self._release()  # first, so that their memory is used again
+        for deposit in deposits:
+            if deposit not in self._sent:
+                self._send_pieces(*deposit.within(0, [spans(deposit.lengths)[1]]).views())
+                self.tell(DEPOSIT, deposit.segment, self.hello.name.encode())
+                self._sent.add(deposit)
+        self._send_pieces(pack(message))
+        self.tell(FILL, connection.sock.fileno())
+
+    def _send_pieces(self, data: bytes | memoryview) -> None:
+        for start in range(0, len(data), CHUNK_BYTES):
+            self.tell(PIECE, start, data[start : start + CHUNK_BYTES])
+        self.passed(len(data))
+
+    def _release(self) -> None:
+        while self.ended:
+            self.tell(RELEASE, self._sent.release())
 
     def rouse(self, peer: PeerName) -> None:
         super().rouse(peer)
@@ -296,7 +333,7 @@ class RemoteHub(Hub):
             self.tell(ASK, channel.number, b"%d" % channel.asked)
 
     def tell(self, kind: bytes, number: int, *frames: bytes | memoryview) -> None:
-        """Send one frame of a channel to the gateway; nothing once that is gone, which `collect` tells."""
+        """Send one frame with a number to the gateway; nothing once that is gone, which `collect` tells."""
         self._send([kind, b"%d" % number, *frames])
 
     def _send(self, frames: list[bytes | memoryview]) -> None:
@@ -307,6 +344,7 @@ class RemoteHub(Hub):
         """What has arrived on all channels, and which were lost."""
         events: list[Any] = []
         why = ""
+        self._release()
         for fd, _ in ready:
             if fd == self._monitor_fd:
                 why = self._monitored()  # first: what was sent before the connection ended is there by now

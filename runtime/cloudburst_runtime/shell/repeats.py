@@ -13,13 +13,16 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 
 from cloudburst_runtime.shared import Shared
-from cloudburst_runtime.values import Value, in_one_piece, with_ends_apart
+from cloudburst_runtime.values import Value, in_buffers, in_one_piece, with_ends_apart
 
 TRAVELLING_BYTES_MIN = 1 << 17
 """What is read once, and then is nobody's any more, had better travel in the message if it is smaller."""
 
 REPEATED_BYTES_MIN, REPEATS_MIN = 1 << 14, 12
 """Unless so many calls that wait together get it: each of their messages would have a copy."""
+
+CROWD_MIN = 4
+"""With so many calls under way, it is worth finding out whether they get the same."""
 
 KNOWN_MAX = 1_024
 """So many values are remembered: a call may get hundreds of parts, and the next one the same."""
@@ -38,7 +41,7 @@ PARTS_MAX = 16
 Section = Callable[[], AbstractContextManager[object]]
 
 
-def runs_of(buffers: list[memoryview]) -> list[list[memoryview]]:
+def runs_of(buffers: list[memoryview], bytes_min: int = APART_BYTES_MIN) -> list[list[memoryview]]:
     """Each large buffer by itself, and those between them together.
 
     Examples
@@ -49,7 +52,7 @@ def runs_of(buffers: list[memoryview]) -> list[list[memoryview]]:
     """
     runs: list[list[memoryview]] = []
     for buffer in buffers:
-        if runs and max(len(runs[-1][-1]), len(buffer)) < APART_BYTES_MIN:
+        if runs and max(len(runs[-1][-1]), len(buffer)) < bytes_min:
             runs[-1].append(buffer)
         else:
             runs.append([buffer])
@@ -63,12 +66,15 @@ class Seen:
     ----------
     times
         How many were not found since one was written.
+    recurs
+        Whether one was written when the last one was no longer held.
     """
 
-    __slots__ = ("_written", "times")
+    __slots__ = ("_written", "recurs", "times")
 
     def __init__(self) -> None:
         self.times = 0
+        self.recurs = False
         self._written: weakref.ref[Shared] | None = None
 
     def find(self, buffers: list[memoryview]) -> Shared | None:
@@ -85,6 +91,7 @@ class Seen:
 
     def written(self, shared: Shared) -> None:
         """One of them lies there now."""
+        self.recurs |= self._written is not None and self._written() is None
         self.times, self._written = 0, weakref.ref(shared)
 
 
@@ -123,10 +130,28 @@ class Once(ABC):
         Whether anything may be written.
     """
 
+    _expected = 0
+    """So many calls that may yet come count as under way."""
+
     def __init__(self, section: Section, usable: bool = True) -> None:
         self._section = section
         self._usable = usable
         self._repeats = Repeats()
+
+    def arguments(self, value: Value, under_way: int) -> Value | None:
+        """Those of a call that is made beside so many others, if they are better here than in its message."""
+        others = under_way + self._expected
+        return (self.apart(value) if others else None) or self.shared(value, crowded=others >= CROWD_MIN)
+
+    def passed_on(self, result: Value, under_way: int) -> Value:
+        """What a call has given, as another is to get it: here, if many that wait do."""
+        if (
+            under_way + self._expected < CROWD_MIN
+            or result.shared is not None
+            or result.nbytes < REPEATED_BYTES_MIN
+        ):
+            return result
+        return self.shared(in_buffers(result), crowded=True) or result
 
     def shared(
         self, value: Value, soon: Callable[[], None] = lambda: None, crowded: bool = False
@@ -138,14 +163,14 @@ class Once(ABC):
             return None
         return self._once(value, soon, TRAVELLING_BYTES_MIN)
 
-    def apart(self, value: Value) -> Value | None:
+    def apart(self, value: Value, bytes_min: int = APART_BYTES_MIN) -> Value | None:
         """The same of arguments of which other calls may get only some: each large buffer lies by itself.
         None if there is nothing to part, or no room."""
-        cut = with_ends_apart(value, APART_BYTES_MIN)
-        runs = runs_of(cut.buffers) if self._usable else []
+        cut = with_ends_apart(value, bytes_min)
+        runs = runs_of(cut.buffers, bytes_min) if self._usable else []
         if len(runs) > PARTS_MAX:
-            cut = with_ends_apart(in_one_piece(value), APART_BYTES_MIN)
-            runs = runs_of(cut.buffers)
+            cut = with_ends_apart(in_one_piece(value), bytes_min)
+            runs = runs_of(cut.buffers, bytes_min)
         if not 1 < len(runs) <= PARTS_MAX:
             return None
         whole = self._seen(value).find(value.buffers)  # the first of many calls got them in one segment
@@ -168,14 +193,23 @@ class Once(ABC):
         shared = seen.find(value.buffers)
         if shared is not None:
             soon()
+            self._used(seen, shared)
             return Value(value.data, [], shared)
-        written = self._written(value, soon, bytes_min if seen.times < REPEATS_MIN else 0)
+        written = self.written(value, soon, bytes_min if seen.times < REPEATS_MIN else 0)
         if written is not None and written.shared is not None:
             seen.written(written.shared)
+            self._used(seen, written.shared)
         return written
 
+    def _used(self, seen: Seen, shared: Shared) -> None:  # noqa: B027
+        """One more call gets what lies there."""
+
     @abstractmethod
-    def _written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+    def close(self) -> None:
+        """Its client or executor ends."""
+
+    @abstractmethod
+    def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         """The same value with a copy of its buffers there; None if they have fewer bytes, or no room."""
 
 

@@ -94,7 +94,7 @@ class Returning:
             bell.put(bell.get())  # sleep until there is something, and leave it there
             while self._free or not bell.empty():
                 time.sleep(PAUSE_SECONDS)
-                if self._holds.ended:
+                if self._holds.ended or any(loop.hub.ended for loop in list(self.loops) if not loop.closed):
                     self._wake_loops()
                 self.look()
 

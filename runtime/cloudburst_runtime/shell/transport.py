@@ -18,6 +18,7 @@ import select
 import socket
 import struct
 import threading
+from collections import deque
 from collections.abc import Callable, Collection
 from typing import Any
 
@@ -90,6 +91,10 @@ class Hub:
         """Whether this process sees the memory that others of the runtime share."""
         self.clock: HostClock | None = None
         """The runtime's clock, if that is on another host."""
+        self.kept_bytes_max: int | None = None
+        """If so, how much may stay there of `deposits` that no call needs."""
+        self.ended: deque[Any] = deque()
+        """Those that `collect` is to release."""
         self.entrusted: Collection[PeerName] = ()
         """Peers that leave writes for this process: they are taken before whatever else has come."""
         self.lasting: Callable[[list[Any]], list[Any]] = list
