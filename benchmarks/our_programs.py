@@ -6,6 +6,7 @@ Law: that of `benchmarks.ours`, of which this is a part.
 from __future__ import annotations
 
 import math
+import operator
 import time
 from collections.abc import Callable
 from typing import Any
@@ -58,6 +59,18 @@ class Programs(Runtime):
             return self.cb.gather(functions[raw].map(*columns))
 
         return programs.shuffling_by(mapped, width, size)
+
+    def sweep(self, calls: int, size: int) -> Probe:
+        """Each time another array, which all calls get as an argument."""
+        import numpy
+
+        data, pick = numpy.zeros(size // 8), self._function("pick", operator.getitem)
+
+        def once() -> Any:
+            numpy.add(data, 1, out=data)
+            return self.cb.gather([pick(data, at) for at in range(calls)]) == [data[0]] * calls
+
+        return timed(once, expect=True)
 
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)

@@ -35,6 +35,8 @@ class Runtime(Contender):
         How many processes keep keys.
     durable
         Whether with a ``state_dir``, which is removed at the end.
+    far
+        Whether the client comes over TCP, as from another host.
     only_for
         Which cases a runtime is kept for, where what one leaves behind would disturb others.
     """
@@ -66,7 +68,10 @@ cb.down()
         stores: int = 1,
         spin_us: int | None = None,
         grows: bool = False,
+        far: bool = False,
     ) -> None:
+        self._far = far
+        self._owner: Any = None
         self._spin_us = spin_us
         self._state_dir = tempfile.mkdtemp(prefix="bench-state-", dir=".") if durable else None
         self._trace = trace
@@ -91,7 +96,10 @@ cb.down()
             state_dir=self._state_dir,
             stores=self._stores,
             spin_us=self._spin_us,
+            listen="tcp://127.0.0.1:0" if self._far else None,
         )
+        if self._far:
+            self._owner, self.client = self.client, cb.connect(str(self.client.key_file))
         if self._stores > 1:
             stores.wait_for(self.client, self._stores)
         self.same = cb.function(work.same, name="same")
@@ -111,6 +119,8 @@ cb.down()
         close_all(self._stations)
         if hasattr(self, "cb"):
             self.cb.down()
+        if self._owner is not None:
+            self._owner.down()
         if self._state_dir is not None:
             shutil.rmtree(self._state_dir, ignore_errors=True)
 

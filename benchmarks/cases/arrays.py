@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from benchmarks.case import Case, Effort, cases_of, messages_limit
+from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Ten arrays summed by a function"
 SIZES = (10_000, 100_000, 1_000_000, 8_000_000)
@@ -53,6 +53,18 @@ def one_array(effort: Effort) -> list[Case]:
         )
         for size, as_bytes in values
     ]
+
+
+@cases_of
+def sweep(effort: Effort) -> list[Case]:
+    """Over a link the array is to take its time once, not with each call."""
+    args = (50, 8_000_000)
+    far = Row("cloudburst", "sweep", args, "cloudburst-nb, over TCP", {"far": True, "only_for": "far"})
+    name = "50 calls that get the same 8 MB"
+    case = Case(
+        "An array as argument and result", name, "sweep", args, ("copy", args[1:]), rows=(far,), peers=False
+    )
+    return [] if effort.quick else [case]
 
 
 def size_text(size: int) -> str:

@@ -119,7 +119,7 @@ def test_what_was_kept_is_given_back_at_the_end_of(owner, far, pick, who):
     assert [pick(DATA, i).get(PATIENCE) for i in range(3)] == [1, 2, 3]
     assert taken(owner, far) > DATA.nbytes
     if who == "client":
-        far.__exit__(None, None, None)
+        far.down()
     else:
         port = int(owner.addresses[1].rpartition(":")[2])
         listening = [each for each in psutil.net_connections() if each.status == "LISTEN"]
