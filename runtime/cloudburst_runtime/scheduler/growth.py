@@ -96,7 +96,7 @@ class Growth:
 
     def _younger(self, age: Millis, now: Millis) -> int:
         """How many there are that came under load, and so lately that they may still be loading functions."""
-        return sum(not e.regular and now - e.began < age for e in self._pool.ready())
+        return sum(not e.regular and now - max(e.began, e.joined_at) < age for e in self._pool.ready())
 
     def _useful(self, loaded: list[Executor]) -> int:
         """Up to how many executors may help though those that there are compute.

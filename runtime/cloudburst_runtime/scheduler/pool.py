@@ -25,11 +25,13 @@ free, or else to new ones. How long they will take is not known, so each gets on
 again gets twice as many, and so on, and new executors are started only for what still waits at the next
 report: so hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes.
 Only behind another function that computes does a helper get half at once (`_half`).
-How many are started is for `growth`; a few are kept for calls that functions wait for (`reserve`).
+How many are started is for `growth`; a few are kept for calls that functions wait for (`reserve`); and
+those that are left from other load are `spares`.
 """
 
 from __future__ import annotations
 
+import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -38,6 +40,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Hello, Load, Shed
+from cloudburst_runtime.scheduler import spares
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.growth import Growth
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare
@@ -85,6 +88,8 @@ class Executor:
     """The function that it was last seen to compute, unless it was seen to wait since; and when."""
     began: Millis = 0.0
     """When it was started."""
+    joined_at: Millis = -math.inf
+    """When it was last given tasks as one of the `spares`."""
     load_ms: Millis = 0.0
     """How long another one would have to load what waits in it."""
     places: int | None = None
@@ -446,14 +451,18 @@ class Pool:
     ) -> Executor | None:
         """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
         best: Executor | None = None
-        for executor in self.ready():
+        for executor in (ready := self.ready()):
             if executor is free or not executor.queued:
                 continue
             if not free.gpus and any(name in gpu_only for name in executor.waiting):
                 continue
             if withheld and executor.waiting.keys() <= set(self._reserve.staying(executor, withheld)):
                 continue
-            if best is None or _need(executor, now) > _need(best, now):
+            if best is not None and _need(executor, now) <= _need(best, now):
+                continue
+            if not spares.is_spare(free, executor, now) or spares.may_join(
+                executor, ready, self.config.cores, now
+            ):
                 best = executor
         return best
 
@@ -463,6 +472,8 @@ class Pool:
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = loaded.unhelped_since = now
+        if spares.is_spare(free, loaded, now):
+            free.joined_at = now
         if free.computed:  # that a new one begins a call is no sign that any end
             loaded.moved_at = now
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
