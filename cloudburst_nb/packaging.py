@@ -57,13 +57,32 @@ RETRIES_MAX = 1_000_000
 LIBRARY = "cloudburst"
 """A first parameter of this name receives the user library."""
 
-__all__ = ["Captured", "CapturedLargeValue", "Packed", "current_context", "pack", "raw_reduce"]
+__all__ = [
+    "Captured",
+    "CapturedGenerator",
+    "CapturedLargeValue",
+    "Packed",
+    "current_context",
+    "pack",
+    "raw_reduce",
+]
+
+GENERATORS = {
+    "random.Random": "random.Random",
+    "numpy.random._generator.Generator": "np.random.default_rng",
+    "numpy.random.mtrand.RandomState": "np.random.RandomState",
+}
+"""Types of generators of random numbers, and what makes one."""
 
 Init = tuple[tuple[Any, ...], Mapping[str, Any]]
 
 
 class CapturedLargeValue(UserWarning):
     """A function carries a large variable along, in every registration of it."""
+
+
+class CapturedGenerator(UserWarning):
+    """A function carries a generator of random numbers along: all its copies give the same ones."""
 
 
 class Captured(NamedTuple):
@@ -150,6 +169,8 @@ def pack(
     -----
     CapturedLargeValue
         For each captured variable of more than 1 MB.
+    CapturedGenerator
+        For each that is a generator of random numbers.
 
     Examples
     --------
@@ -182,6 +203,7 @@ def pack(
     payload = _payload(raw, arguments, found, label)
     captured = [_measured(variable) for variable in found.variables]
     _report_large(label, captured)
+    _report_generators(label, captured)
     spec = FunctionSpec(
         name=name,
         version=0,
@@ -368,6 +390,16 @@ def _report_large(label: str, captured: list[Captured]) -> None:
                 f"registration: put it in the store, cb.put({name!r}, {name}), and pass {ref}"
             )
             warnings.warn(text, CapturedLargeValue, stacklevel=_frames_of_ours())
+
+
+def _report_generators(label: str, captured: list[Captured]) -> None:
+    for name, kind, _ in captured:
+        if (own := GENERATORS.get(kind)) is not None:
+            text = (
+                f"{label} captures `{name}`, of which each executor gets a copy, so calls will draw the same "
+                f"random numbers: make one in the function, {own}(), or {own}(seed) with a seed for each call"
+            )
+            warnings.warn(text, CapturedGenerator, stacklevel=_frames_of_ours())
 
 
 def _frames_of_ours() -> int:

@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 from cloudburst_nb.capturing import survey
-from cloudburst_nb.packaging import CapturedLargeValue, pack
+from cloudburst_nb.packaging import CapturedGenerator, CapturedLargeValue, pack
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.values import encode
 from tests.packing import MODEL, Cloud, cell, elsewhere, forget_modules, refused
@@ -271,3 +271,10 @@ def test_a_small_variable_is_not_reported() -> None:
 
 def test_a_survey_skips_what_is_imported_on_the_other_side() -> None:
     assert survey(textwrap.dedent) == ([], [], False)
+
+
+@pytest.mark.parametrize("maker", ["np.random.default_rng", "np.random.RandomState", "random.Random"])
+def test_a_generator_of_random_numbers_is_warned_of(maker: str) -> None:
+    notebook = cell(f"import random, numpy as np\nrng = {maker}()\ndef draw(): return rng.random()")
+    with pytest.warns(CapturedGenerator, match=f"captures `rng`.*same random numbers.*{maker}"):
+        pack(notebook["draw"])
