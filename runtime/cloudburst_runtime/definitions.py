@@ -13,13 +13,15 @@ from __future__ import annotations
 import pickle
 import weakref
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from . import inplace
+from . import editions
 from .makeup import Makeup, Unsteady
 
 KEPT_MAX = 256
 """So many definitions are known at a time."""
+EDITIONS_MAX = 8
+"""And so many of one class that has come, which is now in one of its `editions` and now in another."""
 BYTES_MAX = 32_768
 """How long those in one value may be together: each has its own copy of bases and constants."""
 TRIES_MAX, AGAIN_AFTER = 4, 64
@@ -33,9 +35,11 @@ class _Definition(NamedTuple):
     is_sure: bool
     """Whether it came so, or was pickled so twice: another thread may have changed the class meanwhile, and
     changed it back."""
+    attributes: dict[type, dict[str, Any]]
+    """What those of its classes have in it that came from another process."""
 
 
-_sent: dict[int, _Definition] = {}
+_sent: dict[int, list[_Definition]] = {}
 _read: dict[bytes, _Definition] = {}
 _in_vain: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 
@@ -45,8 +49,8 @@ def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
 
     ``dumps`` pickles a value with this class in it, by value.
     """
-    known = _sent.get(id(cls))
-    if known is not None and _holds(known):
+    known = next(filter(_holds, _sent.get(id(cls), ())), None)
+    if known is not None:
         if known.is_sure:
             return known.data
         makeup: Makeup | None = known.makeup
@@ -61,22 +65,23 @@ def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
     if len(data) > BYTES_MAX:
         return None
     is_sure = known is not None and known.makeup is makeup and known.data == data and makeup.holds()
-    _sent[id(cls)] = _keep(_Definition(cls, data, makeup, is_sure))
+    _keep(_Definition(cls, data, makeup, is_sure, _attributes(makeup)), sends=True)
     return data
 
 
 def defined(data: bytes) -> type:
     """The class of a definition, as that says it: what was done to it here since is undone."""
     known = _read.get(data)
-    if known is not None and _holds(known):
+    if known is not None and (_holds(known) or _is_restored(known)):
+        for each, attributes in known.attributes.items():
+            editions.comes(each, attributes)
         return known.cls
     read: tuple[type, list[str]] = pickle.loads(data)
     cls, names = read
     makeup = _makeup(cls)
     if makeup is not None:
-        known = _keep(_Definition(cls, data, makeup, is_sure=True))
-        if inplace.has_come(cls) and makeup.names.issubset(names):  # it goes on as it came
-            _sent[id(cls)] = known
+        as_it_came = editions.has_come(cls) and makeup.names.issubset(names)
+        _keep(_Definition(cls, data, makeup, True, _attributes(makeup, set(names))), sends=as_it_came)
     return cls
 
 
@@ -103,16 +108,36 @@ def _makeup(cls: type) -> Makeup | None:
         return None
 
 
-def _keep(new: _Definition) -> _Definition:
+def _attributes(makeup: Makeup, names: set[str] | None = None) -> dict[type, dict[str, Any]]:
+    """``names``: of those that users have given, the pickle had only these."""
+    others = set() if names is None else makeup.names - names
+    come = {cls: editions.attributes_of(cls) for cls in makeup.classes if editions.has_come(cls)}
+    return {
+        cls: {name: value for name, value in attributes.items() if f"{cls.__name__}.{name}" not in others}
+        for cls, attributes in come.items()
+    }
+
+
+def _is_restored(known: _Definition) -> bool:
+    """Whether it holds once its classes have their attributes back: that is quicker than to unpickle it."""
+    for cls, attributes in known.attributes.items():
+        editions.lay_over(cls, attributes)
+    return bool(known.attributes) and _holds(known)
+
+
+def _keep(new: _Definition, sends: bool) -> None:
     """What it replaces is let go: the globals of a class's methods may be large."""
-    cls = new.cls
-    for old in list(_read.values()):
-        is_namesake = old.cls.__name__ == cls.__name__ and old.cls.__module__ == cls.__module__
-        if is_namesake and not (old.cls is cls and old.makeup.holds()):
+    cls, room = new.cls, EDITIONS_MAX - 1 if new.attributes else 0
+    name = cls.__name__, cls.__module__
+    namesakes = [old for old in list(_read.values()) if (old.cls.__name__, old.cls.__module__) == name]
+    for age, old in enumerate(reversed(namesakes)):
+        if old.cls is not cls:
+            _sent.pop(id(old.cls), None)
+        if old.cls is not cls or not (age < room or old.makeup.holds()):
             _read.pop(old.data, None)
-            if _sent.get(id(old.cls), old).data == old.data:
-                _sent.pop(id(old.cls), None)
     if len(_read) >= KEPT_MAX:
         forget()
     _read[new.data] = new
-    return new
+    if sends:
+        others = [old for old in _sent.get(id(cls), ()) if old.makeup is not new.makeup]
+        _sent[id(cls)] = [new, *others[:room]]

@@ -1,7 +1,7 @@
 """What a pickled function names on its way to an executor: how its captured parts come back to life.
 
 Law: pickles of functions refer to the names below, so they stay where they are; this module imports
-nothing of the project, for it is loaded by every executor.
+nothing of the project but `editions`, for it is loaded by every executor.
 
 A cloud function that another function captures arrives as the plain function behind it (`identity`), so
 that calling it inside a function runs it on the spot instead of asking the runtime. A captured stateful
@@ -19,13 +19,14 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
+from . import editions
+
 T = TypeVar("T")
 
 _IN_C = types.WrapperDescriptorType
 """The type of an ``__init__`` that is not written in Python."""
 
 _defined_here: weakref.WeakSet[type] = weakref.WeakSet()
-_came_here: weakref.WeakSet[type] = weakref.WeakSet()
 
 captured: weakref.WeakSet[types.FunctionType] = weakref.WeakSet()
 """Cloud functions that came along with others, which call them as plain functions."""
@@ -162,20 +163,15 @@ def fill_class(cls: type, state: Any) -> type:
     if cls not in _defined_here:
         from cloudpickle.cloudpickle import _class_setstate
 
-        _came_here.add(cls)
-        _class_setstate(cls, state)
+        with editions.filling(cls, state[0]):
+            _class_setstate(cls, state)
     return cls
 
 
 def leaves(cls: type) -> None:
     """A class is about to travel by value."""
-    if cls not in _came_here:
+    if not editions.has_come(cls):
         _defined_here.add(cls)
-
-
-def has_come(cls: type) -> bool:
-    """Whether a class was defined in another process."""
-    return cls in _came_here
 
 
 def alone(function: Callable[..., Any], leading: int, /, *args: Any, **kwargs: Any) -> Any:

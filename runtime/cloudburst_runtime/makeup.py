@@ -94,6 +94,8 @@ class Makeup:
     ----------
     names
         Of the attributes that users have given to it, and to the classes that it reaches.
+    classes
+        Itself and these.
 
     Raises
     ------
@@ -118,7 +120,7 @@ class Makeup:
         self._tables: list[Iterable[Any]] = []
         self._spaces: list[dict[str, Any]] = []
         self._globals: list[str] = []
-        self._classes: list[type] = []
+        self.classes: list[type] = []
         self._owners: dict[types.FunctionType, type] = {}
         self._within: list[type] = []
         self._seen: dict[tuple[int, int], Any] = {}
@@ -145,7 +147,7 @@ class Makeup:
         parts = gc.get_referents(*self._holders)
         parts += chain.from_iterable(self._tables)  # keys that are texts are no referents
         parts += map(dict.get, self._spaces, self._globals, repeat(_MISSING))
-        parts += map(_name, self._classes)
+        parts += map(_name, self.classes)
         return parts
 
     def _all(self, parts: Iterable[Any]) -> None:
@@ -209,13 +211,13 @@ class Makeup:
     def _class(self, cls: type) -> None:
         if type(cls) not in (type, enum.EnumType, abc.ABCMeta) or cls in self._within:
             raise Unsteady
-        if cls in self._classes:
+        if cls in self.classes:
             return
         if type(cls) is abc.ABCMeta:
             self._registrations = self._registrations or abc.get_cache_token()
             if abc._get_dump(cls)[0]:  # type: ignore[attr-defined]
                 raise Unsteady
-        self._classes.append(cls)
+        self.classes.append(cls)
         self._within.append(cls)
         self._all([cls.__bases__, *annotated.annotations_of(cls).values()])
         self._holders.append(cls)

@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from . import editions
 from .annotated import annotations_of
 
 AT_BIRTH = ("__module__", "__qualname__", "__doc__", "__orig_bases__", "__post_init__")
@@ -26,7 +27,7 @@ MADE = ("__slots__", "__dict__", "__weakref__")
 
 _names: weakref.WeakKeyDictionary[type, str] = weakref.WeakKeyDictionary()
 _known: weakref.WeakValueDictionary[str, type] = weakref.WeakValueDictionary()
-_unfilled: weakref.WeakSet[type] = weakref.WeakSet()
+_born_with: weakref.WeakKeyDictionary[type, set[str]] = weakref.WeakKeyDictionary()
 
 
 def reduced(cls: Any) -> tuple[Any, ...]:
@@ -69,17 +70,14 @@ def made(
         defaults = {field: msgspec.field(**default) for field, default in fields.items()}
         found = meta(title, bases, namespace | defaults, **options)
         _names[found], _known[name] = name, found
-        _unfilled.add(found)
+        _born_with[found] = set(vars(found)) - {"__annotations__"}
     return found
 
 
 def fill(cls: type, later: dict[str, Any]) -> None:
-    """Give a class what it lacks: nothing, if it was here already."""
-    if cls in _unfilled:
-        for name, value in later.items():
-            if name not in vars(cls) or name == "__annotations__":
-                setattr(cls, name, value)
-        _unfilled.discard(cls)
+    """Give a class what it was not made with; where it was defined, it stays as it is there."""
+    if (born_with := _born_with.get(cls)) is not None:
+        editions.lay_over(cls, {name: value for name, value in later.items() if name not in born_with})
 
 
 def _name_of(cls: type) -> str:

@@ -22,7 +22,8 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cloudburst_runtime import bytecode, inplace
+from cloudburst_runtime import bytecode, definitions, inplace
+from cloudburst_runtime.editions import Edition
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
@@ -73,6 +74,7 @@ class Loaded(Struct, frozen=True):
     keeps_library: bool
     """An instance may have kept the one that its ``__init__`` got."""
     context: Context
+    edition: Edition
 
 
 class Sandbox:
@@ -218,7 +220,11 @@ class Sandbox:
             if loaded is None or where.strayed or loaded.context is not where.context:
                 loaded = self._make_ready(function)
                 began = monotonic() * 1000.0
+            if displaced := loaded.edition.displaced:
+                loaded.edition.expect()
             args, kwargs = given(task)
+            if displaced:
+                loaded.edition.restore()
             if loaded.keeps_library:
                 self.library._task = self.witnessing._task = self.tasks[0]
             if loaded.library:
@@ -258,6 +264,8 @@ class Sandbox:
                 if loaded is None or where.strayed or loaded.context is not where.context:
                     loaded = self._make_ready(fused.members[node])
                     began = started = monotonic() * 1000.0
+                if displaced := loaded.edition.displaced:
+                    loaded.edition.expect()
                 if node not in fixed:
                     args, kwargs = numbers.get(node, ()), None
                 elif node in walk.holed:
@@ -270,6 +278,8 @@ class Sandbox:
                         if values
                         else (*args, *map(bare.get, sources))
                     )
+                if displaced:
+                    loaded.edition.restore()
                 if loaded.library:
                     args = (self._library_for(task), *args)
                 if self.seeds is not None:
@@ -477,8 +487,9 @@ class Sandbox:
         if context is not self.whereabouts.context:
             self.whereabouts.enter(context)
         failures.remember_cells(function.cells)
-        call = self._load_class(function) if function.kind == "class" else pickle.loads(function.payload)
-        loaded = Loaded(call, function.library, function.library_init, context)
+        with (edition := Edition()).loading():
+            call = self._load_class(function) if function.kind == "class" else pickle.loads(function.payload)
+        loaded = Loaded(call, function.library, function.library_init, context, edition)
         self._loaded[(function.name, function.version)] = loaded
         return loaded
 
@@ -510,7 +521,8 @@ class Sandbox:
     def _unload(self) -> None:
         """Forget the versions that no call needs any more, with all that they captured or built."""
         for key in self._dropped():
-            self._loaded.pop(key, None)
+            if self._loaded.pop(key, None) is not None:
+                definitions.forget()  # their methods may have its globals
             self._setbacks.pop(key, None)
 
 

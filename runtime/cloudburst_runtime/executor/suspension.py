@@ -13,6 +13,7 @@ import sys
 import threading
 from collections.abc import Callable
 
+from cloudburst_runtime import editions
 from cloudburst_runtime.executor import failures, figures, seeding
 from cloudburst_runtime.executor.sandbox import Sandbox
 from cloudburst_runtime.imported import imported
@@ -50,6 +51,7 @@ def on_top(sandbox: Sandbox, run: Callable[[], None]) -> None:
         with (
             sandbox.streams.aside(),
             sandbox.whereabouts.aside(),
+            editions.aside(),
             figures.aside(),
             seeding.aside(),
             failures.aside(),
