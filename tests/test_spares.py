@@ -1,8 +1,9 @@
-"""Executors that are left from other load join in no faster than new ones would be started."""
+"""Executors that are left from other load do not all join in with what computes."""
 
 import pytest
 
 from cloudburst_runtime.messages import Load, Shed
+from cloudburst_runtime.scheduler.spares import JOINING_MS
 from tests.scheduling import World, fn, sent, spawned
 
 LEFT = 12
@@ -24,9 +25,10 @@ def world_with(cores):
 
 
 def helpers(world, report):
-    """Who is given tasks, or started for them, when that is reported twice."""
+    """Who is given tasks when that is reported twice; nobody is started."""
     effects = world.say("e1", report) + world.say("e1", report)
-    return {name for shed in sent(effects, Shed) for name in shed.to} | set(spawned(effects))
+    assert not spawned(effects)
+    return {name for shed in sent(effects, Shed) for name in shed.to}
 
 
 @pytest.mark.parametrize(("cores", "count"), [(2, 0), (5, 3)])
@@ -60,8 +62,14 @@ def test_all_are_given_a_function_that(report):
     assert len({name for shed in sent(world_with(2).say("e1", report), Shed) for name in shed.to}) == LEFT
 
 
-def test_what_sleeps_but_takes_long_to_load_gets_a_few_at_a_time():
-    world, report = world_with(2), Load(LEFT, "fit", ["fit"], LEFT, load_ms=1_000.0)
-    first = helpers(world, report)
-    world.wait(1_000)
-    assert (len(first), len(helpers(world, report) - first - {"e2"})) == (2, 2)
+@pytest.mark.parametrize("places", [0, 3])
+def test_no_more_join_than_there_is_memory_for(places):
+    assert len(helpers(world_with(2), Load(LEFT, "fit", ["fit"], LEFT, places=places))) == places
+
+
+def test_no_more_are_joining_at_a_time_for_several_functions():
+    world, report = world_with(2), Load(LEFT, "fit", ["other"], LEFT, computing=True)
+    first = helpers(world, Load(2, "fit", ["fit"]))
+    assert (len(first), helpers(world, report)) == (2, set())
+    world.wait(JOINING_MS)
+    assert len(helpers(world, report) - {"e2"}) == 2

@@ -95,7 +95,7 @@ class Growth:
         return count
 
     def _younger(self, age: Millis, now: Millis) -> int:
-        """How many there are that came under load, and so lately that they may still be loading functions."""
+        """How many came or joined in under load, and so lately that they may still be loading functions."""
         return sum(not e.regular and now - max(e.began, e.joined_at) < age for e in self._pool.ready())
 
     def _useful(self, loaded: list[Executor]) -> int:

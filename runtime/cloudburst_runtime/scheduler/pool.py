@@ -89,7 +89,8 @@ class Executor:
     began: Millis = 0.0
     """When it was started."""
     joined_at: Millis = -math.inf
-    """When it was last given tasks as one of the `spares`."""
+    joining: bool = False
+    """When it was last given tasks as one of the `spares`, and whether it has been busy ever since."""
     load_ms: Millis = 0.0
     """How long another one would have to load what waits in it."""
     places: int | None = None
@@ -349,6 +350,7 @@ class Pool:
         self._relax(executor)
         executor.running = message.running
         if free:
+            executor.joining = False
             return []
         counts = message.counts or [message.queued] * len(message.functions)
         executor.queued, executor.waiting = message.queued, dict(zip(message.functions, counts, strict=False))
@@ -473,7 +475,7 @@ class Pool:
         loaded.runs -= count
         free.given_at = loaded.unhelped_since = now
         if spares.is_spare(free, loaded, now):
-            free.joined_at = now
+            free.joined_at, free.joining = now, True
         if free.computed:  # that a new one begins a call is no sign that any end
             loaded.moved_at = now
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others

@@ -1,4 +1,4 @@
-"""Executors that are left from other load: they join in no faster than new ones would be started (`growth`).
+"""Executors that are left from other load: few of them join in with what computes, or loads.
 
 Law: this file looks at executors and changes none.
 
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 NEW_MS = 1_000.0
 """So long after its start one that was given nothing yet counts as started for what waits."""
+JOINING_MS = 5_000.0
+"""So long one that has not been free since it joined may be importing; after that it may be a server."""
 
 
 def is_spare(free: Executor, loaded: Executor, now: Millis) -> bool:
@@ -32,7 +34,10 @@ def may_join(loaded: Executor, ready: Collection[Executor], cores: int, now: Mil
     if loaded.called or loaded.calling or loaded.asking or loaded.building:
         return True  # it may be waited for
     if loaded.worth and not loaded.computing:
-        return sum(now - each.joined_at < loaded.load_ms for each in ready) < cores
+        lately = sum(now - each.joined_at < max(loaded.load_ms, NEW_MS) for each in ready)
+        return loaded.places is None or lately < loaded.places
+    if sum(each.joining and now - each.joined_at < JOINING_MS for each in ready) >= cores:
+        return False
     own = {"", loaded.running, *loaded.waiting}
     able = [each for each in ready if (each.running or each.doing) in own]
     return any(_takers(function, loaded, able) < cores for function in loaded.waiting)
