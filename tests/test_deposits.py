@@ -58,6 +58,9 @@ def test_a_call_whose_bytes_there_is_no_memory_for_says_so(monkeypatch, tmp_path
     monkeypatch.setattr(memory, "spare", lambda: SIZE)
     with pytest.raises(RuntimeUnavailable, match="had no memory for the arguments"):
         unframed(depot.filled(body))[0].args.value.shared.views()
+    depot.keep(deposited.shared.segment, [bytes(value.buffers[0])])
+    monkeypatch.undo()
+    assert unframed(depot.filled(body))[0].args.value.shared.held is None, "nor was there any to keep it"
 
 
 @pytest.fixture

@@ -104,7 +104,7 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         return cls("", 0, 0, 0, [], tuple(parts))
 
     @classmethod
-    def deposit(cls, number: int, lengths: list[int], copy: Held) -> Shared:
+    def deposit(cls, number: int, lengths: list[int], copy: Held | None) -> Shared:
         """One that only this process has, and a gateway knows by its number (`shell.deposits`)."""
         made = cls("", number, 0, 0, lengths)
         made.__dict__["_held"] = copy

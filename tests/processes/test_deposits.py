@@ -73,7 +73,7 @@ def test_what_calls_get_together_crosses_once_though_arrays_beside_it_change(lin
     assert DATA.nbytes < link.passed[UP] < 1.5 * DATA.nbytes
 
 
-def test_what_calls_get_in_turn_crosses_twice_and_again_when_it_has_changed(link, pick):
+def test_what_calls_get_in_turn_crosses_twice_at_most_and_again_when_it_has_changed(link, pick):
     data = DATA.copy()
     assert [pick(data, i).get(PATIENCE) for i in range(CALLS)] == [*range(1, CALLS + 1)]
     assert link.passed[UP] < 2.5 * DATA.nbytes
@@ -123,5 +123,5 @@ def test_what_was_kept_is_given_back_at_the_end_of(owner, far, pick, who):
     else:
         port = int(owner.addresses[1].rpartition(":")[2])
         listening = [each for each in psutil.net_connections() if each.status == "LISTEN"]
-        os.kill(next(each.pid for each in listening if each.laddr.port == port), signal.SIGKILL)
+        os.kill(next(each.pid for each in listening if each.laddr == ("127.0.0.1", port)), signal.SIGKILL)
     eventually(lambda: not taken(owner, far))

@@ -185,7 +185,7 @@ class ClientShell:
         near = where if isinstance(where, str) else ""
         shares = bool(near) and arena_file.is_reachable(near)
         self.arena = Arena(near, self.name, config.arena_bytes_max if shares else 0, lambda: self.loop.lock)
-        self._given = for_arguments(self.hub, lambda: self.loop.lock) or self.arena
+        self._for_calls = for_arguments(self.hub, lambda: self.loop.lock) or self.arena
         self.core.requests.store.plain = not shares
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
@@ -236,11 +236,11 @@ class ClientShell:
         """The same value, whatever its owner does to his arrays from now on; or a MemoryError."""
         if self.loop.amid():
             return copied(value)
-        return self._given.arguments(value, len(self._sinks)) or copied(value)
+        return self._for_calls.arguments(value, len(self._sinks)) or copied(value)
 
     def passed_on(self, result: Value) -> Value:
-        """What a call has given, as another is to get it: in shared memory, if many that wait do."""
-        return self._given.passed_on(result, len(self._sinks))
+        """What a call has given, as another is to get it: with no copy for each, if many that wait do."""
+        return self._for_calls.passed_on(result, len(self._sinks))
 
     def submit(self, call: OwnedCall, sink: Sink) -> None:
         """Start a call; ``sink`` gets its outcome."""
@@ -659,7 +659,7 @@ class ClientShell:
         if self._alarm is not None:
             self._alarm.close()
         self.arena.close()
-        self._given.close()
+        self._for_calls.close()
         self._clock.close()
         failure = Failure("RuntimeUnavailable", because)
         for number, sink in list(self._sinks.items()):

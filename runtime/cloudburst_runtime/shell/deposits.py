@@ -18,10 +18,10 @@ from cloudburst_runtime.messages import Call, Calls
 from cloudburst_runtime.shared import ALIGNMENT_BYTES, Shared, spans
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING
 from cloudburst_runtime.shell.memory import check
-from cloudburst_runtime.shell.repeats import CROWD_MIN, KNOWN_MAX, Once, Section, Seen
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, CROWD_MIN, KNOWN_MAX, Once, Section, Seen
 from cloudburst_runtime.values import Value
 
-APART_BYTES_MIN = 1 << 16
+LINK_APART_BYTES_MIN = 1 << 16
 """A link is slower than a copy, so that smaller buffers are worth being by themselves."""
 
 _numbers = itertools.count(1)
@@ -51,12 +51,16 @@ class Private:
         self._data = memoryview(data)
 
     @classmethod
-    def of(cls, buffers: list[memoryview]) -> Private:
-        """A copy of these."""
+    def of(cls, buffers: list[memoryview]) -> Private | None:
+        """A copy of these; None if there is no memory for it."""
         padded = [
             piece for each in buffers for piece in (each, memoryview(bytes(-len(each) % ALIGNMENT_BYTES)))
         ]
-        return cls(b"".join(padded[:-1]))
+        try:
+            check(sum(map(len, buffers)))
+            return cls(b"".join(padded[:-1]))
+        except MemoryError:
+            return None
 
     def views(self, offset: int, lengths: list[int]) -> list[memoryview]:
         """As of a hold on a segment."""
@@ -87,19 +91,14 @@ class Deposits(Once):
         self._kept_bytes = 0
         self._kept_bytes_max = kept_bytes_max
 
-    def apart(self, value: Value, bytes_min: int = APART_BYTES_MIN) -> Value | None:
+    def apart(self, value: Value, bytes_min: int = LINK_APART_BYTES_MIN) -> Value | None:
         """As of `Once`; if that makes too many parts, only the larger ones."""
-        return super().apart(value, bytes_min) or super().apart(value)
+        return super().apart(value, bytes_min) or super().apart(value, APART_BYTES_MIN)
 
     def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         """As of `Once`."""
         lengths = [*map(len, value.buffers)]
-        if sum(lengths) < bytes_min:
-            return None
-        try:
-            check(sum(lengths))
-            copy = Private.of(value.buffers)
-        except MemoryError:
+        if sum(lengths) < bytes_min or (copy := Private.of(value.buffers)) is None:
             return None
         return Value(value.data, [], Shared.deposit(next(_numbers), lengths, copy))
 
@@ -144,6 +143,7 @@ class Sent:
 
     def add(self, deposit: Shared) -> None:
         """It was sent."""
+        assert not deposit.offset, "only results are taken apart, and they are no deposits"
         end = _End(deposit, self._ended.append)
         end.number, end.bell = deposit.segment, weakref.ref(deposit, HOLDING.bell.put)
         self._ends[end.number] = end

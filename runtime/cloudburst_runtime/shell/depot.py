@@ -81,7 +81,7 @@ class Depot:
             whole = parts[0] if len(parts) == 1 else Shared.joined(parts)
             if all(part.arena for part in parts):
                 value.shared = whole
-            elif _may_travel(copied_bytes + whole.nbytes):
+            elif whole.held is not None and _may_travel(copied_bytes + whole.nbytes):
                 value.buffers, value.shared = whole.views(), None
                 copied_bytes += whole.nbytes
         return frame(message)

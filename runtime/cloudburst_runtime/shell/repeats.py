@@ -1,4 +1,4 @@
-"""Values that many calls get: each lies in shared memory once, however many of these calls wait.
+"""Values that many calls get: each is in an arena, or a deposit, once, however many of these calls wait.
 
 Law: what is found has the very same bytes, for its owner may have changed an array between two calls; and
 nothing is held by being known here.
@@ -156,7 +156,7 @@ class Once(ABC):
     def shared(
         self, value: Value, soon: Callable[[], None] = lambda: None, crowded: bool = False
     ) -> Value | None:
-        """The same value, which a call is to get or has given, with its buffers in shared memory; None if
+        """The same value, which a call is to get or has given, with its buffers here; None if
         they are small, or there is no room. ``crowded``: many calls wait, and may have got it, too."""
         size = sum(map(len, value.buffers))
         if size < (REPEATED_BYTES_MIN if crowded else TRAVELLING_BYTES_MIN) or not self._usable:
