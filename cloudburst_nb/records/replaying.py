@@ -27,6 +27,7 @@ from cloudburst_nb.records.format import Called, Kept, KeptArgs, KeptSeen, KeptS
 from cloudburst_nb.records.librarian import Librarian, Strayed
 from cloudburst_nb.records.record import Record
 from cloudburst_runtime import inplace
+from cloudburst_runtime.editions import Edition
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.sandbox import Sandbox
 from cloudburst_runtime.executor.seeding import Seeds
@@ -101,17 +102,17 @@ class _Sandbox(Sandbox):
     def _complete(self, coroutine: Any) -> Any:
         return completed(coroutine, super()._complete)
 
-    def _load_class(self, function: FunctionSpec) -> Any:
+    def _load_class(self, function: FunctionSpec, edition: Edition) -> Any:
         with contextlib.nullcontext() if self.earlier is None else self.library.aside(self.earlier):
-            run = self._build(function)
+            run = self._build(function, edition)
         if self.built is None or self.earlier is not None or self.instead:
             self.unsure = self.earlier is None  # else it printed in another step
             self.streams.take()
         return run
 
-    def _build(self, function: FunctionSpec) -> Any:
+    def _build(self, function: FunctionSpec, edition: Edition) -> Any:
         try:
-            return super()._load_class(function)
+            return super()._load_class(function, edition)
         except Strayed:
             self.unrecorded = self.built is None
             raise

@@ -29,6 +29,7 @@ from cloudpickle.cloudpickle import (
 )
 
 from . import annotated, bytecode, decorated, definitions, guards, inplace, structs
+from .alike import is_note
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import Unsteady, travels_by_name
@@ -126,6 +127,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 reduced[2][0].pop(name, None)
             reduced[2][0]["__annotations__"] = annotated.annotations_of(obj)
             make, parts, state, *_ = reduced
+            if issubclass(obj, enum.Enum) and (members := _given_to_members(obj)):
+                state[1][inplace.MEMBERS] = members
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         return reduced
@@ -220,6 +223,15 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
                     found[module.__name__] = module
                     paths.append(inner)
     return list(found.values())
+
+
+def _given_to_members(cls: type[enum.Enum]) -> dict[str, dict[str, Any]]:
+    """By the names of members, the attributes that ``__init__`` or anybody has given them."""
+    given = {
+        member._name_: {key: value for key, value in vars(member).items() if not is_note(key, value)}
+        for member in cls
+    }
+    return {name: attributes for name, attributes in given.items() if attributes}
 
 
 def _as_raised(error: BaseException) -> Any:

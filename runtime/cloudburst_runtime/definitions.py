@@ -72,10 +72,13 @@ def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
 def defined(data: bytes) -> type:
     """The class of a definition, as that says it: what was done to it here since is undone."""
     known = _read.get(data)
-    if known is not None and (_holds(known) or _is_restored(known)):
-        for each, attributes in known.attributes.items():
-            editions.comes(each, attributes)
-        return known.cls
+    if known is not None and all(map(editions.is_met, known.attributes)):
+        if _holds(known):
+            return known.cls
+        for each, attributes in known.attributes.items():  # that is quicker than to unpickle it
+            editions.lay_over(each, attributes)
+        if _holds(known):
+            return known.cls
     read: tuple[type, list[str]] = pickle.loads(data)
     cls, names = read
     makeup = _makeup(cls)
@@ -118,15 +121,8 @@ def _attributes(makeup: Makeup, names: set[str] | None = None) -> dict[type, dic
     }
 
 
-def _is_restored(known: _Definition) -> bool:
-    """Whether it holds once its classes have their attributes back: that is quicker than to unpickle it."""
-    for cls, attributes in known.attributes.items():
-        editions.lay_over(cls, attributes)
-    return bool(known.attributes) and _holds(known)
-
-
 def _keep(new: _Definition, sends: bool) -> None:
-    """What it replaces is let go: the globals of a class's methods may be large."""
+    """What it replaces is let go, but for a few editions: the globals of a class's methods may be large."""
     cls, room = new.cls, EDITIONS_MAX - 1 if new.attributes else 0
     name = cls.__name__, cls.__module__
     namesakes = [old for old in list(_read.values()) if (old.cls.__name__, old.cls.__module__) == name]

@@ -1,134 +1,100 @@
 """A class that came by value is one object in a process, yet each function has its own *edition* of it.
 
-Law: a call finds a class as its function has brought it; over that lies what comes with the objects that the
-call gets. What has come with other functions and calls does not show. This imports nothing of the project.
+Law: a function finds its classes as it has left them: as it has brought them, and as its calls and the
+objects that these got have changed them. What comes with other functions and their calls does not show.
 
 It has to be one class, for objects go from function to function. But each pickle that has it fills it anew:
 with the attributes of its time, and with methods whose globals are those of that pickle. So what a fill
-displaces is kept for the functions that had it, and put back before one of them runs. Attributes that are
-`_alike` in all editions displace nothing, so for most classes there is never anything to do.
+displaces is kept for the functions that had it, and put back, all of it, before one of them runs. Editions
+that are `alike` are one, so for most classes there is never anything to do.
+
+A thread that outlasts its call has the edition of whichever function runs.
 """
 
 from __future__ import annotations
 
-import builtins
-import collections
 import contextlib
-import types
+import pickle
 import weakref
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from .alike import MISSING, are_alike, is_note
+
 Attributes = Mapping[str, Any]
-
-DEPTH_MAX = 6
-"""What is nested deeper counts as unlike; so do functions that call themselves."""
-
-_MISSING: Any = object()
-_CONSTANTS = (int, float, complex, str, bytes)
-_BOOKS = frozenset(
-    (
-        *("__annotations__", "__annotations_cache__", "__annotate_func__", "__slots__", "__slotnames__"),
-        *("__dataclass_fields__", "__dataclass_params__", "__firstlineno__", "_field_defaults", "_abc_impl"),
-        *("_hashable_values_", "_unhashable_values_", "_unhashable_values_map_"),
-    )
-)
-"""What Python notes of a class when that is made."""
-_PARTS = {
-    property: ("fget", "fset", "fdel"),
-    staticmethod: ("__func__",),
-    classmethod: ("__func__",),
-}
 
 
 class _Class:
-    """Of one class: the attributes that pickles have brought, those that were unlike in two of them, and the
-    editions that find it as they should."""
+    """Of one class: the attributes that it was made with, those that pickles have brought, and the editions
+    that it is in now."""
 
-    __slots__ = ("differing", "editions", "names")
+    __slots__ = ("born_with", "brought", "editions")
 
-    def __init__(self) -> None:
-        self.names: set[str] = set()
-        self.differing: set[str] = set()
-        self.editions: weakref.WeakSet[Edition] = weakref.WeakSet()
+    def __init__(self, cls: type) -> None:
+        self.born_with = frozenset(vars(cls))
+        self.brought: set[str] = set()
+        self.editions: set[weakref.ref[Edition]] = set()
 
 
 _classes: weakref.WeakKeyDictionary[type, _Class] = weakref.WeakKeyDictionary()
-_given: weakref.WeakKeyDictionary[type, Collection[str]] = weakref.WeakKeyDictionary()
-"""The classes that objects have come with since `Edition.expect`, and the names of what they had."""
-_loading: list[Edition] = []
-_suspended: list[Edition] = []
 
 
 class Edition:
-    """The classes of one function, as it is to find them.
+    """The classes of one function.
 
     Attributes
     ----------
     displaced
         Those that are otherwise now, with what they had.
-
-    Examples
-    --------
-    >>> class Settings: ...
-    >>> edition = Edition()
-    >>> with edition.loading():
-    ...     lay_over(Settings, {"rate": 1})
-    >>> lay_over(Settings, {"rate": 2})
-    >>> edition.expect()
-    >>> edition.restore()
-    >>> Settings.rate
-    1
     """
 
-    __slots__ = ("__weakref__", "displaced")
+    __slots__ = ("__weakref__", "_filled", "displaced")
 
     def __init__(self) -> None:
         self.displaced: dict[type, Attributes] = {}
+        self._filled: dict[type, Attributes] | None = None
 
-    @contextlib.contextmanager
-    def loading(self) -> Iterator[None]:
-        """What comes within this block is its own."""
-        _loading.append(self)
+    def load(self, payload: bytes) -> Any:
+        """Unpickle its function. Classes are compared at the end, when all that it assigns is known."""
+        self.enter()
+        self._filled = {}
         try:
-            yield
+            return pickle.loads(payload)
         finally:
-            _loading.pop()
+            filled, self._filled = self._filled, None
+            for cls, before in filled.items():
+                self.note_fill(cls, before)
 
-    def expect(self) -> None:
-        """The arguments of a call are about to be decoded."""
-        _given.clear()
-
-    def restore(self) -> None:
-        """Put back what was displaced, but for what those have brought.
-
-        To do that before they come would change a class twice for each call of a ``map``.
-        """
+    def enter(self) -> None:
+        """Its function is about to run, or to go on."""
+        global running
+        running = self
         for cls, own in list(self.displaced.items()):
-            known, now, given = _classes[cls], vars(cls), _given.get(cls, ())
-            names = known.differing.difference(given)
-            other = [name for name in names if now.get(name, _MISSING) is not own.get(name, _MISSING)]
-            if other:
-                _displace(cls, known, now.copy())
-                _set(cls, {name: own.get(name, _MISSING) for name in other})
-            if not given:
-                self._has(cls)
+            self._displace_others(cls, vars(cls).copy())
+            _strip(cls, own)
+            _set(cls, own)
+            del self.displaced[cls]
 
-    def _has(self, cls: type) -> None:
-        _classes[cls].editions.add(self)
-        self.displaced.pop(cls, None)
+    def note_fill(self, cls: type, before: Attributes) -> None:
+        """A class that had these attributes was filled for it."""
+        if self._filled is not None:
+            self._filled.setdefault(cls, before)
+            return
+        editions = _classes[cls].editions
+        editions.add(weakref.ref(self))
+        if len(editions) > 1 and not are_alike(before, vars(cls).copy()):
+            self._displace_others(cls, before)
+
+    def _displace_others(self, cls: type, theirs: Attributes) -> None:
+        known = _classes[cls]
+        others, known.editions = known.editions, {weakref.ref(self)}
+        for each in list(others):
+            if (other := each()) is not None and other is not self:
+                other.displaced[cls] = theirs
 
 
-@contextlib.contextmanager
-def aside() -> Iterator[None]:
-    """For another call amid the one that runs, which finds all classes again as they are."""
-    _suspended.append(edition := Edition())
-    try:
-        yield
-    finally:
-        _suspended.pop()
-        edition.expect()
-        edition.restore()
+running = Edition()
+"""That of the function that runs, or ran last. One that has nothing displaced may just be put here."""
 
 
 def has_come(cls: type) -> bool:
@@ -136,21 +102,23 @@ def has_come(cls: type) -> bool:
     return cls in _classes
 
 
+def is_met(cls: type) -> bool:
+    """Whether the function that runs has an edition of a class."""
+    known = _classes.get(cls)
+    return known is not None and weakref.ref(running) in known.editions
+
+
 @contextlib.contextmanager
 def filling(cls: type, names: Collection[str]) -> Iterator[None]:
     """Within this block a class gets these attributes, as a pickle has them."""
-    known, before = _classes.get(cls), vars(cls).copy()
-    if known is None:
-        _classes[cls] = _Class()
-    elif _loading and _loading[-1] not in known.editions:
-        _set(cls, dict.fromkeys(known.names.intersection(before).difference(names), _MISSING))
-    _classes[cls].names.update(set(names) - _BOOKS)
+    known, before = _classes.get(cls) or _classes.setdefault(cls, _Class(cls)), vars(cls).copy()
+    known.brought.update(names)
     try:
+        if not is_met(cls):
+            _strip(cls, known.born_with.union(names))
         yield
     finally:
-        if known is not None:
-            _compare(cls, known, before)
-    comes(cls, names)
+        running.note_fill(cls, before)
 
 
 def lay_over(cls: type, attributes: Attributes) -> None:
@@ -159,91 +127,23 @@ def lay_over(cls: type, attributes: Attributes) -> None:
         _set(cls, attributes)
 
 
-def comes(cls: type, names: Collection[str]) -> None:
-    """A pickle has a class with these attributes, and it is so."""
-    _given[cls] = tuple(names)
-    if _loading:
-        _loading[-1]._has(cls)
-
-
 def attributes_of(cls: type) -> dict[str, Any]:
-    """What a class that has come has now, but for what was added to it here."""
-    names = _classes[cls].names
-    return {name: value for name, value in vars(cls).copy().items() if name in names or name in _BOOKS}
+    """What a class that has come has now, but for what user code has added to it here."""
+    brought = _classes[cls].brought
+    return {
+        name: value for name, value in vars(cls).copy().items() if name in brought or is_note(name, value)
+    }
 
 
-def _compare(cls: type, known: _Class, before: Attributes) -> None:
+def _strip(cls: type, but: Collection[str]) -> None:
     now = vars(cls)
-    pairs = [(name, before.get(name, _MISSING), now.get(name, _MISSING)) for name in list(known.names)]
-    unlike = [
-        name
-        for name, old, new in pairs
-        if old is not new and (name in known.differing or not _alike(old, new))
-    ]
-    if unlike:
-        known.differing.update(unlike)
-        _displace(cls, known, before)
-
-
-def _displace(cls: type, known: _Class, before: Attributes) -> None:
-    editions, known.editions = known.editions, weakref.WeakSet()
-    for edition in (*editions, *_suspended):
-        edition.displaced.setdefault(cls, before)
+    for name in now.keys() - but:
+        if not is_note(name, now[name]):
+            delattr(cls, name)
 
 
 def _set(cls: type, attributes: Attributes) -> None:
     now = vars(cls)
     for name, value in attributes.items():
-        if value is _MISSING:
-            delattr(cls, name)
-        elif now.get(name, _MISSING) is not value:
+        if now.get(name, MISSING) is not value:
             setattr(cls, name, value)
-
-
-def _alike(one: Any, other: Any, depth: int = 0) -> bool:
-    """Whether each does for the other, and always will; in doubt, not."""
-    kind = type(one)
-    if one is other or kind is not type(other) or depth > DEPTH_MAX:
-        return one is other
-    if kind in _CONSTANTS:
-        return bool(one == other)
-    if kind is tuple:
-        return len(one) == len(other) and all(_alike(*pair, depth) for pair in zip(one, other, strict=True))
-    if kind is types.FunctionType:
-        parts = _parts_of(one) if one.__code__ == other.__code__ else None
-        return parts is not None and _alike(parts, _parts_of(other), depth + 1)
-    if kind in _PARTS:
-        return all(_alike(getattr(one, name), getattr(other, name), depth) for name in _PARTS[kind])
-    return kind.__name__ == "_tuplegetter" or (kind is frozenset and not one and not other)
-
-
-def _parts_of(function: types.FunctionType) -> tuple[Any, ...] | None:
-    """What it does depends on these besides its code; None if also on a variable, which may be assigned."""
-    from cloudpickle.cloudpickle import _extract_code_globals
-
-    code = function.__code__
-    if code.co_filename == collections.__file__:  # a method of each named tuple
-        return ()
-    used = {name: function.__globals__.get(name, _MISSING) for name in _extract_code_globals(code)}
-    try:
-        cells = zip(code.co_freevars, function.__closure__ or (), strict=True)
-        used |= {name: cell.cell_contents for name, cell in cells if name != "repr_running"}  # of a dataclass
-    except ValueError:  # an empty cell
-        return None
-    if any(_is_variable(name, value, name in code.co_freevars) for name, value in used.items()):
-        return None
-    return (
-        function.__defaults__,
-        *used.values(),
-        *(function.__kwdefaults__ or {}).items(),
-        *vars(function).items(),
-    )
-
-
-def _is_variable(name: str, value: Any, is_cell: bool) -> bool:
-    """Whether a name was bound otherwise than by ``import``, ``def`` or ``class``, or by a decorator."""
-    if value is _MISSING:
-        return not hasattr(builtins, name)
-    if isinstance(value, type | types.FunctionType | types.BuiltinFunctionType):
-        return not (is_cell or name in (value.__name__, "_tuple_new"))
-    return not isinstance(value, types.ModuleType)

@@ -1,7 +1,7 @@
 """What a pickled function names on its way to an executor: how its captured parts come back to life.
 
 Law: pickles of functions refer to the names below, so they stay where they are; this module imports
-nothing of the project but `editions`, for it is loaded by every executor.
+nothing of the project but `editions` and `alike`, for it is loaded by every executor.
 
 A cloud function that another function captures arrives as the plain function behind it (`identity`), so
 that calling it inside a function runs it on the spot instead of asking the runtime. A captured stateful
@@ -19,12 +19,15 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from . import editions
+from . import alike, editions
 
 T = TypeVar("T")
 
 _IN_C = types.WrapperDescriptorType
 """The type of an ``__init__`` that is not written in Python."""
+
+MEMBERS = "members"
+"""In the state of an enum: the attributes that its members were given, which cloudpickle leaves out."""
 
 _defined_here: weakref.WeakSet[type] = weakref.WeakSet()
 
@@ -115,7 +118,9 @@ def register(dispatcher: Any, choices: Mapping[type, Callable[..., Any]]) -> Non
 
 def code(filename: str, *parts: Any) -> types.CodeType:
     """A code object that says which file it came from: tracebacks look its lines up there."""
-    return types.CodeType(*parts).replace(co_filename=filename)
+    made = types.CodeType(*parts)
+    alike.note_assignments(made)
+    return made.replace(co_filename=filename)
 
 
 def raised(cls: type[BaseException], args: tuple[Any, ...]) -> BaseException:
@@ -165,6 +170,8 @@ def fill_class(cls: type, state: Any) -> type:
 
         with editions.filling(cls, state[0]):
             _class_setstate(cls, state)
+        for name, attributes in state[1].get(MEMBERS, {}).items():
+            vars(vars(cls)["_member_map_"][name]).update(attributes)
     return cls
 
 

@@ -75,8 +75,8 @@ def made(
 
 
 def fill(cls: type, later: dict[str, Any]) -> None:
-    """Give a class what it was not made with; where it was defined, it stays as it is there."""
-    if (born_with := _born_with.get(cls)) is not None:
+    """Give a class what it was not made with, once for each function; not where it was defined."""
+    if (born_with := _born_with.get(cls)) is not None and not editions.is_met(cls):
         editions.lay_over(cls, {name: value for name, value in later.items() if name not in born_with})
 
 

@@ -1,4 +1,4 @@
-"""Each function finds a notebook's class as it was when that function was made, whatever else has run."""
+"""Each function finds a notebook's class as it has left it, whatever else has run."""
 
 import pytest
 
@@ -62,11 +62,47 @@ def test_methods_see_what_their_function_assigns(notebook):
         assert (sweep(heat).get(PATIENCE), step(notebook["Model"]()).get(PATIENCE)) == (heat, 1)
 
 
-def test_what_an_object_brings_holds_for_its_call_alone(notebook):
-    ask = made(notebook, "ask", "lambda model: (model or [Model()])[0].heat()")
-    notebook["HEAT"] = 2
-    given = [notebook["Model"]()]
-    assert [ask(each).get(PATIENCE) for each in [given, given, None] * 3] == [2, 2, 1] * 3
+@pytest.mark.parametrize("copy", [True, False])
+def test_what_an_object_brings_is_for_the_function_that_gets_it(notebook, copy):
+    ask, old = (
+        made(notebook, "ask", "lambda model: model.more()"),
+        made(notebook, "old", "lambda: Model().heat()"),
+    )
+    exec("HEAT = 2\nModel.more = lambda self: self.heat()", notebook)
+    cb.put("model", notebook["Model"]())
+    for _ in range(3):
+        assert (ask(cb.ref("model", copy=copy)).get(PATIENCE), old().get(PATIENCE)) == (2, 1)
+
+
+def test_a_flag_stays_with_the_table_that_it_tells_of(notebook):
+    text = """
+        Model.loaded, Model.table = False, {}
+        def look(key):
+            if key and not Model.loaded:
+                Model.loaded, Model.table[key] = True, 1
+            return Model.table.get(key)
+        """
+    look = cell(text, Model=notebook["Model"])["look"]
+    one, other = (cb.function(look, name=name) for name in ("one", "other"))
+    assert [one(None).get(PATIENCE), other("k").get(PATIENCE), one("k").get(PATIENCE)] == [None, 1, 1]
+
+
+def test_what_one_assigns_to_a_class_the_other_does_not_see():
+    notebook = cell("class Settings: pace = 1\ndef tune(): Settings.pace = 9")
+    read, tune = made(notebook, "read", "lambda: Settings.pace"), made(notebook, "tune", "tune")
+    assert [each().get(PATIENCE) for each in (read, tune, read)] == [1, None, 1]
+
+
+def test_members_of_an_enum_have_what_they_were_given():
+    notebook = cell(
+        """
+        import enum
+        class Planet(enum.Enum):
+            EARTH = HOME = (6, 7)
+            def __init__(self, mass, radius): self.mass = mass
+        """
+    )
+    assert made(notebook, "given", "lambda planet: planet.mass")(notebook["Planet"].EARTH).get(PATIENCE) == 6
 
 
 def test_a_call_on_top_of_its_caller_leaves_it_its_classes(notebook):
@@ -93,8 +129,8 @@ def test_instances_of_one_class_have_each_what_it_was_bound_with():
 
 
 @pytest.mark.parametrize("kind", ["plain", "dataclass", "named tuple", "struct"])
-def test_a_class_that_uses_no_variable_is_never_changed_to_and_fro(kind):
-    text = f"{KINDS[kind]}\n    rate: float = 0.5\n    @property\n    def e(self): return abs(math.e)"
-    notebook = cell(f"import dataclasses, math, typing, msgspec\n{text}", editions=editions)
-    for name in ("one", "other"):
-        assert made(notebook, name, "lambda: editions._classes[Model].differing")().get(PATIENCE) == set()
+def test_a_class_that_uses_only_constants_is_shared(kind):
+    text = f"{KINDS[kind]}\n    rate: float = 0.5\n    @property\n    def e(self): return math.e * BY"
+    notebook = cell(f"import dataclasses, math, typing, msgspec\n{text}", editions=editions, BY=2.5)
+    question = "lambda: len(editions._classes[Model].editions)"
+    assert [made(notebook, name, question)().get(PATIENCE) for name in ("one", "other")] == [1, 2]

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import pickle
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -22,8 +21,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cloudburst_runtime import bytecode, definitions, inplace
-from cloudburst_runtime.editions import Edition
+from cloudburst_runtime import bytecode, definitions, editions, inplace
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
@@ -74,7 +72,7 @@ class Loaded(Struct, frozen=True):
     keeps_library: bool
     """An instance may have kept the one that its ``__init__`` got."""
     context: Context
-    edition: Edition
+    edition: editions.Edition
 
 
 class Sandbox:
@@ -220,11 +218,10 @@ class Sandbox:
             if loaded is None or where.strayed or loaded.context is not where.context:
                 loaded = self._make_ready(function)
                 began = monotonic() * 1000.0
-            if displaced := loaded.edition.displaced:
-                loaded.edition.expect()
+            editions.running = edition = loaded.edition
+            if edition.displaced:
+                edition.enter()
             args, kwargs = given(task)
-            if displaced:
-                loaded.edition.restore()
             if loaded.keeps_library:
                 self.library._task = self.witnessing._task = self.tasks[0]
             if loaded.library:
@@ -264,8 +261,9 @@ class Sandbox:
                 if loaded is None or where.strayed or loaded.context is not where.context:
                     loaded = self._make_ready(fused.members[node])
                     began = started = monotonic() * 1000.0
-                if displaced := loaded.edition.displaced:
-                    loaded.edition.expect()
+                editions.running = edition = loaded.edition
+                if edition.displaced:
+                    edition.enter()
                 if node not in fixed:
                     args, kwargs = numbers.get(node, ()), None
                 elif node in walk.holed:
@@ -278,8 +276,6 @@ class Sandbox:
                         if values
                         else (*args, *map(bare.get, sources))
                     )
-                if displaced:
-                    loaded.edition.restore()
                 if loaded.library:
                     args = (self._library_for(task), *args)
                 if self.seeds is not None:
@@ -487,15 +483,19 @@ class Sandbox:
         if context is not self.whereabouts.context:
             self.whereabouts.enter(context)
         failures.remember_cells(function.cells)
-        with (edition := Edition()).loading():
-            call = self._load_class(function) if function.kind == "class" else pickle.loads(function.payload)
+        edition = editions.Edition()
+        call = (
+            self._load_class(function, edition)
+            if function.kind == "class"
+            else edition.load(function.payload)
+        )
         loaded = Loaded(call, function.library, function.library_init, context, edition)
         self._loaded[(function.name, function.version)] = loaded
         return loaded
 
-    def _load_class(self, function: FunctionSpec) -> Any:
+    def _load_class(self, function: FunctionSpec, edition: editions.Edition) -> Any:
         """Build the instance: once per executor and version."""
-        made, args, kwargs = pickle.loads(function.payload)
+        made, args, kwargs = edition.load(function.payload)
         if self.seeds is not None:
             self.seeds.for_class(function.name, function.version)
         with self._at_lww() as task:

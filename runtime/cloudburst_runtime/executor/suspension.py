@@ -45,19 +45,19 @@ def on_top(sandbox: Sandbox, run: Callable[[], None]) -> None:
     library, witnessing = sandbox.library, sandbox.witnessing
     before = sandbox.tasks, sandbox.load_ms, library._task, witnessing._task
     sandbox.load_ms, library._task, witnessing._task = 0.0, None, None
-    limit = sys.getrecursionlimit()
+    limit, edition = sys.getrecursionlimit(), editions.running
     sys.setrecursionlimit(limit + FRAMES)
     try:
         with (
             sandbox.streams.aside(),
             sandbox.whereabouts.aside(),
-            editions.aside(),
             figures.aside(),
             seeding.aside(),
             failures.aside(),
         ):
             contextvars.Context().run(run)
     finally:
+        edition.enter()
         sandbox.tasks, sandbox.load_ms, library._task, witnessing._task = before
         if sys.getrecursionlimit() == limit + FRAMES:  # else a library may rely on what it has set
             sys.setrecursionlimit(limit)

@@ -1,0 +1,102 @@
+"""Whether two functions can share a class that each has brought (`editions`).
+
+Law: they can if it has nothing in it, and its methods use nothing, but equal constants, what is imported, and
+functions of which the same is true; and if no code that came by value assigns to one of their names. What
+``setattr`` or ``globals()`` assign is not seen. This imports nothing of the project.
+"""
+
+from __future__ import annotations
+
+import opcode
+import types
+from collections.abc import Mapping
+from typing import Any
+
+from cloudpickle.cloudpickle import _extract_code_globals
+
+MISSING: Any = object()
+
+_CONSTANTS = (int, float, complex, str, bytes, frozenset, range)
+_WRAPPERS = {property: ("fget", "fset", "fdel"), staticmethod: ("__func__",), classmethod: ("__func__",)}
+_NOTES = frozenset(("_field_defaults", "_abc_impl", "model_config"))
+_STORE_GLOBAL, _STORE_ATTR, _STORE_DEREF = (opcode.opmap[f"STORE_{to}"] for to in ("GLOBAL", "ATTR", "DEREF"))
+_LOADS_LOCAL = frozenset(number for name, number in opcode.opmap.items() if "LOAD_FAST" in name)
+
+_assigned: set[str] = set()
+
+
+def note_assignments(code: types.CodeType) -> None:
+    """Code has come. What a method assigns to a local object, which is mostly ``self``, does not count."""
+    operations, arguments = code.co_code[::2], code.co_code[1::2]
+    if _STORE_DEREF in operations:
+        _assigned.update(code.co_freevars)
+    is_method = code.co_varnames[:1] == ("self",)
+    for store in (_STORE_GLOBAL, _STORE_ATTR):
+        at = -1
+        while (at := operations.find(store, at + 1)) >= 0:
+            if not (is_method and store == _STORE_ATTR and operations[at - 1] in _LOADS_LOCAL):
+                _assigned.update(code.co_names[arguments[at] :: 256])  # whatever the higher bytes are
+
+
+def is_note(name: str, value: Any) -> bool:
+    """Whether an attribute is what Python or a library has noted of a class, such as its fields."""
+    is_code = type(value) is types.FunctionType or type(value) in _WRAPPERS
+    return not is_code and (name[:1] == name[-1:] == "_" or name in _NOTES)
+
+
+def are_alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    """Of the attributes that a class has had at two times.
+
+    Examples
+    --------
+    >>> are_alike({"UNITS": ("m",)}, {"UNITS": ("m",)}), are_alike({"UNITS": ["m"]}, {"UNITS": ["m"]})
+    (True, False)
+    """
+    pairs, seen = [(_without_notes(one), _without_notes(other))], set()
+    for ours, theirs in pairs:  # which grows
+        if ours.keys() != theirs.keys() or not _assigned.isdisjoint(ours):
+            return False
+        for name, mine in ours.items():
+            its = theirs[name]
+            if mine is its or (id(mine), id(its)) in seen:
+                continue
+            seen.add((id(mine), id(its)))
+            if type(mine) is not type(its) or not _may_be_alike(mine, its):
+                return False
+            pairs.append((_parts_of(mine), _parts_of(its)))
+    return True
+
+
+def _without_notes(attributes: Mapping[str, Any]) -> dict[Any, Any]:
+    return {name: value for name, value in attributes.items() if not is_note(name, value)}
+
+
+def _may_be_alike(one: Any, other: Any) -> bool:
+    """Of two of one type, if their parts are."""
+    kind = type(one)
+    if kind is types.FunctionType:
+        return bool(one.__code__ == other.__code__)
+    if kind in _CONSTANTS or kind.__name__ == "PosixPath":
+        return bool(one == other)
+    return kind is tuple or kind in _WRAPPERS or kind.__name__ == "_tuplegetter"
+
+
+def _parts_of(part: Any) -> dict[Any, Any]:
+    """Variables by their names, all else by numbers."""
+    if type(part) is tuple:
+        return dict(enumerate(part))
+    if type(part) is not types.FunctionType:
+        return dict(enumerate(getattr(part, name) for name in _WRAPPERS.get(type(part), ())))
+    code = part.__code__
+    others = part.__defaults__, *(part.__kwdefaults__ or {}).items(), *vars(part).items()
+    parts: dict[Any, Any] = dict(enumerate(others))
+    parts |= {name: part.__globals__.get(name, MISSING) for name in _extract_code_globals(code)}
+    cells = zip(code.co_freevars, part.__closure__ or (), strict=True)
+    return parts | {name: _contents(cell) for name, cell in cells if name != "repr_running"}  # of a dataclass
+
+
+def _contents(cell: types.CellType) -> Any:
+    try:
+        return cell.cell_contents
+    except ValueError:
+        return MISSING
