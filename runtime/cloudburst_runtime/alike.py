@@ -1,8 +1,9 @@
 """Whether two functions can share a class that each has brought (`editions`).
 
-Law: they can if it has nothing in it, and its methods use nothing, but equal constants, what is imported, and
-functions of which the same is true; and if no code that came by value assigns to one of their names. What
-``setattr`` or ``globals()`` assign is not seen. This imports nothing of the project.
+Law: they can if it has nothing in it, and its methods use nothing, but equal constants and tables of such,
+what is imported, and functions of which the same is true; and if no code that came by value looks as if it
+changed one of these. That goes by names: what ``setattr`` does, or a helper to a list that it is handed, is
+not seen. This imports nothing of the project.
 """
 
 from __future__ import annotations
@@ -15,14 +16,27 @@ from typing import Any
 from cloudpickle.cloudpickle import _extract_code_globals
 
 MISSING: Any = object()
+ITEMS_MAX = 1_000
+"""Longer tables are not compared. Nor are empty ones: they are there to be filled."""
 
-_CONSTANTS = (int, float, complex, str, bytes, frozenset, range)
+_CONSTANTS = (int, float, complex, str, bytes, frozenset, set, range)
+_TABLES = (list, dict, set)
+_CHANGERS = frozenset(
+    ("append", "extend", "insert", "add", "update", "setdefault", "pop", "remove", "discard", "clear", "sort")
+)
+_CHANGES_ITEM = frozenset(
+    number
+    for name, number in opcode.opmap.items()
+    if name in ("STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR")
+)
 _WRAPPERS = {property: ("fget", "fset", "fdel"), staticmethod: ("__func__",), classmethod: ("__func__",)}
 _NOTES = frozenset(("_field_defaults", "_abc_impl", "model_config"))
 _STORE_GLOBAL, _STORE_ATTR, _STORE_DEREF = (opcode.opmap[f"STORE_{to}"] for to in ("GLOBAL", "ATTR", "DEREF"))
 _LOADS_LOCAL = frozenset(number for name, number in opcode.opmap.items() if "LOAD_FAST" in name)
 
 _assigned: set[str] = set()
+_beside_changes: set[str] = set()
+"""The names in code that changes some list, dict or set."""
 
 
 def note_assignments(code: types.CodeType) -> None:
@@ -30,6 +44,8 @@ def note_assignments(code: types.CodeType) -> None:
     operations, arguments = code.co_code[::2], code.co_code[1::2]
     if _STORE_DEREF in operations:
         _assigned.update(code.co_freevars)
+    if not (_CHANGERS.isdisjoint(code.co_names) and _CHANGES_ITEM.isdisjoint(operations)):
+        _beside_changes.update(code.co_names, code.co_freevars)
     is_method = code.co_varnames[:1] == ("self",)
     for store in (_STORE_GLOBAL, _STORE_ATTR):
         at = -1
@@ -49,7 +65,7 @@ def are_alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
 
     Examples
     --------
-    >>> are_alike({"UNITS": ("m",)}, {"UNITS": ("m",)}), are_alike({"UNITS": ["m"]}, {"UNITS": ["m"]})
+    >>> are_alike({"UNITS": ("m",)}, {"UNITS": ("m",)}), are_alike({"UNITS": []}, {"UNITS": []})
     (True, False)
     """
     pairs, seen = [(_without_notes(one), _without_notes(other))], set()
@@ -58,6 +74,8 @@ def are_alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
             return False
         for name, mine in ours.items():
             its = theirs[name]
+            if type(mine) in _TABLES and (name in _beside_changes or not 0 < len(mine) <= ITEMS_MAX):
+                return False
             if mine is its or (id(mine), id(its)) in seen:
                 continue
             seen.add((id(mine), id(its)))
@@ -78,13 +96,13 @@ def _may_be_alike(one: Any, other: Any) -> bool:
         return bool(one.__code__ == other.__code__)
     if kind in _CONSTANTS or kind.__name__ == "PosixPath":
         return bool(one == other)
-    return kind is tuple or kind in _WRAPPERS or kind.__name__ == "_tuplegetter"
+    return kind in (tuple, list, dict) or kind in _WRAPPERS or kind.__name__ == "_tuplegetter"
 
 
 def _parts_of(part: Any) -> dict[Any, Any]:
     """Variables by their names, all else by numbers."""
-    if type(part) is tuple:
-        return dict(enumerate(part))
+    if type(part) in (tuple, list, dict):
+        return dict(enumerate(part.items() if type(part) is dict else part))
     if type(part) is not types.FunctionType:
         return dict(enumerate(getattr(part, name) for name in _WRAPPERS.get(type(part), ())))
     code = part.__code__

@@ -10,11 +10,12 @@ import contextlib
 import copyreg
 import enum
 import io
+import pickle
 import sys
 import threading
 import types
 from collections.abc import Iterable, Iterator, Set
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 import cloudpickle
@@ -32,6 +33,7 @@ from . import annotated, bytecode, decorated, definitions, guards, inplace, stru
 from .alike import is_note
 from .by_name import Collect
 from .config import PYTHON
+from .errors import fails
 from .makeup import Unsteady, travels_by_name
 from .reducers import reducer
 
@@ -228,10 +230,17 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
 def _given_to_members(cls: type[enum.Enum]) -> dict[str, dict[str, Any]]:
     """By the names of members, the attributes that ``__init__`` or anybody has given them."""
     given = {
-        member._name_: {key: value for key, value in vars(member).items() if not is_note(key, value)}
+        member._name_: {key: value for key, value in vars(member).items() if _goes_along(cls, key, value)}
         for member in cls
     }
     return {name: attributes for name, attributes in given.items() if attributes}
+
+
+def _goes_along(cls: type[enum.Enum], name: str, value: object) -> bool:
+    """Not what a member makes again by itself, nor what would keep it from travelling."""
+    if is_note(name, value) or isinstance(getattr(cls, name, None), cached_property):
+        return False
+    return isinstance(value, type | types.FunctionType | enum.Enum) or not fails(pickle.dumps, value)
 
 
 def _as_raised(error: BaseException) -> Any:

@@ -39,7 +39,8 @@ class _Definition(NamedTuple):
     """What those of its classes have in it that came from another process."""
 
 
-_sent: dict[int, list[_Definition]] = {}
+_sent: dict[int, dict[int, list[_Definition]]] = {}
+"""By the identities of a class and of an edition; the newest first."""
 _read: dict[bytes, _Definition] = {}
 _in_vain: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 
@@ -49,7 +50,7 @@ def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
 
     ``dumps`` pickles a value with this class in it, by value.
     """
-    known = next(filter(_holds, _sent.get(id(cls), ())), None)
+    known = next(filter(_holds, _sent.get(id(cls), {}).get(id(editions.running), ())), None)
     if known is not None:
         if known.is_sure:
             return known.data
@@ -72,7 +73,7 @@ def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
 def defined(data: bytes) -> type:
     """The class of a definition, as that says it: what was done to it here since is undone."""
     known = _read.get(data)
-    if known is not None and all(map(editions.is_met, known.attributes)):
+    if known is not None and all(map(editions.arrives, known.attributes)):
         if _holds(known):
             return known.cls
         for each, attributes in known.attributes.items():  # that is quicker than to unpickle it
@@ -135,5 +136,5 @@ def _keep(new: _Definition, sends: bool) -> None:
         forget()
     _read[new.data] = new
     if sends:
-        others = [old for old in _sent.get(id(cls), ()) if old.makeup is not new.makeup]
-        _sent[id(cls)] = [new, *others[:room]]
+        sent = _sent.setdefault(id(cls), {}).setdefault(id(editions.running), [])
+        sent[:] = [new, *[old for old in sent if old.makeup is not new.makeup][:room]]

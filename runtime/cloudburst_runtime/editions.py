@@ -16,7 +16,7 @@ from __future__ import annotations
 import contextlib
 import pickle
 import weakref
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
 
 from .alike import MISSING, are_alike, is_note
@@ -95,6 +95,27 @@ class Edition:
 
 running = Edition()
 """That of the function that runs, or ran last. One that has nothing displaced may just be put here."""
+_arrivals = 0
+
+
+class Decoded:
+    """A value that is decoded once for all calls; once for each function, if classes come with it."""
+
+    def __init__(self, decode: Callable[[], Any]) -> None:
+        self._decode = decode
+        self._common = MISSING
+        self._own: weakref.WeakKeyDictionary[Edition, Any] = weakref.WeakKeyDictionary()
+
+    def get(self) -> Any:
+        """That of the function that runs."""
+        value = self._own.get(running, MISSING) if self._common is MISSING else self._common
+        if value is MISSING:
+            before, value = _arrivals, self._decode()
+            if before == _arrivals:
+                self._common = value
+            else:
+                self._own[running] = value
+        return value
 
 
 def has_come(cls: type) -> bool:
@@ -102,8 +123,10 @@ def has_come(cls: type) -> bool:
     return cls in _classes
 
 
-def is_met(cls: type) -> bool:
-    """Whether the function that runs has an edition of a class."""
+def arrives(cls: type) -> bool:
+    """A pickle has this class; whether the function that runs has an edition of it already."""
+    global _arrivals
+    _arrivals += 1
     known = _classes.get(cls)
     return known is not None and weakref.ref(running) in known.editions
 
@@ -114,7 +137,7 @@ def filling(cls: type, names: Collection[str]) -> Iterator[None]:
     known, before = _classes.get(cls) or _classes.setdefault(cls, _Class(cls)), vars(cls).copy()
     known.brought.update(names)
     try:
-        if not is_met(cls):
+        if not arrives(cls):
             _strip(cls, known.born_with.union(names))
         yield
     finally:
@@ -138,8 +161,9 @@ def attributes_of(cls: type) -> dict[str, Any]:
 def _strip(cls: type, but: Collection[str]) -> None:
     now = vars(cls)
     for name in now.keys() - but:
-        if not is_note(name, now[name]):
-            delattr(cls, name)
+        if not is_note(name, now.get(name)):
+            with contextlib.suppress(AttributeError):  # another thread was first
+                delattr(cls, name)
 
 
 def _set(cls: type, attributes: Attributes) -> None:

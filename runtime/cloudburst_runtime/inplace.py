@@ -171,7 +171,8 @@ def fill_class(cls: type, state: Any) -> type:
         with editions.filling(cls, state[0]):
             _class_setstate(cls, state)
         for name, attributes in state[1].get(MEMBERS, {}).items():
-            vars(vars(cls)["_member_map_"][name]).update(attributes)
+            own = vars(vars(cls)["_member_map_"][name])
+            own.update(attributes | own)
     return cls
 
 

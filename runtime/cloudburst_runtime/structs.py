@@ -75,9 +75,11 @@ def made(
 
 
 def fill(cls: type, later: dict[str, Any]) -> None:
-    """Give a class what it was not made with, once for each function; not where it was defined."""
-    if (born_with := _born_with.get(cls)) is not None and not editions.is_met(cls):
-        editions.lay_over(cls, {name: value for name, value in later.items() if name not in born_with})
+    """Give a class what the function that runs lacks of it; where it was defined, nothing."""
+    if (born_with := _born_with.get(cls)) is not None:
+        has = vars(cls) if editions.arrives(cls) else born_with
+        if lacking := {name: value for name, value in later.items() if name not in has}:
+            editions.lay_over(cls, lacking)
 
 
 def _name_of(cls: type) -> str:

@@ -74,6 +74,30 @@ def test_what_an_object_brings_is_for_the_function_that_gets_it(notebook, copy):
         assert (ask(cb.ref("model", copy=copy)).get(PATIENCE), old().get(PATIENCE)) == (2, 1)
 
 
+def test_and_for_each_that_gets_it_without_a_copy(notebook):
+    asks = [made(notebook, name, "lambda model: model.heat()") for name in ("one", "other")]
+    old = made(notebook, "old", "lambda model: Model().heat()")
+    notebook["HEAT"] = 2
+    cb.put("model", notebook["Model"]())
+    for ask in asks * 2:
+        assert (ask(cb.ref("model", copy=False)).get(PATIENCE), old(None).get(PATIENCE)) == (2, 1)
+
+
+def test_methods_see_what_their_function_puts_into_a_table():
+    notebook = cell(
+        """
+        OPTIONS = {"pace": 1}
+        class Walker:
+            def speed(self): return OPTIONS["pace"]
+        def tune(pace):
+            OPTIONS["pace"] = pace
+            return Walker().speed()
+        """
+    )
+    read, tune = made(notebook, "read", "lambda _: Walker().speed()"), made(notebook, "tune", "tune")
+    assert [each(n).get(PATIENCE) for n in (1, 2) for each in (tune, read)] == [1, 1, 2, 1]
+
+
 def test_a_flag_stays_with_the_table_that_it_tells_of(notebook):
     text = """
         Model.loaded, Model.table = False, {}
@@ -96,10 +120,10 @@ def test_what_one_assigns_to_a_class_the_other_does_not_see():
 def test_members_of_an_enum_have_what_they_were_given():
     notebook = cell(
         """
-        import enum
+        import enum, struct
         class Planet(enum.Enum):
             EARTH = HOME = (6, 7)
-            def __init__(self, mass, radius): self.mass = mass
+            def __init__(self, mass, radius): self.mass, self.codec = mass, struct.Struct("i")
         """
     )
     assert made(notebook, "given", "lambda planet: planet.mass")(notebook["Planet"].EARTH).get(PATIENCE) == 6
@@ -130,7 +154,7 @@ def test_instances_of_one_class_have_each_what_it_was_bound_with():
 
 @pytest.mark.parametrize("kind", ["plain", "dataclass", "named tuple", "struct"])
 def test_a_class_that_uses_only_constants_is_shared(kind):
-    text = f"{KINDS[kind]}\n    rate: float = 0.5\n    @property\n    def e(self): return math.e * BY"
-    notebook = cell(f"import dataclasses, math, typing, msgspec\n{text}", editions=editions, BY=2.5)
+    text = f"{KINDS[kind]}\n    rate: float = 0.5\n    @property\n    def e(self): return math.e, BY"
+    notebook = cell(f"import dataclasses, math, typing, msgspec\n{text}", editions=editions, BY={"m": [2.5]})
     question = "lambda: len(editions._classes[Model].editions)"
     assert [made(notebook, name, question)().get(PATIENCE) for name in ("one", "other")] == [1, 2]

@@ -12,6 +12,7 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Any
 
+from cloudburst_runtime.editions import Decoded
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.lattices import AnyLattice
@@ -55,7 +56,7 @@ class Arguments:
             if task.resolved:
                 for ref in fixed.refs:
                     if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
-                        found = reveal(kept) if ref.copy else self._derived(ref.key, kept, reveal)
+                        found = reveal(kept) if ref.copy else self._derived(ref.key, kept, _once).get()
                         _fill(args, kwargs, ref.slot, found)
             for inline in fixed.inline:
                 _fill(args, kwargs, inline.slot, decode_own(self._lent(inline.value, task)))
@@ -124,6 +125,10 @@ def followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:
         else:
             args.append(value)
     return args
+
+
+def _once(lattice: AnyLattice) -> Decoded:
+    return Decoded(lambda: reveal(lattice))
 
 
 def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:
