@@ -68,7 +68,7 @@ def are_alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     >>> are_alike({"UNITS": ("m",)}, {"UNITS": ("m",)}), are_alike({"UNITS": []}, {"UNITS": []})
     (True, False)
     """
-    pairs, seen = [(_without_notes(one), _without_notes(other))], set()
+    pairs, seen = [(without_notes(one), without_notes(other))], set()
     for ours, theirs in pairs:  # which grows
         if ours.keys() != theirs.keys() or not _assigned.isdisjoint(ours):
             return False
@@ -85,7 +85,8 @@ def are_alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     return True
 
 
-def _without_notes(attributes: Mapping[str, Any]) -> dict[Any, Any]:
+def without_notes(attributes: Mapping[str, Any]) -> dict[Any, Any]:
+    """Those that users have given."""
     return {name: value for name, value in attributes.items() if not is_note(name, value)}
 
 

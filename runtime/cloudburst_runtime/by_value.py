@@ -29,7 +29,7 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, bytecode, decorated, definitions, guards, inplace, structs
+from . import annotated, bytecode, decorated, definitions, editions, guards, inplace, structs
 from .alike import is_note
 from .by_name import Collect
 from .config import PYTHON
@@ -130,7 +130,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             reduced[2][0]["__annotations__"] = annotated.annotations_of(obj)
             make, parts, state, *_ = reduced
             if issubclass(obj, enum.Enum) and (members := _given_to_members(obj)):
-                state[1][inplace.MEMBERS] = members
+                state[1][editions.MEMBERS] = members
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         return reduced

@@ -14,14 +14,18 @@ A thread that outlasts its call has the edition of whichever function runs.
 from __future__ import annotations
 
 import contextlib
+import enum
 import pickle
 import weakref
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
 
-from .alike import MISSING, are_alike, is_note
+from .alike import MISSING, are_alike, is_note, without_notes
 
 Attributes = Mapping[str, Any]
+
+MEMBERS = "its members"
+"""Beside the attributes of an enum: those of its members, by their names. cloudpickle leaves them out."""
 
 
 class _Class:
@@ -70,7 +74,7 @@ class Edition:
         global running
         running = self
         for cls, own in list(self.displaced.items()):
-            self._displace_others(cls, vars(cls).copy())
+            self._displace_others(cls, _state_of(cls))
             _strip(cls, own)
             _set(cls, own)
             del self.displaced[cls]
@@ -82,7 +86,7 @@ class Edition:
             return
         editions = _classes[cls].editions
         editions.add(weakref.ref(self))
-        if len(editions) > 1 and not are_alike(before, vars(cls).copy()):
+        if len(editions) > 1 and not are_alike(before, _state_of(cls)):
             self._displace_others(cls, before)
 
     def _displace_others(self, cls: type, theirs: Attributes) -> None:
@@ -134,7 +138,7 @@ def arrives(cls: type) -> bool:
 @contextlib.contextmanager
 def filling(cls: type, names: Collection[str]) -> Iterator[None]:
     """Within this block a class gets these attributes, as a pickle has them."""
-    known, before = _classes.get(cls) or _classes.setdefault(cls, _Class(cls)), vars(cls).copy()
+    known, before = _classes.get(cls) or _classes.setdefault(cls, _Class(cls)), _state_of(cls)
     known.brought.update(names)
     try:
         if not arrives(cls):
@@ -158,6 +162,21 @@ def attributes_of(cls: type) -> dict[str, Any]:
     }
 
 
+def give_to_members(cls: Any, members: Mapping[str, Attributes]) -> None:
+    """Set attributes of the members of an enum, as a part of `filling` it."""
+    for name, attributes in members.items():
+        vars(cls.__members__[name]).update(attributes)
+
+
+def _state_of(cls: type) -> Attributes:
+    state = vars(cls).copy()
+    if issubclass(cls, enum.Enum):
+        members = {each._name_: given for each in cls if (given := without_notes(vars(each).copy()))}
+        if members:
+            state[MEMBERS] = members
+    return state
+
+
 def _strip(cls: type, but: Collection[str]) -> None:
     now = vars(cls)
     for name in now.keys() - but:
@@ -169,5 +188,7 @@ def _strip(cls: type, but: Collection[str]) -> None:
 def _set(cls: type, attributes: Attributes) -> None:
     now = vars(cls)
     for name, value in attributes.items():
-        if now.get(name, MISSING) is not value:
+        if name is MEMBERS:
+            give_to_members(cls, value)
+        elif now.get(name, MISSING) is not value:
             setattr(cls, name, value)

@@ -26,9 +26,6 @@ T = TypeVar("T")
 _IN_C = types.WrapperDescriptorType
 """The type of an ``__init__`` that is not written in Python."""
 
-MEMBERS = "members"
-"""In the state of an enum: the attributes that its members were given, which cloudpickle leaves out."""
-
 _defined_here: weakref.WeakSet[type] = weakref.WeakSet()
 
 captured: weakref.WeakSet[types.FunctionType] = weakref.WeakSet()
@@ -170,9 +167,7 @@ def fill_class(cls: type, state: Any) -> type:
 
         with editions.filling(cls, state[0]):
             _class_setstate(cls, state)
-        for name, attributes in state[1].get(MEMBERS, {}).items():
-            own = vars(vars(cls)["_member_map_"][name])
-            own.update(attributes | own)
+            editions.give_to_members(cls, state[1].get(editions.MEMBERS, {}))
     return cls
 
 

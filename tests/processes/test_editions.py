@@ -129,6 +129,14 @@ def test_members_of_an_enum_have_what_they_were_given():
     assert made(notebook, "given", "lambda planet: planet.mass")(notebook["Planet"].EARTH).get(PATIENCE) == 6
 
 
+def test_what_members_were_given_is_a_part_of_the_edition():
+    notebook = cell("import enum\nclass Planet(enum.Enum): EARTH = 1\nPlanet.EARTH.moons = 1")
+    old = made(notebook, "old", "lambda: Planet.EARTH.moons")
+    notebook["Planet"].EARTH.moons = 2
+    new = made(notebook, "new", "lambda: Planet.EARTH.moons")
+    assert [each().get(PATIENCE) for each in (old, new, old, new)] == [1, 2, 1, 2]
+
+
 def test_a_call_on_top_of_its_caller_leaves_it_its_classes(notebook):
     outer = made(notebook, "outer", "lambda: (cb.get_function('inner')().get(), Model().heat())")
     notebook["HEAT"] = 2
