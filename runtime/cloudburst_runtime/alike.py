@@ -29,7 +29,7 @@ _CHANGES_ITEM = frozenset(
     for name, number in opcode.opmap.items()
     if name in ("STORE_SUBSCR", "STORE_SLICE", "DELETE_SUBSCR")
 )
-_WRAPPERS = {property: ("fget", "fset", "fdel"), staticmethod: ("__func__",), classmethod: ("__func__",)}
+WRAPPERS = {property: ("fget", "fset", "fdel"), staticmethod: ("__func__",), classmethod: ("__func__",)}
 _NOTES = frozenset(("_field_defaults", "_abc_impl", "model_config"))
 _STORE_GLOBAL, _STORE_ATTR, _STORE_DEREF = (opcode.opmap[f"STORE_{to}"] for to in ("GLOBAL", "ATTR", "DEREF"))
 _LOADS_LOCAL = frozenset(number for name, number in opcode.opmap.items() if "LOAD_FAST" in name)
@@ -54,10 +54,15 @@ def note_assignments(code: types.CodeType) -> None:
                 _assigned.update(code.co_names[arguments[at] :: 256])  # whatever the higher bytes are
 
 
+def is_special(name: str) -> bool:
+    """Whether a name is of the kind that Python and `enum` keep for themselves."""
+    return name[:1] == name[-1:] == "_"
+
+
 def is_note(name: str, value: Any) -> bool:
     """Whether an attribute is what Python or a library has noted of a class, such as its fields."""
-    is_code = type(value) is types.FunctionType or type(value) in _WRAPPERS
-    return not is_code and (name[:1] == name[-1:] == "_" or name in _NOTES)
+    is_code = type(value) is types.FunctionType or type(value) in WRAPPERS
+    return not is_code and (is_special(name) or name in _NOTES)
 
 
 def are_alike(one: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
@@ -97,7 +102,7 @@ def _may_be_alike(one: Any, other: Any) -> bool:
         return bool(one.__code__ == other.__code__)
     if kind in _CONSTANTS or kind.__name__ == "PosixPath":
         return bool(one == other)
-    return kind in (tuple, list, dict) or kind in _WRAPPERS or kind.__name__ == "_tuplegetter"
+    return kind in (tuple, list, dict) or kind in WRAPPERS or kind.__name__ == "_tuplegetter"
 
 
 def _parts_of(part: Any) -> dict[Any, Any]:
@@ -105,7 +110,7 @@ def _parts_of(part: Any) -> dict[Any, Any]:
     if type(part) in (tuple, list, dict):
         return dict(enumerate(part.items() if type(part) is dict else part))
     if type(part) is not types.FunctionType:
-        return dict(enumerate(getattr(part, name) for name in _WRAPPERS.get(type(part), ())))
+        return dict(enumerate(getattr(part, name) for name in WRAPPERS.get(type(part), ())))
     code = part.__code__
     others = part.__defaults__, *(part.__kwdefaults__ or {}).items(), *vars(part).items()
     parts: dict[Any, Any] = dict(enumerate(others))

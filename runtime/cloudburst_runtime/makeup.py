@@ -26,6 +26,7 @@ from typing import Any
 from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, _should_pickle_by_reference
 
 from . import annotated
+from .alike import MISSING, WRAPPERS, is_special
 
 PARTS_MAX = 5_000
 """To look at more takes about as long as to pickle them."""
@@ -51,7 +52,6 @@ _CONSTANTS_OF = {
 """Further types, by packages that need not be imported: nobody can change these, or they go by name."""
 _FROZEN_DICT = getattr(builtins, "frozendict", None)
 """Since Python 3.15; each field of a dataclass has one."""
-_WRAPPERS = frozenset((property, staticmethod, classmethod))
 _BOOKS = frozenset((dict, list, set, types.MappingProxyType))
 """In what Python keeps its books on a class: fields, annotations, members."""
 _BOOK_NAMES = frozenset(
@@ -68,7 +68,6 @@ _NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__", "_abc_impl"))
 _REACH_ANYTHING = frozenset(("globals", "eval", "exec"))
 _SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
 _SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
-_MISSING = object()
 _name = attrgetter("__name__")
 
 
@@ -146,7 +145,7 @@ class Makeup:
     def _look(self) -> list[Any]:
         parts = gc.get_referents(*self._holders)
         parts += chain.from_iterable(self._tables)  # keys that are texts are no referents
-        parts += map(dict.get, self._spaces, self._globals, repeat(_MISSING))
+        parts += map(dict.get, self._spaces, self._globals, repeat(MISSING))
         parts += map(_name, self.classes)
         return parts
 
@@ -177,7 +176,7 @@ class Makeup:
             self._all([] if type(part.__self__) is types.ModuleType else [part.__self__])
         elif issubclass(kind, enum.Enum):
             self._all([kind])
-        elif kind in _WRAPPERS or kind.__module__ == "dataclasses" or kind.__name__ == "_tuplegetter":
+        elif kind in WRAPPERS or kind.__module__ == "dataclasses" or kind.__name__ == "_tuplegetter":
             self._holders.append(part)
             self._books(gc.get_referents(part))
         else:
@@ -235,14 +234,14 @@ class Makeup:
                 self._books([part])
             elif name not in _NOT_SENT:
                 self._all([part])
-                if not _is_special(name):
+                if not is_special(name):
                     self.names.add(f"{owner}.{name}")
 
     def _function(self, function: types.FunctionType) -> None:
         code, space = function.__code__, function.__globals__
         names = list(_extract_code_globals(code))
         is_shared = self._owners.setdefault(function, self._within[-1]) is not self._within[-1]
-        has_state = not all(map(_is_special, vars(function))) or not _REACH_ANYTHING.isdisjoint(names)
+        has_state = not all(map(is_special, vars(function))) or not _REACH_ANYTHING.isdisjoint(names)
         if is_shared or has_state or _tells_copies(code, bool(code.co_freevars)):
             raise Unsteady
         self._holders.append(function)
@@ -257,17 +256,13 @@ class Makeup:
             take(gc.get_referents(cell))
 
 
-def _is_special(name: str) -> bool:
-    return name[:1] == name[-1:] == "_"
-
-
 def _tells_copies(code: types.CodeType, has_closure: bool) -> bool:
     """Whether some code could notice that other parts of a value have copies of what it uses: it assigns to
     a variable outside of itself, or asks whether two things are one."""
     operations = set(code.co_code[::2])
     if operations & _SETS_GLOBAL or (has_closure and operations & _SETS_CELL):
         return True
-    is_generated = code.co_filename == "<string>" and _is_special(code.co_name)  # for a dataclass
+    is_generated = code.co_filename == "<string>" and is_special(code.co_name)  # for a dataclass
     if dis.opmap["IS_OP"] in operations and not is_generated:
         for before, step in pairwise(dis.get_instructions(code)):
             if step.opname == "IS_OP" and before.opname != "LOAD_CONST":
