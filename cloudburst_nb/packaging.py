@@ -46,7 +46,7 @@ from .capturing import (
 )
 from .expression import Expression
 from .library_use import library_use
-from .pickling import blame, dump, raw_reduce, size_of, unsendable
+from .pickling import blame, dump_with_libraries, raw_reduce, size_of, unsendable
 from .reading import cells_of, parameters_of, signature_of, source_of
 
 CAPTURED_LARGE_BYTES = 1_000_000
@@ -200,7 +200,7 @@ def pack(
     if init is not None:
         _check_init(raw, arguments, init_takes, label)
     found = survey(raw)
-    payload = _payload(raw, arguments, found, label)
+    payload, libraries = _payload(raw, arguments, found, label)
     captured = [_measured(variable) for variable in found.variables]
     _report_large(label, captured)
     _report_generators(label, captured)
@@ -222,6 +222,7 @@ def pack(
         asks=found.asks,
         library_use=library_use(raw) if takes else "all",
         python="" if init is None and by_reference(raw) else PYTHON,
+        libraries=libraries,
     )
     missing = [*found.missing, *_older_self(raw, found), *beside.half_imported(found.variables)]
     return Packed(spec, raw, captured, missing, arguments)
@@ -351,16 +352,16 @@ def _older_self(raw: Any, found: Survey) -> list[str]:
     return [raw.__name__] if named and same else []
 
 
-def _payload(raw: Any, init: Init, found: Survey, label: str) -> bytes:
+def _payload(raw: Any, init: Init, found: Survey, label: str) -> tuple[bytes, list[str]]:
     what = (raw, *init) if isinstance(raw, type) else raw
     lock = lock_of_another(raw)
     if lock is not None:
         raise SerializationError(f"{label} captures {unsendable(lock.name, type_name(lock.value))}")
     try:
         with guards.used_by(raw):
-            return dump(what)
+            return dump_with_libraries(what)
     except Exception as error:
-        if not fails(dump, what):
+        if not fails(dump_with_libraries, what):
             raise  # a signal handler's
         given = [Variable(f"args[{index}]", "", value) for index, value in enumerate(init[0])]
         given += [Variable(name, "", value) for name, value in init[1].items()]

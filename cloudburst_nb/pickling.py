@@ -12,16 +12,21 @@ import dis
 import functools
 import io
 import pickle
+import sys
 import types
 from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime import by_value, inplace, values
+from cloudburst_runtime.by_name import Collect
 from cloudburst_runtime.errors import SerializationError
 
+from .beside import OURS
 from .capturing import Variable, walks
 
 MODULE_FACTS = ("__builtins__", "__cached__", "__doc__", "__loader__", "__name__", "__spec__")
+AT_HAND = frozenset((*OURS, "cloudpickle", "msgspec", "numpy", "__main__", "None", ""))
+"""What no executor has to import for a function; the last ones stand for no module."""
 IPYTHON = "get_ipython"
 """What IPython makes of a line that begins with ``!`` or ``%`` calls this."""
 
@@ -90,13 +95,13 @@ def dump(value: object, buffers: list[pickle.PickleBuffer] | None = None) -> byt
 class _Listing(_Pickler):
     """Notes the modules of all that it comes by."""
 
-    def __init__(self) -> None:
-        super().__init__(io.BytesIO(), 5, buffer_callback=lambda _: False)
+    def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
+        super().__init__(file, 5, buffer_callback=collect)
         self.modules: set[str] = set()
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, types.CodeType):
-            steps = dis.get_instructions(obj)
+            steps = dis.get_instructions(obj) if dis.opmap["IMPORT_NAME"] in obj.co_code[::2] else ()
             self.modules |= {str(step.argval) for step in steps if step.opname == "IMPORT_NAME"}
         elif isinstance(obj, types.ModuleType):
             self.modules.add(obj.__name__)
@@ -115,10 +120,27 @@ def modules_of(value: object) -> set[str]:
     >>> modules_of([collections.Counter()])
     {'collections'}
     """
-    listing = _Listing()
+    listing = _Listing(io.BytesIO(), lambda _: False)
     with by_value.BY_VALUE.registered():
         listing.dump(value)
     return listing.modules
+
+
+def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:
+    """As `dump`, and those packages among its `modules_of` that an executor may have yet to import.
+
+    Examples
+    --------
+    >>> def fit():
+    ...     import json, numpy, sklearn.ensemble
+    >>> dump_with_libraries(fit)[1]
+    ['sklearn']
+    """
+    listing = _Listing(file := io.BytesIO(), None)
+    with by_value.BY_VALUE.registered():
+        listing.dump(value)
+    packages = {name.partition(".")[0] for name in listing.modules - by_value.BY_VALUE.names.keys()}
+    return file.getvalue(), sorted(packages - sys.stdlib_module_names - AT_HAND)
 
 
 def size_of(value: object) -> int:

@@ -1122,7 +1122,7 @@ def test_so_it_is_while_that_runs_for_long_and_nothing_waits_any_more(bench):
     bench.now = 3_000.0
     bench.take(Timer("pressure"))
     bench.take(Measured(0.0, load_ms=1_000.0))
-    bench.tell("node", Shed(["e2"]))
+    bench.tell("node", Shed(["e2"], granted=["f"]))
     load = one(bench.take(Measured(0.0)), Load)[1]
     assert (load.queued, load.running, load.load_ms) == (0, "f", 1_000.0)
 

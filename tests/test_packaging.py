@@ -375,6 +375,19 @@ def test_what_the_handler_of_an_alarm_raises_is_not_laid_on_the_function(
         monkeypatch.undo()
         raise TimeoutError
 
-    monkeypatch.setattr(packaging, "dump", interrupted)
+    monkeypatch.setattr(packaging, "dump_with_libraries", interrupted)
     with pytest.raises(TimeoutError):
         pack(lambda: 0, name="zero")
+
+
+@pytest.mark.parametrize(
+    ("text", "libraries"),
+    [
+        ("import json, numpy\ndef f(): return json, numpy.zeros(1), len", []),
+        ("import pytest\ndef f(): return pytest", ["pytest"]),
+        ("from hypothesis import given\ndef g(): return given\ndef f(): return g()", ["hypothesis"]),
+        ("class f:\n    def run(self):\n        from torch.nn import Linear", ["torch"]),
+    ],
+)
+def test_the_libraries_of_a_function(text: str, libraries: list[str]) -> None:
+    assert pack(cell(text)["f"]).spec.libraries == libraries

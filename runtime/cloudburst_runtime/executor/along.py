@@ -17,12 +17,13 @@ from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Along, Header, Moved
 
+IsLight = Callable[[str, int, Task], bool]
+"""Whether that version of a function is known to be quickly loaded where this task runs, and to need nothing
+more."""
 
-def chosen(task: Task, is_light: Callable[[str, int], bool]) -> list[int]:
-    """The nodes that would go with a queued task: of those that were to run here, what may run anywhere.
 
-    ``is_light``: whether that version of a function is known to be quickly loaded, and to need nothing more.
-    """
+def chosen(task: Task, is_light: IsLight) -> list[int]:
+    """The nodes that would go with a queued task: of those that were to run here, what may run anywhere."""
     header, known, source = task.header, task.known, task.id.node
     if known is None or not task.opens or known.races:
         return []
@@ -37,11 +38,11 @@ def chosen(task: Task, is_light: Callable[[str, int], bool]) -> list[int]:
         index
         for index in _dominated(task)
         if header.place(index) == here and not ((node := plan.nodes[index]).gpu or node.batching)
-        if is_light(node.function, plan.versions[index])
+        if is_light(node.function, plan.versions[index], task)
     ]
 
 
-def names_of(tasks: Iterable[Task], is_light: Callable[[str, int], bool]) -> list[str]:
+def names_of(tasks: Iterable[Task], is_light: IsLight) -> list[str]:
     """The names of what would go with queued tasks; of the calls of one DAG the last one tells."""
     names: dict[str, None] = {}
     for source in {(task.header.plan, task.id.node): task for task in tasks if task.opens}.values():

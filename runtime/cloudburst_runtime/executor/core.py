@@ -377,7 +377,8 @@ class ExecutorCore:
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name and self._may_take(place), message.to))
-        runs = self.runner.give_away(len(places), message.but)
+        rationed = self.load.needs_of_queue(self.runner).keys() - message.granted
+        runs = self.runner.give_away(len(places), message.but, rationed)
         return self._hand_over(runs, places) + self.load.note_shed(places, now)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:
@@ -413,13 +414,13 @@ class ExecutorCore:
             handed.append(sending(place, given[0] if len(given) == 1 else Handovers(given)))
         return handed + told + [Send(*question) for question in self.past.ask_ended(self.name)]
 
-    def _is_light(self, name: str, version: int) -> bool:
+    def _is_light(self, name: str, version: int, source: Task) -> bool:
         """A function that has yet to run here may be a model, which each helper would load. And one that
         waits for calls might take an executor that is kept for these (`scheduler.reserve`)."""
         function = self.catalog.functions.get((name, version))
         if function is None or function.gpu or function.batching or name in self.load.callers:
             return False
-        return self.runner.versions.get(name) == version and (name, version) not in self.load.loading.load_ms
+        return self.load.loading.is_light(function, source)
 
     def _on_calls_ended(self, message: CallsEnded, now: Millis) -> Effects:
         if message.moves:

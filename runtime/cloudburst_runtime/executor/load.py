@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -102,13 +101,9 @@ class LoadWatch:
         For ``pressure_after_ms``, ``drain_ms`` and ``executor_idle_ms``.
     tasks
         All tasks that the executor has, waiting ones included.
-    is_light
-        As `along.chosen` wants it.
     """
 
-    def __init__(
-        self, config: Config, tasks: dict[TaskId, Task], is_light: Callable[[str, int], bool]
-    ) -> None:
+    def __init__(self, config: Config, tasks: dict[TaskId, Task], is_light: along.IsLight) -> None:
         self._is_light = is_light
         self._config = config
         self._tasks = tasks
@@ -136,7 +131,7 @@ class LoadWatch:
         """What the reports have had in common since then."""
         self._pause_ms = 0.0
         """How much later than usual the next one is due."""
-        self.loading = Loading(config.pressure_after_ms, is_light)
+        self.loading = Loading(config, is_light)
         self.callers: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
         """The functions that were seen to wait for calls of their own."""
         self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
@@ -176,6 +171,7 @@ class LoadWatch:
 
         User code may have held this timer up, so the next one is set anew.
         """
+        self.loading.needs.begin_measure(now)
         return [BeginMeasure(), SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms / 2)]
 
     def on_pressure(self, runner: Runner, now: Millis) -> Effects:
@@ -211,10 +207,24 @@ class LoadWatch:
         keys = event.keys + max((len(task.met) for task in runner.running), default=0)
         polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX
         self._polls_since = _since(self._polls_since, polls, runner, now)
+        asleep = self._asleep(event, runner, now)
         if not runner.queue:
             return self._calm(runner, now, event.calling and event.share <= COMPUTING_SHARE)
-        report = self._report(event, runner, now)
+        report = self._report(event, asleep, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
+
+    def _asleep(self, event: Measured, runner: Runner, now: Millis) -> list[str]:
+        """The needs of the calls that have slept in the time that was measured; the next one begins."""
+        needs = self.loading.needs
+        if runner.running:
+            needs.ran(runner.running[0], runner.since, now)
+        asleep = needs.asleep(event.share, event.loaded_ago_ms, now) if event.share <= COMPUTING_SHARE else []
+        needs.begin_measure(now)
+        return asleep
+
+    def needs_of_queue(self, runner: Runner) -> dict[str, list[str]]:
+        """Those of the functions of the next tasks."""
+        return self.loading.needs.of_tasks(islice(runner.queue, AHEAD_MAX))
 
     def on_rounds(self, runner: Runner, now: Millis) -> Effects:
         """Tasks wait, not for long yet, but as others have before."""
@@ -233,6 +243,7 @@ class LoadWatch:
             return []
         load = self._press(runner, _waiting(runner))
         load.worth, load.places = 1, self.rounds.places
+        load.asleep = load.needs.get(load.running, [])
         return [Send(NODE, load)]
 
     def _press(self, runner: Runner, functions: Versions) -> Load:
@@ -242,9 +253,10 @@ class LoadWatch:
         load = Load(len(runner.queue), name_of_first(runner.running), list(counts), along=self._along(runner))
         load.counts = list(counts.values()) if len(counts) > 1 else []
         load.load_ms = self.loading.until_helped(list(islice(runner.queue, AHEAD_MAX)))
+        load.needs = self.needs_of_queue(runner)
         return load
 
-    def _report(self, event: Measured, runner: Runner, now: Millis) -> Effects:
+    def _report(self, event: Measured, asleep: list[str], runner: Runner, now: Millis) -> Effects:
         functions = _waiting(runner)
         if event.calling and set(event.called).isdisjoint(by_name(functions)):
             functions = _waiting(runner, None)  # its calls may be the last ones
@@ -254,7 +266,7 @@ class LoadWatch:
         was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
-        load.called = list(event.called)
+        load.called, load.asleep = list(event.called), asleep
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)

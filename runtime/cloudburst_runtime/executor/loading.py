@@ -6,19 +6,22 @@ coming to wait, for as long as a load takes, others are to build it meanwhile (`
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Container
 from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
+from cloudburst_runtime.executor.along import IsLight
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.functions import name_of, versions_of
+from cloudburst_runtime.executor.functions import functions_of, name_of, versions_of
+from cloudburst_runtime.executor.needs import Needs
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import HELD_SHARE, Tallied, Tally
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.ids import NODE, Millis
-from cloudburst_runtime.messages import WantCopies
+from cloudburst_runtime.messages import FunctionSpec, WantCopies
 
 if TYPE_CHECKING:
     from cloudburst_runtime.executor.runner import Runner
@@ -34,26 +37,28 @@ class Loading:
 
     Parameters
     ----------
-    period_ms
-        Calls that come within this time are one burst; and so much work is worth a copy.
-    is_light
-        As `along.chosen` wants it.
+    config
+        Calls that come within ``pressure_after_ms`` are one burst; and so much work is worth a copy.
 
     Attributes
     ----------
     load_ms
         By name and version, how long those took for which that is long.
+    versions
+        Which of each function has run last.
     needed_until
         Until then one of them has run so lately, for how long it took, that its next call is near.
     """
 
-    def __init__(self, period_ms: Millis, is_light: Callable[[str, int], bool]) -> None:
+    def __init__(self, config: Config, is_light: IsLight) -> None:
         self.load_ms: dict[tuple[str, int], Millis] = BoundedDict(FUNCTIONS_MAX)
+        self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
+        self.needs = Needs(config, self.load_ms, self.versions)
         self.needed_until: Millis = -inf
         self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
         self._shared: dict[tuple[str, int], None] = BoundedDict(FUNCTIONS_MAX)
         """Those of which this is a copy, or copies were asked for."""
-        self._period_ms = period_ms
+        self._period_ms = config.pressure_after_ms
         self._is_light = is_light
         self._since: Millis = 0.0
         self._held_ms: dict[Keys, Millis] = {}
@@ -66,6 +71,7 @@ class Loading:
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
         self.load_ms.update(dict.fromkeys(versions_of(task), load_ms))
+        self.needs.note_slow(functions_of(task))
 
     def copied(self, functions: list[tuple[str, int]], load_ms: Millis) -> None:
         """The same of these, for no call."""
@@ -115,7 +121,7 @@ class Loading:
         assert task.known is not None
         if not (task.batching or task.known.plan.nodes[task.id.node].gpu):  # whose memory nobody knows
             wanted.count = max(1, min(count, int(count * run_ms / self._period_ms)))
-        wanted.along = [key[0] for key in task.known.plan.functions() if self._is_light(*key)]
+        wanted.along = [key[0] for key in task.known.plan.functions() if self._is_light(*key, task)]
         wanted.along += [name for name, _ in versions_of(task)]
         self._shared.update(dict.fromkeys(wanted.functions))
         wanted.floor, wanted.record = task.floor, task.header.record
@@ -139,6 +145,14 @@ class Loading:
             return []
         wanted.computing, wanted.places = computing, event.places
         return [Send(NODE, wanted)]
+
+    def is_light(self, function: FunctionSpec, beside: Task) -> bool:
+        """Whether it has run here, was quickly loaded, and would be so wherever this task has run."""
+        name, version = function.name, function.version
+        if self.versions.get(name) != version or (name, version) in self.load_ms:
+            return False
+        there = {library for each in functions_of(beside) for library in each.libraries}
+        return there.issuperset(self.needs.of(function))
 
     def is_quick(self, task: Task) -> bool:
         """Whether none of its functions has taken long to load."""

@@ -21,11 +21,10 @@ from typing import Any, NamedTuple
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
-from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import function_names
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
-from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS, Pace, ShortRuns
+from cloudburst_runtime.executor.pace import QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Execute, Nest, Outcome, TakeBack, Task, TooDeep, is_prompt
@@ -105,7 +104,7 @@ class Runner:
         self.mean_run_ms = 0.0
         self.ran_count = 0
         self.pace = Pace()
-        self.versions: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
+        self.versions = load.loading.versions
         self._gathers = False
         self._is_mixed = False
         """Whether the latest row may have calls of several plans."""
@@ -293,6 +292,7 @@ class Runner:
             self._load.ran_at[function.name] = self.since
             if self.queue.count and took_ms >= QUICK_MS:
                 self.queue.note_long_run(task.id.client, took_ms)
+                self._load.loading.needs.ran(task, self.since - took_ms, self.since)
                 if took_ms >= QUICK_MS * runs and not task.batching:
                     self._load.rounds.held(function.name, took_ms, self.since)
         if self.versions.get(function.name) != function.version:
@@ -325,19 +325,27 @@ class Runner:
         its time (C. Polychronopoulos and D. Kuck, "Guided self-scheduling", IEEE Trans. Computers 1987)."""
         return max(1, min(self.batch_max, self.queue.count // self._executors_max))
 
-    def give_away(self, places_max: int, but: Collection[str] = ()) -> list[list[Task]]:
+    def give_away(
+        self, places_max: int, but: Collection[str] = (), rationed: Collection[str] = ()
+    ) -> list[list[Task]]:
         """Take up to so many runs out of the queue, to go elsewhere: each a task, or a batch.
 
         Those of other functions than the one that they wait for go first, as they may be quicker. Those of
-        the functions in ``but`` stay.
+        the functions in ``but`` and ``rationed`` stay.
         """
+        staying = {*but, *rationed}
+
+        def may_go(task: Task) -> bool:
+            return not staying or staying.isdisjoint(function_names([task]))
+
         if but:
-            staying = set(but)
-            return self._take_runs(places_max, lambda task: staying.isdisjoint(function_names([task])), None)
+            return self._take_runs(places_max, may_go, None)
         running = self.running[0].function if self.running else None
-        others = self._take_runs(places_max, lambda task: task.function is not running, AHEAD_MAX)
+        others = self._take_runs(
+            places_max, lambda task: task.function is not running and may_go(task), AHEAD_MAX
+        )
         left = places_max - len(others)
-        return others + self._take_runs(left, lambda task: True, left + AHEAD_MAX)
+        return others + self._take_runs(left, may_go, left + AHEAD_MAX)
 
     def _take_runs(self, most: int, fits: Callable[[Task], bool], among: int | None) -> list[list[Task]]:
         runs: list[list[Task]] = []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from math import inf
 from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, TypeAlias
 
@@ -369,7 +370,8 @@ class Measured(Record, frozen=True):
     memory for; None: nobody knows. ``load_ms``: how long it took to load what runs, if it was loaded for
     this run and that was long. ``polls``: how often since the last one it has read a key or looked for mail,
     for each millisecond that it has computed; 0 if it has also written something. ``keys``: how many
-    different ones of those it has read by a client. ``called``: as of `Load`."""
+    different ones of those it has read by a client. ``called``: as of `Load`. ``loaded_ago_ms``: since
+    anything was last loaded or imported."""
 
     share: float
     calling: bool = False
@@ -380,6 +382,7 @@ class Measured(Record, frozen=True):
     polls: float = 0.0
     keys: int = 0
     called: tuple[str, ...] = ()
+    loaded_ago_ms: float = inf
 
 
 class Computed(Record, frozen=True):

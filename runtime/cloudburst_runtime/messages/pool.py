@@ -56,7 +56,8 @@ class Load(Wire, tag=83):
     not run just now. ``called``: the functions whose calls the one that runs waits for, or `A_DAG`.
     ``counts``: how many of the next tasks are of each of ``functions``; empty: each may have all that are
     ``queued``. ``computed``, of one that is free again: the function of the last call that it took over, if
-    that computed more than slept.
+    that computed more than slept. ``needs``: what may take another executor long to load, by those of
+    ``functions`` that have any (`executor.needs`). ``asleep``: the needs of calls that were seen to sleep.
     """
 
     queued: int
@@ -74,6 +75,8 @@ class Load(Wire, tag=83):
     called: list[str] = []
     counts: list[int] = []
     computed: str = ""
+    needs: dict[str, list[str]] = {}
+    asleep: list[str] = []
 
 
 class WantCopies(Wire, tag=175):
@@ -171,10 +174,12 @@ class Ran(Wire, tag=89):
 
 class Shed(Wire, tag=85):
     """Scheduler → executor: hand waiting tasks over to these executors, one or a batch each, in turn;
-    ``but`` none of these functions."""
+    ``but`` none of these functions, and of those that have needs only the ``granted`` ones: others may
+    have come since the report."""
 
     to: list[PeerName]
     but: list[str] = []
+    granted: list[str] = []
 
 
 class Summon(Wire, tag=180):

@@ -46,6 +46,8 @@ class FunctionSpec(Wire):
         The only minor version of Python that can run it, as of `config.PYTHON`; empty: any.
     library_use
         If it takes the library, what it may ask of that at most.
+    libraries
+        The installed packages that it names, but for those that each executor has imported.
     """
 
     name: str
@@ -66,6 +68,7 @@ class FunctionSpec(Wire):
     asks: bool = False
     python: str = ""
     library_use: LibraryUse = "all"
+    libraries: list[str] = []
 
 
 class DagNode(Wire):

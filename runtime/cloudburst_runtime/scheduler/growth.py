@@ -21,6 +21,7 @@ from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import A_DAG
 from cloudburst_runtime.scheduler import awaited
 from cloudburst_runtime.scheduler.policy import executors_wanted
+from cloudburst_runtime.scheduler.rations import Rations
 from cloudburst_runtime.scheduler.reserve import Reserve
 
 if TYPE_CHECKING:
@@ -31,11 +32,12 @@ FILL_MS = 1_000.0
 
 
 class Growth:
-    """That of one pool, with its reserve."""
+    """That of one pool, with its reserve and rations."""
 
-    def __init__(self, pool: Pool, reserve: Reserve) -> None:
+    def __init__(self, pool: Pool, reserve: Reserve, rations: Rations) -> None:
         self._pool = pool
         self._reserve = reserve
+        self._rations = rations
         self._config = config = pool.config
         self._owed = 0
         """So many are to be started for awaited calls, each when another is ready."""
@@ -84,7 +86,7 @@ class Growth:
 
     def _affordable(self, loaded: list[Executor], now: Millis) -> int:
         """How many more executors what waits in these is worth, with time and memory for them."""
-        worths = [(e, min(e.worth, e.runs, e.pressing)) for e in loaded if e.worth and e.pressing]
+        worths = [(e, self._worth(e, now)) for e in loaded if e.worth and e.pressing]
         load_ms = max((e.load_ms for e, _ in worths), default=0.0)
         slow = sum(worth for e, worth in worths if e.load_ms)
         count = sum(worth for e, worth in worths if not e.load_ms)
@@ -93,6 +95,10 @@ class Growth:
         if places and len(places) == len(worths):
             count = max(0, min(count, min(places) - self._younger(max(load_ms, FILL_MS), now)))
         return count
+
+    def _worth(self, loaded: Executor, now: Millis) -> int:
+        staying = self._rations.staying(loaded, None, self._pool.ready(), now) if loaded.needs else set()
+        return min(loaded.worth, loaded.runs, loaded.pressing, loaded.queued_but(staying))
 
     def _younger(self, age: Millis, now: Millis) -> int:
         """How many came or joined in under load, and so lately that they may still be loading functions."""

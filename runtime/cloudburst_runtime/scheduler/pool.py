@@ -26,7 +26,7 @@ again gets twice as many, and so on, and new executors are started only for what
 report: so hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes.
 Only behind another function that computes does a helper get half at once (`_half`).
 How many are started is for `growth`; a few are kept for calls that functions wait for (`reserve`); and
-those that are left from other load are `spares`.
+those that are left from other load are `spares`. What may take long to load goes to few (`rations`).
 """
 
 from __future__ import annotations
@@ -36,6 +36,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
@@ -44,6 +46,7 @@ from cloudburst_runtime.scheduler import spares
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.growth import Growth
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare
+from cloudburst_runtime.scheduler.rations import Rations
 from cloudburst_runtime.scheduler.reserve import Reserve
 
 STARTING, READY, DOUBTED, LEAVING = "starting", "ready", "doubted", "leaving"
@@ -121,6 +124,14 @@ class Executor:
     """The functions that follow the tasks wherever they go."""
     functions: dict[str, None] = field(default_factory=dict)
     """What was brought to it under load, if it is not regular."""
+    needs: dict[str, list[str]] = field(default_factory=dict)
+    """As of `Load`, when tasks last waited in it."""
+    given_past: int = 0
+    """How many runs it was told to hand over since its report, past `rations` that stay."""
+    equipped: set[str] = field(default_factory=set)
+    """The needs of what was brought to it."""
+    given_rations: dict[str, Millis] = field(default_factory=dict)
+    """When it was last given, or seen to run, those of its functions that were brought as `rations`."""
     avoided_until: Millis | None = None
     given_at: Millis | None = None
     """When it was last given waiting tasks: it is not taken for free soon after, unless it says so."""
@@ -151,6 +162,13 @@ class Executor:
         """How many tasks wait, but for those like a stalled run: that says nothing of their length."""
         return max(0, self.queued - (self.stalled or 0))
 
+    def queued_but(self, functions: set[str]) -> int:
+        """About how many tasks wait that are of none of these."""
+        if not functions:
+            return self.queued
+        others = sum(count for name, count in self.waiting.items() if name not in functions)
+        return max(0, min(self.queued, others - self.given_past))
+
 
 class Pool:
     """The executors of one runtime, in the order of their age."""
@@ -170,7 +188,8 @@ class Pool:
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
         self.nesting = self._reserve.nesting
-        self._growth = Growth(self, self._reserve)
+        self._rations = Rations(config, self.nesting)
+        self._growth = Growth(self, self._reserve, self._rations)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -357,7 +376,11 @@ class Pool:
         executor.served, executor.along = message.served, message.along
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing and message.queued > 0
-        executor.called = message.called
+        executor.called, executor.given_past = message.called, 0
+        executor.needs = message.needs if message.queued else executor.needs
+        self._rations.note_asleep(message.asleep, now)
+        if message.running in executor.given_rations:
+            executor.given_rations[message.running] = now
         if executor.calling and message.called:  # else they are what an earlier function has left
             self._reserve.note_calls(message.running, message.called)
         if self._is_stalled(executor, now):
@@ -378,7 +401,8 @@ class Pool:
 
     def unheard(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """The same of one that cannot report: a client does."""
-        self.loaded(message, name, now)
+        needs = {function: its for executor in self.ready() for function, its in executor.needs.items()}
+        self.loaded(replace(message, needs=needs), name, now)
         executor = self.executors[name]
         executor.silent, executor.avoided_until = True, now + SILENT_MS
         return [SetTimer("avoid", self._earliest_avoided())]
@@ -399,7 +423,7 @@ class Pool:
             Functions that only run where there is a GPU.
         """
         gpu_only = dict.fromkeys(needs_gpu)
-        shed: dict[tuple[PeerName, ...], list[PeerName]] = {}
+        shed: dict[tuple[PeerName, tuple[str, ...], tuple[str, ...]], list[PeerName]] = {}
         gives = False
         self._reserve.look(self.executors.values(), now)
         for free in self._free(now):
@@ -407,10 +431,15 @@ class Pool:
             if loaded is None:
                 free.share = 1
             else:
-                gives, count = True, self._give(loaded, free, but, now)
+                staying = self._rations.staying(loaded, free, self.ready(), now)
+                gives, count = True, self._give(loaded, free, staying.union(but), now)
+                loaded.given_past += count if staying else 0
                 if not loaded.silent:  # else its client gives them away
-                    shed.setdefault((loaded.name, *but), []).extend([free.name] * count)
-        effects: list[Effect] = [Send(name, Shed(to, but)) for (name, *but), to in shed.items()]
+                    granted = tuple(name for name in loaded.needs if name not in staying)
+                    shed.setdefault((loaded.name, tuple(but), granted), []).extend([free.name] * count)
+        effects: list[Effect] = [
+            Send(name, Shed(to, [*but], [*granted])) for (name, but, granted), to in shed.items()
+        ]
         effects += [] if gives else self.further(self._growth.wanted(now, gpu_only), now)
         return effects + self.further(self._growth.due(now), now)
 
@@ -462,15 +491,20 @@ class Pool:
                 continue
             if best is not None and _need(executor, now) <= _need(best, now):
                 continue
+            staying = self._rations.staying(executor, free, ready, now)
+            if staying and not executor.queued_but(staying):
+                continue
             if not spares.is_spare(free, executor, now) or spares.may_join(
                 executor, ready, self.config.cores, now
             ):
                 best = executor
         return best
 
-    def _give(self, loaded: Executor, free: Executor, but: list[str], now: Millis) -> int:
+    def _give(self, loaded: Executor, free: Executor, but: set[str], now: Millis) -> int:
         """Note what goes from one to the other, and return how many runs that are."""
-        count = loaded.runs if loaded.building else min(max(free.share, _half(loaded, free)), loaded.runs)
+        rations = [name for name in self._rations.rationed(loaded, now) if name not in but]
+        share = max(free.share, _half(loaded, free), _sample(loaded, free, rations))
+        count = loaded.runs if loaded.building else min(share, loaded.runs)
         loaded.queued -= count * loaded.queued // loaded.runs
         loaded.runs -= count
         free.given_at = loaded.unhelped_since = now
@@ -481,6 +515,8 @@ class Pool:
         if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
             brought = [name for name in (*loaded.waiting, *loaded.along) if name not in but]
             free.functions.update(dict.fromkeys(brought))
+            free.equipped.update(need for name in brought for need in loaded.needs.get(name, ()))
+            free.given_rations.update(dict.fromkeys(rations, now))
         return count
 
     def _relax(self, executor: Executor) -> None:
@@ -525,6 +561,12 @@ def _half(loaded: Executor, free: Executor) -> int:
         return 0
     are_known = not loaded.waiting.keys().isdisjoint((loaded.running, free.computed))
     return 0 if are_known else min(loaded.runs // 2, HALF_MAX)
+
+
+def _sample(loaded: Executor, free: Executor, rations: list[str]) -> int:
+    """The same of `rations` that wait behind another function: their takers are few."""
+    unknown = sum(loaded.waiting[name] for name in rations if name not in (loaded.running, free.computed))
+    return 0 if free.doing or loaded.silent else min(unknown // 2, HALF_MAX)
 
 
 def _note_progress(executor: Executor, message: Load, now: Millis) -> None:

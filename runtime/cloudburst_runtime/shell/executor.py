@@ -159,6 +159,7 @@ class ExecutorProcess:
             self._lending.lend,
         )
         inplace.library = self.sandbox.library_in_place
+        sys.meta_path.insert(0, self.sandbox.import_clock)
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -618,7 +619,8 @@ class ExecutorProcess:
         looking, self._looks_known = looks != self._looks_known, looks
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
         calling, called, keys = self._calling.has_calls(), self._calling.called(), self._polls.keys()
-        measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called)
+        ago_ms = self.sandbox.loaded_ago_ms()
+        measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called, ago_ms)
         self.loop.perform(self.core.handle(measured, now_ms()))
 
     def _tally(self, effect: Tally) -> None:
