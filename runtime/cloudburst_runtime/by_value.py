@@ -10,12 +10,11 @@ import contextlib
 import copyreg
 import enum
 import io
-import pickle
 import sys
 import threading
 import types
 from collections.abc import Iterable, Iterator, Set
-from functools import cached_property, partial
+from functools import partial
 from typing import Any
 
 import cloudpickle
@@ -29,18 +28,18 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, bytecode, decorated, definitions, editions, guards, inplace, structs
-from .alike import is_note
+from . import annotated, bytecode, decorated, definitions, guards, inplace, members, structs
 from .by_name import Collect
 from .config import PYTHON
-from .errors import fails
 from .makeup import Unsteady, travels_by_name
 from .reducers import reducer
 
 MAIN = b"__main__"
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
-_MAKERS = frozenset((definitions.defined, bytecode.code, _make_function, _function_setstate, subimport))
+_MAKERS = frozenset(
+    (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
+)
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -118,6 +117,10 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if reduced is NotImplemented:
             if isinstance(obj, BaseException):
                 return _as_raised(obj)
+            if isinstance(obj, enum.Enum) and not (
+                travels_by_name(type(obj)) or type(obj) in copyreg.dispatch_table
+            ):
+                return members.reduced(obj)
             return reduced if (reduce := reducer(type(obj))) is None else reduce(obj)
         if isinstance(obj, STRUCT):
             return structs.reduced(obj)
@@ -129,8 +132,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 reduced[2][0].pop(name, None)
             reduced[2][0]["__annotations__"] = annotated.annotations_of(obj)
             make, parts, state, *_ = reduced
-            if issubclass(obj, enum.Enum) and (members := _given_to_members(obj)):
-                state[1][editions.MEMBERS] = members
+            if issubclass(obj, enum.Enum):
+                make, parts = members.empty_enum, members.enum_parts(obj, parts, state)
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         return reduced
@@ -225,22 +228,6 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
                     found[module.__name__] = module
                     paths.append(inner)
     return list(found.values())
-
-
-def _given_to_members(cls: type[enum.Enum]) -> dict[str, dict[str, Any]]:
-    """By the names of members, the attributes that ``__init__`` or anybody has given them."""
-    given = {
-        member._name_: {key: value for key, value in vars(member).items() if _goes_along(cls, key, value)}
-        for member in cls
-    }
-    return {name: attributes for name, attributes in given.items() if attributes}
-
-
-def _goes_along(cls: type[enum.Enum], name: str, value: object) -> bool:
-    """Not what a member makes again by itself, nor what would keep it from travelling."""
-    if is_note(name, value) or isinstance(getattr(cls, name, None), cached_property):
-        return False
-    return isinstance(value, type | types.FunctionType | enum.Enum) or not fails(pickle.dumps, value)
 
 
 def _as_raised(error: BaseException) -> Any:

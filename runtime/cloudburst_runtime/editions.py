@@ -171,7 +171,8 @@ def give_to_members(cls: Any, members: Mapping[str, Attributes]) -> None:
 def _state_of(cls: type) -> Attributes:
     state = vars(cls).copy()
     if issubclass(cls, enum.Enum):
-        members = {each._name_: given for each in cls if (given := without_notes(vars(each).copy()))}
+        named = cls.__members__.values()
+        members = {each._name_: given for each in named if (given := without_notes(vars(each).copy()))}
         if members:
             state[MEMBERS] = members
     return state

@@ -120,21 +120,25 @@ def code(filename: str, *parts: Any) -> types.CodeType:
     return made.replace(co_filename=filename)
 
 
+def base_in_c(cls: type) -> Any:
+    """Its first base whose ``__new__`` is not written in Python: that makes its objects in the end."""
+    return next(base for base in cls.__mro__ if type(vars(base).get("__new__")) is types.BuiltinFunctionType)
+
+
 def raised(cls: type[BaseException], args: tuple[Any, ...]) -> BaseException:
     """An exception that was made already: without its own ``__init__``, which may take other arguments than
     ``args``, or write the message around them once more.
     """
-    makes = next(base for base in cls.__mro__ if type(vars(base).get("__new__")) is types.BuiltinFunctionType)
     begins = next(base for base in cls.__mro__ if type(vars(base).get("__init__")) is _IN_C)
-    error: BaseException = makes.__new__(cls, *args)
+    error: BaseException = base_in_c(cls).__new__(cls, *args)
     begins.__init__(error, *args)  # type: ignore[misc]
     return error
 
 
-def complete(error: BaseException, attributes: Mapping[str, Any]) -> None:
-    """Set attributes of an exception, also of one whose class allows that to nobody (a frozen dataclass)."""
+def complete(made: object, attributes: Mapping[str, Any]) -> None:
+    """Set attributes of an object, also of one whose class allows that to nobody (a frozen dataclass)."""
     for name, value in attributes.items():
-        object.__setattr__(error, name, value)
+        object.__setattr__(made, name, value)
 
 
 def new_module(name: str, doc: str | None) -> types.ModuleType:
