@@ -9,7 +9,7 @@ from cloudburst_runtime.executor.load import HELD_UP_TIMER, MANY
 from cloudburst_runtime.executor.tasks import Measured
 from cloudburst_runtime.messages import A_DAG, Load, Shed
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
-from cloudburst_runtime.scheduler.pool import HALF_MAX
+from cloudburst_runtime.scheduler.shedding import HALF_MAX
 from tests.executor_bench import BATCH, Bench, one
 from tests.scheduling import World, fn, spawned
 

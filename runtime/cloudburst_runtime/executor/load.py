@@ -54,7 +54,7 @@ AHEAD_MAX = 1_000
 """Of so many tasks that wait the functions are told: the first ones go elsewhere first."""
 
 MANY = 64
-"""So many runs are a long queue, and a large share for one helper (`scheduler.pool`)."""
+"""So many runs are a long queue, and a large share for one helper (`scheduler.shedding`)."""
 
 GATHERING_MS = 1.0
 """Tasks that are held up by a long run are reported with those that come within this time."""

@@ -21,10 +21,7 @@ no more until somebody asks.
 
 Load: an executor says every ``pressure_after_ms`` how many tasks wait in it. It is then avoided for a
 while, also when they were taken from it and its call goes on, and the waiting tasks go to executors that are
-free, or else to new ones. How long they will take is not known, so each gets one at first; who is soon free
-again gets twice as many, and so on, and new executors are started only for what still waits at the next
-report: so hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes.
-Only behind another function that computes does a helper get half at once (`_half`).
+free, or else to new ones (`shedding`).
 How many are started is for `growth`; a few are kept for calls that functions wait for (`reserve`); and
 those that are left from other load are `spares`. What may take long to load goes to few (`rations`).
 """
@@ -39,15 +36,15 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import Hello, Load, Shed
-from cloudburst_runtime.scheduler import spares
+from cloudburst_runtime.messages import Hello, Load
 from cloudburst_runtime.scheduler.events import Effect, Kill, Spawn
 from cloudburst_runtime.scheduler.growth import Growth
 from cloudburst_runtime.scheduler.policy import Seat, executors_spare
 from cloudburst_runtime.scheduler.rations import Rations
 from cloudburst_runtime.scheduler.reserve import Reserve
+from cloudburst_runtime.scheduler.shedding import Shedding
 
 STARTING, READY, DOUBTED, LEAVING = "starting", "ready", "doubted", "leaving"
 
@@ -62,11 +59,7 @@ START_MS = 30_000.0
 DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
-UNHELPED_MS = 1_000.0
-"""A queue from which nothing was taken for so long goes before longer ones: these may never end."""
 GONE_MAX = 1_000
-HALF_MAX = 32
-"""So many runs at most are given as half of a queue: many more would be taken for quick (`executor.load`)."""
 
 
 @dataclass(slots=True)
@@ -189,6 +182,7 @@ class Pool:
         self._reserve = Reserve(self.maximum, config.cores)
         self.nesting = self._reserve.nesting
         self._rations = Rations(config, self.nesting)
+        self._shedding = Shedding(self, self._reserve, self._rations)
         self._growth = Growth(self, self._reserve, self._rations)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
@@ -423,101 +417,13 @@ class Pool:
             Functions that only run where there is a GPU.
         """
         gpu_only = dict.fromkeys(needs_gpu)
-        shed: dict[tuple[PeerName, tuple[str, ...], tuple[str, ...]], list[PeerName]] = {}
-        gives = False
-        self._reserve.look(self.executors.values(), now)
-        for free in self._free(now):
-            loaded, but = self._source(free, gpu_only, now)
-            if loaded is None:
-                free.share = 1
-            else:
-                staying = self._rations.staying(loaded, free, self.ready(), now)
-                gives, count = True, self._give(loaded, free, staying.union(but), now)
-                loaded.given_past += count if staying else 0
-                if not loaded.silent:  # else its client gives them away
-                    granted = tuple(name for name in loaded.needs if name not in staying)
-                    shed.setdefault((loaded.name, tuple(but), granted), []).extend([free.name] * count)
-        effects: list[Effect] = [
-            Send(name, Shed(to, [*but], [*granted])) for (name, but, granted), to in shed.items()
-        ]
+        effects, gives = self._shedding.orders(gpu_only, now)
         effects += [] if gives else self.further(self._growth.wanted(now, gpu_only), now)
         return effects + self.further(self._growth.due(now), now)
 
     def further(self, count: int, now: Millis) -> list[Effect]:
         """Start so many beyond the minimum."""
         return [effect for _ in range(count) for effect in self.spawn(now, regular=False)]
-
-    def _free(self, now: Millis) -> list[Executor]:
-        """Those with no report of load that were not given a task just now.
-
-        New ones come first, and those in a long call last. Callers are among them only at the
-        maximum: that is how a `standstill` comes to be known.
-        """
-        soon = 2 * self.config.pressure_after_ms
-        free = [
-            e
-            for e in self.ready()
-            if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
-            if len(self.executors) >= self.maximum or not self.is_calling(e.name)
-        ]
-        return sorted(free, key=lambda e: (bool(e.doing), e.regular, e.given_at is not None))
-
-    def _source(
-        self, free: Executor, gpu_only: dict[str, None], now: Millis
-    ) -> tuple[Executor | None, list[str]]:
-        """Who is to give it tasks, and those of which functions are to stay."""
-        withheld = self._reserve.withheld_from(free, self.executors.values(), now)
-        others = self._reserve.passed_over_at(free, self.executors.values(), now)
-        if others is not None and (loaded := self._most_loaded(free, gpu_only, others, now)):
-            if withheld:
-                self._reserve.give_up(now)
-            return loaded, self._reserve.staying(loaded, others)
-        loaded = self._most_loaded(free, gpu_only, withheld, now)
-        if loaded is None:
-            return None, []
-        return loaded, self._reserve.staying(loaded, withheld | self._reserve.unreported(loaded, free, now))
-
-    def _most_loaded(
-        self, free: Executor, gpu_only: dict[str, None], withheld: set[str], now: Millis
-    ) -> Executor | None:
-        """Those that are blocked first: new executors come for their tasks, for as long as those wait."""
-        best: Executor | None = None
-        for executor in (ready := self.ready()):
-            if executor is free or not executor.queued:
-                continue
-            if not free.gpus and any(name in gpu_only for name in executor.waiting):
-                continue
-            if withheld and executor.waiting.keys() <= set(self._reserve.staying(executor, withheld)):
-                continue
-            if best is not None and _need(executor, now) <= _need(best, now):
-                continue
-            staying = self._rations.staying(executor, free, ready, now)
-            if staying and not executor.queued_but(staying):
-                continue
-            if not spares.is_spare(free, executor, now) or spares.may_join(
-                executor, ready, self.config.cores, now
-            ):
-                best = executor
-        return best
-
-    def _give(self, loaded: Executor, free: Executor, but: set[str], now: Millis) -> int:
-        """Note what goes from one to the other, and return how many runs that are."""
-        rations = [name for name in self._rations.rationed(loaded, now) if name not in but]
-        share = max(free.share, _half(loaded, free), _sample(loaded, free, rations))
-        count = loaded.runs if loaded.building else min(share, loaded.runs)
-        loaded.queued -= count * loaded.queued // loaded.runs
-        loaded.runs -= count
-        free.given_at = loaded.unhelped_since = now
-        if spares.is_spare(free, loaded, now):
-            free.joined_at, free.joining = now, True
-        if free.computed:  # that a new one begins a call is no sign that any end
-            loaded.moved_at = now
-        if not free.regular:  # with a source alone, it would be sent all of those, and flood the others
-            brought = [name for name in (*loaded.waiting, *loaded.along) if name not in but]
-            free.functions.update(dict.fromkeys(brought))
-            free.equipped.update(need for name in brought for need in loaded.needs.get(name, ()))
-            free.given_rations.update(dict.fromkeys(rations, now))
-        return count
 
     def _relax(self, executor: Executor) -> None:
         executor.queued, executor.worth, executor.running, executor.stalled = 0, 0, "", None
@@ -540,33 +446,10 @@ class Pool:
         assert len(self.gone) <= GONE_MAX
 
 
-def _need(executor: Executor, now: Millis) -> tuple[bool, Millis, int, int]:
-    overdue_ms = max(0.0, now - executor.unhelped_since - UNHELPED_MS)
-    return not executor.computing, overdue_ms, executor.pressing, executor.queued
-
-
 def _is_shunned(executor: Executor) -> bool:
     """Whether it is left out of leases. Not if it is busy with what takes long to load: it would have nothing
     to do, while all calls waited for its helpers to load that."""
     return executor.avoided_until is not None and (executor.silent or not executor.load_ms)
-
-
-def _half(loaded: Executor, free: Executor) -> int:
-    """How many runs a helper is given at once in order that they are measured; mostly none.
-
-    That a function computes says nothing of others behind it, and who gets one of these at a time has no
-    queue, so never says whether they sleep. He gets half, as a thief would, unless he has computed one.
-    """
-    if free.regular or free.doing or loaded.silent or loaded.load_ms or not loaded.computing:
-        return 0
-    are_known = not loaded.waiting.keys().isdisjoint((loaded.running, free.computed))
-    return 0 if are_known else min(loaded.runs // 2, HALF_MAX)
-
-
-def _sample(loaded: Executor, free: Executor, rations: list[str]) -> int:
-    """The same of `rations` that wait behind another function: their takers are few."""
-    unknown = sum(loaded.waiting[name] for name in rations if name not in (loaded.running, free.computed))
-    return 0 if free.doing or loaded.silent else min(unknown // 2, HALF_MAX)
 
 
 def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
