@@ -98,11 +98,17 @@ class _Listing(_Pickler):
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
         super().__init__(file, 5, buffer_callback=collect)
         self.modules: set[str] = set()
+        self.imported: set[str] = set()
+        """By statements in code: these are imported there, also if they lie beside the notebook."""
+
+    def dump(self, obj: Any) -> None:
+        with by_value.BY_VALUE.registered():
+            super().dump(obj)
 
     def reducer_override(self, obj: Any) -> Any:
         if isinstance(obj, types.CodeType):
             steps = dis.get_instructions(obj) if dis.opmap["IMPORT_NAME"] in obj.co_code[::2] else ()
-            self.modules |= {str(step.argval) for step in steps if step.opname == "IMPORT_NAME"}
+            self.imported |= {str(step.argval) for step in steps if step.opname == "IMPORT_NAME"}
         elif isinstance(obj, types.ModuleType):
             self.modules.add(obj.__name__)
         else:
@@ -121,9 +127,8 @@ def modules_of(value: object) -> set[str]:
     {'collections'}
     """
     listing = _Listing(io.BytesIO(), lambda _: False)
-    with by_value.BY_VALUE.registered():
-        listing.dump(value)
-    return listing.modules
+    listing.dump(value)
+    return listing.modules | listing.imported
 
 
 def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:
@@ -137,9 +142,9 @@ def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:
     ['sklearn']
     """
     listing = _Listing(file := io.BytesIO(), None)
-    with by_value.BY_VALUE.registered():
-        listing.dump(value)
-    packages = {name.partition(".")[0] for name in listing.modules - by_value.BY_VALUE.names.keys()}
+    listing.dump(value)
+    modules = listing.imported | listing.modules.difference(by_value.BY_VALUE.names)
+    packages = {name.partition(".")[0] for name in modules}
     return file.getvalue(), sorted(packages - sys.stdlib_module_names - AT_HAND)
 
 

@@ -4,11 +4,10 @@ import pytest
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Timer
-from cloudburst_runtime.executor import imports
 from cloudburst_runtime.executor.needs import Needs
-from cloudburst_runtime.executor.tasks import Measured, Outcome, Ran
-from cloudburst_runtime.messages import FunctionSpec, Handover, Load, Pin, Shed
-from cloudburst_runtime.values import encode
+from cloudburst_runtime.executor.tasks import Measure, Measured, StillRunning
+from cloudburst_runtime.messages import Cleared, FunctionSpec, Handover, Load, Pin, Shed
+from cloudburst_runtime.shell import imports
 from tests.executor_bench import SINGLE, Bench, messages, one, plan
 
 FIT, SCORE, FETCH_SCORE, FIT_SCORE = range(10, 14)
@@ -23,13 +22,11 @@ def bench():
     return bench
 
 
-def fit_and_score(bench, load_ms):
-    bench.call(1, FIT)
-    bench.now += load_ms
-    outcome = Outcome(encode("v"), None, bench.now, bench.now, load_ms=load_ms)
-    bench.take(Ran(list(bench.core.running), [outcome]))
-    bench.call(2, SCORE)
-    bench.ran()
+def fit_and_score(bench, import_ms):
+    bench.core.load.loading.needs.took_ms = {"sklearn": import_ms}.get
+    for number, each in enumerate((FIT, SCORE), 1):
+        bench.call(number, each)
+        bench.ran()
 
 
 def report_behind_a_download(bench, waiting):
@@ -55,7 +52,7 @@ def test_before_a_run_after_a_quick_one_and_after_a_slow_one(said, new, slow):
     versions["f"] = 2
     assert needs.of(function) == []
     took_long.add(("f", 2))
-    needs.note_slow([function])
+    needs.took_ms = {"sklearn": 900.0}.get
     assert needs.of(function) == slow
 
 
@@ -82,8 +79,8 @@ def test_it_is_handed_over_only_by_name(bench, granted, numbers):
 @pytest.mark.parametrize(
     ("download_ms", "measured", "asleep"),
     [
-        (0.0, Measured(0.4), ["sklearn"]),
-        (70.0, Measured(0.0), ["sklearn"]),
+        (0.0, Measured(0.4), ["fit"]),
+        (70.0, Measured(0.0), ["fit"]),
         (0.0, Measured(0.6), []),
         (70.0, Measured(0.3), []),
         (0.0, Measured(0.3, loaded_ago_ms=20.0), []),
@@ -98,23 +95,56 @@ def test_whose_sleep_it_was(bench, download_ms, measured, asleep):
     bench.now += download_ms
     bench.ran()
     bench.now = 600.0
-    assert one(bench.take(measured), Load)[1].asleep == asleep
+    assert one(bench.take(measured), Load)[1].cleared == asleep
 
 
-def test_the_clock_counts_from_one_new_module_to_the_next_within_a_run(monkeypatch):
-    sought = [
-        ("a", 1, 0),
-        ("b", 1, 10),
-        ("b", 1, 15),
-        ("c", 1, 500),
-        ("d", None, 502),
-        ("e", 1, 505),
-        ("f", 2, 506),
-    ]
-    told, now = [], {}
-    clock = imports.ImportClock(lambda: now["run"], told.append)
-    monkeypatch.setattr(imports.time, "thread_time", lambda: now["ms"] / 1000)
-    for name, run, ms in sought:
-        now.update(run=run, ms=ms)
+def test_short_calls_that_have_ended_count_too(bench):
+    for number, each in enumerate((FIT, SCORE, SCORE), 1):
+        bench.call(number, each)
+    bench.now = 95.0
+    bench.ran()
+    bench.now = 100.0
+    assert one(bench.take(Measured(0.1)), Load)[1].cleared == ["fit", "score"]
+
+
+@pytest.mark.parametrize(
+    ("import_ms", "measured", "is_cleared"),
+    [
+        (900.0, Measured(0.0), True),
+        (900.0, Measured(1.0), False),
+        (20.0, Measured(1.0), True),
+        (20.0, Measured(1.0, loaded_ago_ms=1.0), False),
+        (20.0, Measured(1.0, load_ms=280.0), False),
+        (None, Measured(1.0), False),
+    ],
+    ids=["sleeps", "computes", "is light", "still imports", "has built", "may yet import"],
+)
+def test_a_long_call_that_is_alone_is_measured_until_it_is_cleared(bench, import_ms, measured, is_cleared):
+    bench.core.load.loading.needs.took_ms = {"sklearn": import_ms}.get
+    bench.call(1, FIT)
+    bench.now = 500.0
+    bench.take(StillRunning("", ""))
+    bench.now = 600.0
+    assert Measure() in bench.take(Timer("trial"))
+    assert messages(bench.take(measured)) == [("node", Cleared(["fit"]))] * is_cleared
+    bench.now = 800.0
+    assert (Measure() in bench.take(Timer("trial"))) != is_cleared
+
+
+@pytest.mark.parametrize(("share", "load_ms"), [(0.0, 900.0), (1.0, 0.0)])
+def test_the_node_hears_how_long_the_helpers_of_a_sleeper_would_import(bench, share, load_ms):
+    fit_and_score(bench, 900.0)
+    bench.call(3, FIT)
+    bench.call(4, FIT)
+    bench.now += 200.0
+    assert one(bench.take(Measured(share)), Load)[1].load_ms == load_ms
+
+
+def test_the_clock_counts_from_one_new_module_to_the_next_within_a_burst(monkeypatch):
+    sought = [("a", 0), ("b.x", 10), ("b.x", 15), ("b.y", 300), ("b.z", 305), ("c", 2000), ("a.x", 2001)]
+    clock, now = imports.ImportClock(), {}
+    monkeypatch.setattr(imports.time, "process_time", lambda: now["ms"] / 1000)
+    monkeypatch.setattr(imports, "now_ms", lambda: now["ms"])
+    for name, now["ms"] in sought:
         clock.find_spec(name)
-    assert told == pytest.approx([0, 10, 10, 15, 0])
+    assert [*map(clock.took_ms, "abcd")] == pytest.approx([15, 15, 1, None])

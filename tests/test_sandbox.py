@@ -64,29 +64,6 @@ def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
     assert expected == HAPPENED
 
 
-def imports_much():
-    import much  # noqa: F401
-
-
-@pytest.mark.parametrize("libraries", [[], ["much"]])
-def test_what_a_function_imports_of_its_libraries_counts_as_loading(libraries, tmp_path, monkeypatch):
-    parts = [f"much_{number}" for number in range(20)]
-    for part in parts:
-        text = "from time import thread_time as t\nend = t() + 0.01\nwhile t() < end: pass"
-        (tmp_path / f"{part}.py").write_text(text)
-    (tmp_path / "much.py").write_text(f"import {', '.join(parts)}")
-    sandbox = Sandbox(SimpleNamespace(), Streams(100))
-    monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(sys, "meta_path", [sandbox.import_clock, *sys.meta_path])
-    function = FunctionSpec("f", 1, pickle.dumps(imports_much), libraries=libraries)
-    header = Header("c1", 1, 0, 1, ["e1"])
-    task = Task(header.task(0), header, args=Args(encode(((), {}))), node=DagNode("f"), function=function)
-    loads = [bool(sandbox.run_one(task).load_ms) for _ in range(2)]
-    for name in ("much", *parts):
-        del sys.modules[name]
-    assert loads == [bool(libraries), False]
-
-
 # ---------------------------------------------------------------- batches
 
 

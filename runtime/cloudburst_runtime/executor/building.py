@@ -76,7 +76,6 @@ class Building:
         keys, has_failed = [(each.name, each.version) for each in task.builds], outcome.failure is not None
         if not has_failed and outcome.load_ms:
             self._load.loading.copied(keys, outcome.load_ms)
-            self._load.loading.needs.note_slow(task.builds)
             if task.header.record:  # then it is one function: such calls are not fused
                 self._unrecorded[keys[0]] = (task, outcome)
         return [Send(NODE, Built([] if has_failed else keys, has_failed)), *self._runner.go_past(now)]

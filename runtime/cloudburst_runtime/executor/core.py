@@ -44,6 +44,7 @@ from cloudburst_runtime.executor import (
     rounds,
     runner,
     stealing,
+    trials,
     waiting,
 )
 from cloudburst_runtime.executor.arrears import Arrears
@@ -254,6 +255,7 @@ class ExecutorCore:
             load.HELD_UP_TIMER: lambda now: self.load.on_held_up(self.runner, now),
             load.MEASURE_TIMER: self.load.on_measure,
             rounds.TIMER: lambda now: self.load.on_rounds(self.runner, now),
+            trials.TIMER: lambda now: self.load.trials.on_timer(self.runner, now),
             load.IDLE_TIMER: self.load.on_idle,
             catalog.TIMER: self.waiting.on_fetch_timer,
             waiting.TIMER: self._on_waiting_timer,
@@ -365,7 +367,7 @@ class ExecutorCore:
         for task in self.running:
             task.printed = (event.stdout, event.stderr)
         effects: Effects = [news(task, self.name) for task in self.running if not task.builds]
-        effects += self.load.doing(self.runner)
+        effects += self.load.doing(self.runner) + self.load.trials.watch(self.runner, now)
         return effects + self.stealing.waits(self.runner, now) if self.runner.queue.count else effects
 
     # ------------------------------------------------------------ tasks go
@@ -377,8 +379,8 @@ class ExecutorCore:
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
         places = list(takewhile(lambda place: place != self.name and self._may_take(place), message.to))
-        rationed = self.load.needs_of_queue(self.runner).keys() - message.granted
-        runs = self.runner.give_away(len(places), message.but, rationed)
+        ungranted = self.load.needs_of_queue(self.runner).keys() - message.granted
+        runs = self.runner.give_away(len(places), message.but, ungranted)
         return self._hand_over(runs, places) + self.load.note_shed(places, now)
 
     def _on_steal(self, message: Steal, now: Millis) -> Effects:

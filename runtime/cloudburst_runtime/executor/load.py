@@ -27,8 +27,9 @@ from cloudburst_runtime.executor.loading import Loading
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import Rounds, Tallied, Tally
 from cloudburst_runtime.executor.tasks import BeginMeasure, Leave, Measure, Measured, Task
+from cloudburst_runtime.executor.trials import Trials
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
-from cloudburst_runtime.messages import A_DAG, Doing, Idle, Load, Retire
+from cloudburst_runtime.messages import A_DAG, Cleared, Doing, Idle, Load, Retire
 
 if TYPE_CHECKING:
     from cloudburst_runtime.executor.runner import Runner
@@ -132,6 +133,7 @@ class LoadWatch:
         self._pause_ms = 0.0
         """How much later than usual the next one is due."""
         self.loading = Loading(config, is_light)
+        self.trials = Trials(self.loading.needs, COMPUTING_SHARE)
         self.callers: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
         """The functions that were seen to wait for calls of their own."""
         self.ran_at: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
@@ -171,7 +173,7 @@ class LoadWatch:
 
         User code may have held this timer up, so the next one is set anew.
         """
-        self.loading.needs.begin_measure(now)
+        self.trials.begin(now)
         return [BeginMeasure(), SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms / 2)]
 
     def on_pressure(self, runner: Runner, now: Millis) -> Effects:
@@ -201,26 +203,19 @@ class LoadWatch:
         """
         if event.load_ms and runner.running:
             self.loading.loaded(runner.running[0], event.load_ms)
+        is_trial, cleared = self.trials.has_asked, self.trials.cleared(event, runner, now)
+        if is_trial:
+            return [Send(NODE, Cleared(cleared))] if cleared else []
         if event.calling and runner.running:
             self.callers[name_of_first(runner.running)] = None
         self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
         keys = event.keys + max((len(task.met) for task in runner.running), default=0)
         polls = event.polls >= POLLS_MIN and keys <= POLLED_KEYS_MAX
         self._polls_since = _since(self._polls_since, polls, runner, now)
-        asleep = self._asleep(event, runner, now)
         if not runner.queue:
             return self._calm(runner, now, event.calling and event.share <= COMPUTING_SHARE)
-        report = self._report(event, asleep, runner, now)
+        report = self._report(event, cleared, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
-
-    def _asleep(self, event: Measured, runner: Runner, now: Millis) -> list[str]:
-        """The needs of the calls that have slept in the time that was measured; the next one begins."""
-        needs = self.loading.needs
-        if runner.running:
-            needs.ran(runner.running[0], runner.since, now)
-        asleep = needs.asleep(event.share, event.loaded_ago_ms, now) if event.share <= COMPUTING_SHARE else []
-        needs.begin_measure(now)
-        return asleep
 
     def needs_of_queue(self, runner: Runner) -> dict[str, list[str]]:
         """Those of the functions of the next tasks."""
@@ -243,7 +238,7 @@ class LoadWatch:
             return []
         load = self._press(runner, _waiting(runner))
         load.worth, load.places = 1, self.rounds.places
-        load.asleep = load.needs.get(load.running, [])
+        load.cleared = list(self.loading.needs.of_tasks(runner.running))
         return [Send(NODE, load)]
 
     def _press(self, runner: Runner, functions: Versions) -> Load:
@@ -256,7 +251,7 @@ class LoadWatch:
         load.needs = self.needs_of_queue(runner)
         return load
 
-    def _report(self, event: Measured, asleep: list[str], runner: Runner, now: Millis) -> Effects:
+    def _report(self, event: Measured, cleared: list[str], runner: Runner, now: Millis) -> Effects:
         functions = _waiting(runner)
         if event.calling and set(event.called).isdisjoint(by_name(functions)):
             functions = _waiting(runner, None)  # its calls may be the last ones
@@ -266,7 +261,7 @@ class LoadWatch:
         was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, functions)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
-        load.called, load.asleep = list(event.called), asleep
+        load.called, load.cleared = list(event.called), cleared
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
@@ -280,6 +275,8 @@ class LoadWatch:
             load.worth = min(load.worth, 1)  # others are about to tell whether these compute
         if load.functions == [load.running] and not (event.calling or event.looking):
             load.places = event.places
+            if not (load.computing or load.load_ms):  # so new ones come a few at a time
+                load.load_ms = self.loading.needs.import_ms(runner.running[0])
         self._pace(load, now)
         return [Send(NODE, load)]
 

@@ -71,7 +71,6 @@ class Loading:
     def loaded(self, task: Task, load_ms: Millis) -> None:
         """A function that takes long to load has been loaded."""
         self.load_ms.update(dict.fromkeys(versions_of(task), load_ms))
-        self.needs.note_slow(functions_of(task))
 
     def copied(self, functions: list[tuple[str, int]], load_ms: Millis) -> None:
         """The same of these, for no call."""

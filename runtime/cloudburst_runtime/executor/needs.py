@@ -3,14 +3,13 @@
 Law: a function is suspected until it has run here, if it names a library or is a class. A library that has
 taken long stays a need: the next function finds it imported here, but not elsewhere.
 
-A need is a library, or the function itself with what it builds. `scheduler.rations` brings it to few
-executors, until calls that have it are seen to sleep.
+A need is a library, by its topmost name, or the function itself with what it builds. `scheduler.rations`
+brings a function that has any to few executors, until one has *cleared* it (`trials`).
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.functions import functions_of
@@ -18,8 +17,8 @@ from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.messages import FunctionSpec
 
-MARGIN = 0.1
-"""For so much more of the time than the process has computed, calls have to have run to count as asleep."""
+IMPORT_MS_MIN = 100.0
+"""A library that has computed so long to be imported is slow."""
 
 
 class Needs:
@@ -34,23 +33,20 @@ class Needs:
     """
 
     def __init__(self, config: Config, slow: Container[tuple[str, int]], versions: Mapping[str, int]) -> None:
+        self.took_ms: Callable[[str], Millis | None] = lambda library: None
+        """Set by the shell: how long one took to import; None if it was not."""
         self._slow, self._versions = slow, versions
         self._preloaded = {name.partition(".")[0] for name in config.preload}
-        self._slow_libraries: set[str] = set()
-        self._since: Millis = 0.0
-        self._ran_ms: dict[str, Millis] = defaultdict(float)
-        """For how long calls with each need have run since then, while others waited."""
-
-    def note_slow(self, functions: Iterable[FunctionSpec]) -> None:
-        """These took long to load."""
-        self._slow_libraries.update(name for function in functions for name in function.libraries)
 
     def of(self, function: FunctionSpec) -> list[str]:
         """Those of one function; most have none."""
         is_new = self._versions.get(function.name) != function.version
         is_slow = (function.name, function.version) in self._slow
-        libraries = [name for name in function.libraries if name not in self._preloaded]
-        needs = [name for name in libraries if is_new or name in self._slow_libraries]
+        needs = [
+            name
+            for name in function.libraries
+            if self._slow_ms(name) or (is_new and name not in self._preloaded)
+        ]
         builds = (is_new or is_slow) if function.kind == "class" else is_slow and not needs
         return [*needs, f"{function.name}()"] if builds else needs
 
@@ -59,21 +55,19 @@ class Needs:
         kinds = {id(task.function): task for task in tasks}.values()
         return {each.name: needs for task in kinds for each in functions_of(task) if (needs := self.of(each))}
 
-    def begin_measure(self, now: Millis) -> None:
-        """What the process computes is counted from now."""
-        self._since = now
-        self._ran_ms.clear()
+    def import_ms(self, task: Task) -> Millis:
+        """How long a new executor would import for it, if that is known to be long."""
+        return max(
+            (self._slow_ms(name) for each in functions_of(task) for name in each.libraries), default=0.0
+        )
 
-    def ran(self, task: Task, began: Millis, now: Millis) -> None:
-        """It has run, or still does."""
-        for need in dict.fromkeys(need for each in functions_of(task) for need in self.of(each)):
-            self._ran_ms[need] += now - max(began, self._since)
+    def were_quick(self, function: FunctionSpec) -> bool:
+        """Of one that runs: whether all its libraries are there, and nothing has taken long."""
+        return (function.name, function.version) not in self._slow and not any(
+            self._slow_ms(name) or (self.took_ms(name) is None and name not in self._preloaded)
+            for name in function.libraries
+        )
 
-    def asleep(self, share: float, loaded_ago_ms: Millis, now: Millis) -> list[str]:
-        """Those whose calls cannot have computed all the time, as the process has for this share of it only.
-
-        A wait amid loading does not count: the first import of the day waits for the disk.
-        """
-        span_ms = now - self._since
-        least_ms = (share + MARGIN) * span_ms + max(0.0, span_ms - loaded_ago_ms)
-        return [need for need, ran_ms in self._ran_ms.items() if ran_ms > least_ms]
+    def _slow_ms(self, library: str) -> Millis:
+        took_ms = self.took_ms(library) or 0.0
+        return took_ms if took_ms >= IMPORT_MS_MIN else 0.0

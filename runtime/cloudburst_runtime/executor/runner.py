@@ -292,7 +292,7 @@ class Runner:
             self._load.ran_at[function.name] = self.since
             if self.queue.count and took_ms >= QUICK_MS:
                 self.queue.note_long_run(task.id.client, took_ms)
-                self._load.loading.needs.ran(task, self.since - took_ms, self.since)
+                self._load.trials.ran(task, self.since - took_ms, self.since)
                 if took_ms >= QUICK_MS * runs and not task.batching:
                     self._load.rounds.held(function.name, took_ms, self.since)
         if self.versions.get(function.name) != function.version:
@@ -326,14 +326,15 @@ class Runner:
         return max(1, min(self.batch_max, self.queue.count // self._executors_max))
 
     def give_away(
-        self, places_max: int, but: Collection[str] = (), rationed: Collection[str] = ()
+        self, places_max: int, but: Collection[str] = (), ungranted: Collection[str] = ()
     ) -> list[list[Task]]:
         """Take up to so many runs out of the queue, to go elsewhere: each a task, or a batch.
 
         Those of other functions than the one that they wait for go first, as they may be quicker. Those of
-        the functions in ``but`` and ``rationed`` stay.
+        the functions in ``but`` and ``ungranted`` stay. With the former, functions wait for calls: those
+        go in their order, from however far back.
         """
-        staying = {*but, *rationed}
+        staying = {*but, *ungranted}
 
         def may_go(task: Task) -> bool:
             return not staying or staying.isdisjoint(function_names([task]))

@@ -26,7 +26,6 @@ from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
 from cloudburst_runtime.executor.fusion import Fused, Walk
-from cloudburst_runtime.executor.imports import ImportClock
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.seeding import Seeds
@@ -51,8 +50,6 @@ KEPT_BYTES = 65_536
 """Smaller results may be kept for a repetition (``output_kept_bytes_max``)."""
 LOAD_MS_MIN = 250.0
 """What took less to load is not spoken of: nobody looks for so little, and most functions are such."""
-IMPORTS_MS_MIN = 100.0
-"""Unless it has computed for so long to import: a busy machine does not feign that, and it takes memory."""
 LONG_MS = 0.5
 """Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
@@ -100,8 +97,8 @@ class Sandbox:
         True exactly while user code runs: only then may a signal handler raise `Interrupted`.
     tasks
         What runs: one task, or a batch.
-    loading
-        Whether its function is being loaded, or built.
+    loading, loaded_at
+        Whether its function is being loaded, or built; and when that was last over.
     """
 
     def __init__(
@@ -126,7 +123,7 @@ class Sandbox:
         self._arguments = arguments.Arguments(derived, lend)
         self.in_user_code = self.loading = False
         self.tasks: list[Task] = []
-        self.forked = False
+        self.forked, self.loaded_at = False, 0.0
         self._loaded: dict[tuple[str, int], Loaded] = {}
         self._setbacks: dict[tuple[str, int], setbacks.Setback] = {}
         self.whereabouts = Whereabouts()
@@ -134,8 +131,6 @@ class Sandbox:
         self.ballast = Ballast()
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
-        self.import_clock = ImportClock(self._importing_task, self._note_imports)
-        self._loaded_at = 0.0
         self._asyncio: asyncio.AbstractEventLoop | None = None
         os.register_at_fork(after_in_child=self._after_fork)
 
@@ -475,28 +470,11 @@ class Sandbox:
             self._setbacks[key] = setbacks.after(setback, self.tasks[0], failure, began, ended)
             raise
         finally:
-            self.loading = False
+            self.loaded_at, self.loading = monotonic() * 1000.0, False
         self._setbacks.pop(key, None)
-        self._loaded_at = monotonic() * 1000.0
-        if (took_ms := self._loaded_at - began) >= LOAD_MS_MIN:
+        if (took_ms := self.loaded_at - began) >= LOAD_MS_MIN:
             self.load_ms = took_ms
         return loaded
-
-    def _importing_task(self) -> TaskId | None:
-        """Of a function that names no library, the imports are those of its arguments, or quick."""
-        if threading.get_ident() != self.thread or not (self.in_user_code or self.loading):
-            return None
-        task = self.tasks[0]
-        return task.id if task.function is not None and task.function.libraries else None
-
-    def _note_imports(self, took_ms: float) -> None:
-        self._loaded_at = monotonic() * 1000.0
-        if took_ms >= IMPORTS_MS_MIN:
-            self.load_ms = max(self.load_ms, took_ms)
-
-    def loaded_ago_ms(self) -> float:
-        """Since a function was last being loaded, or imported something."""
-        return 0.0 if self.loading else monotonic() * 1000.0 - self._loaded_at
 
     def _load(self, function: FunctionSpec) -> Loaded:
         bytecode.check(function.name, function.python)

@@ -57,7 +57,8 @@ class Load(Wire, tag=83):
     ``counts``: how many of the next tasks are of each of ``functions``; empty: each may have all that are
     ``queued``. ``computed``, of one that is free again: the function of the last call that it took over, if
     that computed more than slept. ``needs``: what may take another executor long to load, by those of
-    ``functions`` that have any (`executor.needs`). ``asleep``: the needs of calls that were seen to sleep.
+    ``functions`` that have any (`executor.needs`). ``cleared``: such functions that were seen to sleep, or to
+    load quickly after all.
     """
 
     queued: int
@@ -76,7 +77,13 @@ class Load(Wire, tag=83):
     counts: list[int] = []
     computed: str = ""
     needs: dict[str, list[str]] = {}
-    asleep: list[str] = []
+    cleared: list[str] = []
+
+
+class Cleared(Wire, tag=181):
+    """Executor → scheduler: as `Load.cleared`, of one in which nothing waits."""
+
+    functions: list[str]
 
 
 class WantCopies(Wire, tag=175):
@@ -258,6 +265,7 @@ OfPool: TypeAlias = (
     | Unpin
     | Fetch
     | Load
+    | Cleared
     | WantCopies
     | Build
     | Built

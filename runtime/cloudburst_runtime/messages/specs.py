@@ -47,7 +47,7 @@ class FunctionSpec(Wire):
     library_use
         If it takes the library, what it may ask of that at most.
     libraries
-        The installed packages that it names, but for those that each executor has imported.
+        The packages that it names, but for Python's own and those that no executor is without.
     """
 
     name: str

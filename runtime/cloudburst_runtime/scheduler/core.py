@@ -34,6 +34,7 @@ from cloudburst_runtime.messages import (
     Awaits,
     Backlog,
     Built,
+    Cleared,
     DagSpec,
     DefineDag,
     DeleteDag,
@@ -386,6 +387,10 @@ class SchedulerCore:
             effects += self.standstill.on_queue(self.clients, now)
         return effects + self.standstill.look(self.clients, now)
 
+    def _cleared(self, peer: PeerName, message: Cleared, now: Millis) -> list[Effect]:
+        is_news = self.pool.rations.clear(message.functions, now)
+        return self._relieve(now) + self.grants.refresh(now) if is_news and not self.pool.is_calm() else []
+
     def _wanted(self, peer: PeerName, message: WantCopies, now: Millis) -> list[Effect]:
         return self.copier.on_wanted(peer, message, now)
 
@@ -602,6 +607,7 @@ _FROM_EXECUTORS: dict[type, Method] = {
     Free: SchedulerCore._free,
     Idle: SchedulerCore._idle,
     Doing: SchedulerCore._doing,
+    Cleared: SchedulerCore._cleared,
     Inherited: SchedulerCore._inherited,
     Ran: SchedulerCore._ran,
 }

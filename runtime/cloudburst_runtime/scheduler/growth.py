@@ -97,7 +97,7 @@ class Growth:
         return count
 
     def _worth(self, loaded: Executor, now: Millis) -> int:
-        staying = self._rations.staying(loaded, None, self._pool.ready(), now) if loaded.needs else set()
+        staying = self._rations.full(loaded, self._pool.ready(), now) if loaded.needs else set()
         return min(loaded.worth, loaded.runs, loaded.pressing, loaded.queued_but(staying))
 
     def _younger(self, age: Millis, now: Millis) -> int:

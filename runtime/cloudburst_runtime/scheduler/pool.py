@@ -119,8 +119,8 @@ class Executor:
     """What was brought to it under load, if it is not regular."""
     needs: dict[str, list[str]] = field(default_factory=dict)
     """As of `Load`, when tasks last waited in it."""
-    given_past: int = 0
-    """How many runs it was told to hand over since its report, past `rations` that stay."""
+    left: dict[str, int] = field(default_factory=dict)
+    """About how many of ``waiting`` it was not told to hand over since."""
     equipped: set[str] = field(default_factory=set)
     """The needs of what was brought to it."""
     given_rations: dict[str, Millis] = field(default_factory=dict)
@@ -159,8 +159,7 @@ class Executor:
         """About how many tasks wait that are of none of these."""
         if not functions:
             return self.queued
-        others = sum(count for name, count in self.waiting.items() if name not in functions)
-        return max(0, min(self.queued, others - self.given_past))
+        return min(self.queued, sum(count for name, count in self.left.items() if name not in functions))
 
 
 class Pool:
@@ -181,9 +180,9 @@ class Pool:
         self._count = 0
         self._reserve = Reserve(self.maximum, config.cores)
         self.nesting = self._reserve.nesting
-        self._rations = Rations(config, self.nesting)
-        self._shedding = Shedding(self, self._reserve, self._rations)
-        self._growth = Growth(self, self._reserve, self._rations)
+        self.rations = Rations(config, self.nesting)
+        self._shedding = Shedding(self, self._reserve, self.rations)
+        self._growth = Growth(self, self._reserve, self.rations)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -370,9 +369,9 @@ class Pool:
         executor.served, executor.along = message.served, message.along
         executor.worth, executor.computing = message.worth, message.computing
         executor.calling = message.calling and not message.computing and message.queued > 0
-        executor.called, executor.given_past = message.called, 0
+        executor.called, executor.left = message.called, dict(executor.waiting)
         executor.needs = message.needs if message.queued else executor.needs
-        self._rations.note_asleep(message.asleep, now)
+        self.rations.clear(message.cleared, now)
         if message.running in executor.given_rations:
             executor.given_rations[message.running] = now
         if executor.calling and message.called:  # else they are what an earlier function has left

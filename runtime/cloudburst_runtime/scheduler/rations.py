@@ -4,7 +4,7 @@ Law: this file looks at executors and changes none; it says which functions a fu
 
 In ``fit(download(url))`` the downloads bring thirty executors, and each is free now and then while fits wait.
 Were it given one, all would import the libraries of ``fit``, on a few cores, and keep them in memory. So a
-function with *needs* (`executor.needs`) has few *takers*. Its calls queue up there, and so are measured.
+function with *needs* (`executor.needs`) has few *holders*. There its calls are measured (`executor.trials`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from cloudburst_runtime.scheduler.pool import Executor
 
 PATIENCE_MS = 1_000.0
-"""Who has been busy with other functions for so long is no taker any more: those may never end."""
+"""Who has been busy with other functions for so long is no holder any more: those may never end."""
 
 
 class Rations:
@@ -31,45 +31,57 @@ class Rations:
     def __init__(self, config: Config, nesting: Nesting) -> None:
         self._config = config
         self._nesting = nesting
-        self._asleep_until: dict[str, Millis] = {}
+        self._cleared_until: dict[str, Millis] = {}
 
-    def note_asleep(self, needs: list[str], now: Millis) -> None:
-        """Calls with these sleep: as many executors are of use as there are calls."""
-        if needs:
-            still = {need: until for need, until in self._asleep_until.items() if until > now}
-            self._asleep_until = still | dict.fromkeys(needs, now + self._config.executor_idle_ms)
+    def clear(self, functions: list[str], now: Millis) -> bool:
+        """These sleep, or load quickly, so any executor may have them; return whether that is news."""
+        is_news = not all(self._is_free(name, now) for name in functions)
+        if functions:
+            still = {name: until for name, until in self._cleared_until.items() if until > now}
+            self._cleared_until = still | dict.fromkeys(functions, now + self._config.executor_idle_ms)
+        return is_news
 
-    def rationed(self, loaded: Executor, now: Millis) -> dict[str, set[str]]:
-        """The functions that wait in it and are to have few takers, each with the needs that it is for."""
+    def rationed(self, loaded: Executor, now: Millis) -> list[str]:
+        """The functions that wait in it and are to have few holders."""
         if loaded.called or loaded.calling or loaded.asking:
-            return {}  # they may be waited for
-        return {
-            function: awake
-            for function, needs in loaded.needs.items()
-            if function in loaded.waiting and function not in self._nesting.callers
-            if (awake := {need for need in needs if self._asleep_until.get(need, now) <= now})
-        }
+            return []  # they may be waited for
+        return [name for name in loaded.needs if name in loaded.waiting and not self._is_free(name, now)]
 
-    def staying(
-        self, loaded: Executor, free: Executor | None, ready: Collection[Executor], now: Millis
-    ) -> set[str]:
-        """Those of them that are not to go to this executor; None: to a new one."""
-        return {
-            function
-            for function, needs in self.rationed(loaded, now).items()
-            if free is None or not (free.regular or function in free.functions or needs <= free.equipped)
-            if sum(_is_taker(each, function, now) for each in ready) >= self._config.cores
-        }
+    def full(self, loaded: Executor, ready: Collection[Executor], now: Millis) -> set[str]:
+        """Those of them that have holders enough."""
+        return {name for name in self.rationed(loaded, now) if self._is_full(name, ready, now)}
 
+    def staying(self, loaded: Executor, free: Executor, ready: Collection[Executor], now: Millis) -> set[str]:
+        """Those that are not to go to this one. It gets the needs of one function at a time: else the first
+        few would be the holders of all, and run them one after the other. Nor does it get more of what it
+        runs for long: that may yet be cleared."""
+        if free.regular or not loaded.needs:
+            return set()
+        rationed = self.rationed(loaded, now)
+        new = [name for name in rationed if name not in free.functions]
+        lacking = {name: needs for name in new if (needs := set(loaded.needs[name]) - free.equipped)}
+        wanted = (name for name in lacking if loaded.left[name] and not self._is_full(name, ready, now))
+        got = lacking.get(next(wanted, ""), set())
+        return {name for name, needs in lacking.items() if not needs <= got} | {free.doing}.intersection(
+            rationed
+        )
 
-def _is_taker(executor: Executor, function: str, now: Millis) -> bool:
-    """A regular one is only while it runs the function: as a rule it has a queue of other calls."""
-    busy_with = executor.running or executor.doing
-    if busy_with == function:
-        return executor.waited_at is None
-    if executor.regular or function not in executor.functions:
-        return False
-    if not busy_with and executor.avoided_until is None:
-        return True
-    may_load = busy_with in executor.given_rations
-    return now - executor.given_rations.get(function, -math.inf) < (JOINING_MS if may_load else PATIENCE_MS)
+    def _is_free(self, function: str, now: Millis) -> bool:
+        return function in self._nesting.callers or self._cleared_until.get(function, now) > now
+
+    def _is_full(self, function: str, ready: Collection[Executor], now: Millis) -> bool:
+        return sum(self._holds(each, function, now) for each in ready) >= self._config.cores
+
+    def _holds(self, executor: Executor, function: str, now: Millis) -> bool:
+        """A regular one does only while it runs the function: as a rule it has a queue of other calls."""
+        busy_with = executor.running or executor.doing
+        if busy_with == function:
+            return executor.waited_at is None
+        if executor.regular or function not in executor.functions:
+            return False
+        if not busy_with and executor.avoided_until is None:
+            return True
+        given_ms = now - executor.given_rations.get(function, -math.inf)
+        if busy_with in executor.given_rations:  # with the same libraries, which it may still be importing
+            return given_ms < JOINING_MS and not self._is_free(busy_with, now)
+        return given_ms < PATIENCE_MS

@@ -49,7 +49,6 @@ class Shedding:
             else:
                 staying = self._rations.staying(loaded, free, self._pool.ready(), now)
                 gives, count = True, self._give(loaded, free, staying.union(but), now)
-                loaded.given_past += count if staying else 0
                 if not loaded.silent:  # else its client gives them away
                     granted = tuple(name for name in loaded.needs if name not in staying)
                     shed.setdefault((loaded.name, tuple(but), granted), []).extend([free.name] * count)
@@ -98,12 +97,13 @@ class Shedding:
                 continue
             if not free.gpus and any(name in gpu_only for name in executor.waiting):
                 continue
-            if withheld and executor.waiting.keys() <= set(self._reserve.staying(executor, withheld)):
+            kept = set(self._reserve.staying(executor, withheld))
+            if withheld and executor.waiting.keys() <= kept:
                 continue
             if best is not None and _need(executor, now) <= _need(best, now):
                 continue
             staying = self._rations.staying(executor, free, ready, now)
-            if staying and not executor.queued_but(staying):
+            if staying and not executor.queued_but(staying | kept):
                 continue
             if not spares.is_spare(free, executor, now) or spares.may_join(
                 executor, ready, self._pool.config.cores, now
@@ -114,9 +114,11 @@ class Shedding:
     def _give(self, loaded: Executor, free: Executor, but: set[str], now: Millis) -> int:
         """Note what goes from one to the other, and return how many runs that are."""
         rations = [name for name in self._rations.rationed(loaded, now) if name not in but]
-        share = max(free.share, _half(loaded, free), _sample(loaded, free, rations))
+        share = max(free.share, _half(loaded, free), _sample(loaded, free, rations, self._pool.config.cores))
         count = loaded.runs if loaded.building else min(share, loaded.runs)
-        loaded.queued -= count * loaded.queued // loaded.runs
+        tasks = count * loaded.queued // loaded.runs
+        _take(loaded, tasks, but)
+        loaded.queued -= tasks
         loaded.runs -= count
         free.given_at = loaded.unhelped_since = now
         if spares.is_spare(free, loaded, now):
@@ -129,6 +131,14 @@ class Shedding:
             free.equipped.update(need for name in brought for need in loaded.needs.get(name, ()))
             free.given_rations.update(dict.fromkeys(rations, now))
         return count
+
+
+def _take(loaded: Executor, tasks: int, but: set[str]) -> None:
+    """So many go; as in the executor, those of other functions than the one that runs first."""
+    for name in sorted(loaded.left, key=loaded.running.__eq__):
+        taken = 0 if name in but else min(tasks, loaded.left[name])
+        loaded.left[name] -= taken
+        tasks -= taken
 
 
 def _need(executor: Executor, now: Millis) -> tuple[bool, Millis, int, int]:
@@ -148,7 +158,7 @@ def _half(loaded: Executor, free: Executor) -> int:
     return 0 if are_known else min(loaded.runs // 2, HALF_MAX)
 
 
-def _sample(loaded: Executor, free: Executor, rations: list[str]) -> int:
-    """The same of `rations` that wait behind another function: their takers are few."""
+def _sample(loaded: Executor, free: Executor, rations: list[str], cores: int) -> int:
+    """The same of `rations` that wait behind another function: each of their few holders gets its share."""
     unknown = sum(loaded.waiting[name] for name in rations if name not in (loaded.running, free.computed))
-    return 0 if free.doing or loaded.silent else min(unknown // 2, HALF_MAX)
+    return 0 if free.doing or loaded.silent else min(unknown // max(2, cores), HALF_MAX)

@@ -68,6 +68,7 @@ from cloudburst_runtime.shell.calling import Calling
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
+from cloudburst_runtime.shell.imports import ImportClock
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.lending import Lending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
@@ -159,7 +160,9 @@ class ExecutorProcess:
             self._lending.lend,
         )
         inplace.library = self.sandbox.library_in_place
-        sys.meta_path.insert(0, self.sandbox.import_clock)
+        self._imports = ImportClock()
+        self.core.load.loading.needs.took_ms = self._imports.took_ms
+        sys.meta_path.insert(0, self._imports)
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._row = Row(())
@@ -619,7 +622,7 @@ class ExecutorProcess:
         looking, self._looks_known = looks != self._looks_known, looks
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
         calling, called, keys = self._calling.has_calls(), self._calling.called(), self._polls.keys()
-        ago_ms = self.sandbox.loaded_ago_ms()
+        ago_ms = 0.0 if loading else now_ms() - max(self.sandbox.loaded_at, self._imports.last_at)
         measured = Measured(share, calling, looking, loading, places(), load_ms, polls, keys, called, ago_ms)
         self.loop.perform(self.core.handle(measured, now_ms()))
 

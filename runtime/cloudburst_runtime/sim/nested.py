@@ -146,6 +146,8 @@ def drive(kind: Kind, world: World) -> list[str]:
     if world.faults.loss or world.faults.splits:
         world.history.note(world.now, "net", "lossy")
     world.executor_type = kind.executor
+    if world.seed % 3 == 2:
+        world.libraries = {name: [world.random(f"library/{name}").choice("ab")] for name in NESTING}
     world.start_node()
     notebooks, wrong = [Caller(world, "c1"), Caller(world, "c2")], list[str]()
     _set_up(kind, notebooks[0])

@@ -31,6 +31,14 @@ class _Shallow(NodeCore):
         reserve._is_full = lambda height, tops: is_full(1, tops)  # type: ignore[method-assign]
 
 
+class _Stingy(NodeCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        rations = self.scheduler.pool.rations
+        rations.rationed = lambda loaded, now: [*filter(loaded.needs.get, loaded.waiting)]  # type: ignore[method-assign]
+        rations._holds = lambda executor, function, now: function in executor.functions  # type: ignore[method-assign]
+
+
 class _Mute(NodeCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -75,6 +83,11 @@ NESTED_MUTANTS: dict[str, Mutant] = {
     "pool-keeps-none": Mutant("callers get every executor", node=_Unreserved, scenario="nested/crowded"),
     "pool-keeps-one-layer": Mutant(
         "callers of callers get as many executors as callers", node=_Shallow, scenario="nested/layered"
+    ),
+    "rations-for-ever": Mutant(
+        "a function that names a library stays with its first holders",
+        node=_Stingy,
+        scenario="nested/meeting",
     ),
     "standstill-untold": Mutant("nobody is told of a standstill", node=_Mute, scenario="nested/cramped"),
     "standstill-of-one": Mutant(

@@ -202,6 +202,7 @@ class Session:
         spec = FunctionSpec(
             name, 0, name.encode(), library=asks, retries=retries, timeout=timeout, batching=batching
         )
+        spec.libraries = self.world.libraries.get(name, [])
         make = partial(_register, spec)
         self.client.ask(make, lambda answer: self._answered(op, answer, lambda done: done.version))
 

@@ -85,6 +85,8 @@ class World:
         self.processes: dict[PeerName, Process] = {}
         self.met: Counter[str] = Counter()
         """What went wrong, and how often: the words of `faults`."""
+        self.libraries: dict[str, list[str]] = {}
+        """Those that functions name."""
         self.load_ms_max: Millis = 0.0
         """How long a function may take to load."""
         self.timeouts: dict[str, float] = {}
