@@ -7,11 +7,11 @@ import pytest
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.load import HELD_UP_TIMER, MANY
 from cloudburst_runtime.executor.tasks import Measured
-from cloudburst_runtime.messages import A_DAG, Load, Shed
+from cloudburst_runtime.messages import A_DAG, Doing, Load, Shed
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
 from cloudburst_runtime.scheduler.shedding import HALF_MAX
 from tests.executor_bench import BATCH, Bench, one
-from tests.scheduling import World, fn, spawned
+from tests.scheduling import World, fn, sent, spawned
 
 COMPUTES = Load(20, "work", ["work"], 20, computing=True)
 BEHIND = Load(20, "serve", ["work"], 20)
@@ -138,3 +138,13 @@ def test_behind_one_that_computes_a_helper_gets_a_queue_to_be_measured_by(count:
 )
 def test_else_it_gets_one(report: Load, said: Load | None) -> None:
     assert first_share(report, said) == 1
+
+
+@pytest.mark.parametrize(("most", "started", "sheds"), [(3, ["e3"], []), (2, [], [Shed(["e2"])])])
+def test_a_task_goes_behind_another_long_call_only_if_no_executor_comes(most, started, sheds):
+    world = World(executors_min=2, executors_max=most)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"))
+    world.say("e2", Doing("f"))
+    effects = world.say("e1", Load(1, "f", ["f"], 1))
+    assert (spawned(effects), sent(effects, Shed)) == (started, sheds)

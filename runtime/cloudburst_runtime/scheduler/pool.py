@@ -416,8 +416,11 @@ class Pool:
             Functions that only run where there is a GPU.
         """
         gpu_only = dict.fromkeys(needs_gpu)
+        self._reserve.look(self.executors.values(), now)
         effects, gives = self._shedding.orders(gpu_only, now)
         effects += [] if gives else self.further(self._growth.wanted(now, gpu_only), now)
+        if not self.starting():  # else a task would go round those that are held, and stay 0.1 s with each
+            effects += self._shedding.orders(gpu_only, now, to_held=True)[0]
         return effects + self.further(self._growth.due(now), now)
 
     def further(self, count: int, now: Millis) -> list[Effect]:

@@ -37,12 +37,16 @@ class Shedding:
         self._reserve = reserve
         self._rations = rations
 
-    def orders(self, gpu_only: dict[str, None], now: Millis) -> tuple[list[Effect], bool]:
-        """What loaded executors are told now, and whether any free one gets tasks."""
+    def orders(
+        self, gpu_only: dict[str, None], now: Millis, to_held: bool = False
+    ) -> tuple[list[Effect], bool]:
+        """What loaded executors are told now, and whether any free one gets tasks.
+
+        ``to_held``: those get them that are in a long call, and have no queue; else those that are in none.
+        """
         shed: dict[tuple[PeerName, tuple[str, ...], tuple[str, ...]], list[PeerName]] = {}
         gives = False
-        self._reserve.look(self._pool.executors.values(), now)
-        for free in self._free(now):
+        for free in self._free(to_held, now):
             loaded, but = self._source(free, gpu_only, now)
             if loaded is None:
                 free.share = 1
@@ -57,20 +61,21 @@ class Shedding:
         ]
         return effects, gives
 
-    def _free(self, now: Millis) -> list[Executor]:
+    def _free(self, held: bool, now: Millis) -> list[Executor]:
         """Those with no report of load that were not given a task just now.
 
-        New ones come first, and those in a long call last. Callers are among them only at the
-        maximum: that is how a `standstill` comes to be known.
+        New ones come first. Callers are among them only at the maximum: that is how a `standstill` comes
+        to be known.
         """
         soon = 2 * self._pool.config.pressure_after_ms
         free = [
             e
             for e in self._pool.ready()
+            if bool(e.doing) == held
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
             if len(self._pool.executors) >= self._pool.maximum or not self._pool.is_calling(e.name)
         ]
-        return sorted(free, key=lambda e: (bool(e.doing), e.regular, e.given_at is not None))
+        return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
 
     def _source(
         self, free: Executor, gpu_only: dict[str, None], now: Millis
