@@ -158,11 +158,22 @@ def test_a_great_many_quick_calls_stay():
     assert not told(bench)
 
 
-def test_what_takes_long_to_load_stays():
-    bench = Bench()
+@pytest.mark.parametrize(("loaded", "goes"), [({}, False), ({"f": 2}, False), ({"f": 1, "g": 1}, True)])
+def test_what_takes_long_to_load_goes_only_to_who_has_it(loaded, goes):
+    bench, broker = Bench(), Broker(lambda name: ["e1", "e2"], 1_000.0)
     calls(bench, 4)
     end(bench, 3000.0, load_ms=3000.0)
-    assert not told(bench)
+    broker.on_backlog("e1", *told(bench), 0.0)
+    order = Steal("e2", ["f"], ["c1"], loaded)
+    assert broker.on_free("e2", Free(["c1"], loaded)) == [Send("e1", order)] * goes
+    assert len(messages(bench.tell("node", order), Handover)) == goes
+
+
+def test_who_is_free_says_what_it_has_loaded():
+    bench = Bench()
+    calls(bench, 1)
+    end(bench, 3000.0, load_ms=3000.0)
+    assert one(bench.tell("node", WhenFree()), Free)[1].loaded == {"f": 1}
 
 
 @pytest.mark.parametrize("takes", [{"functions": ["g"]}, {"client": "c2"}])

@@ -15,7 +15,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.along import IsLight
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.functions import functions_of, name_of, versions_of
+from cloudburst_runtime.executor.functions import counted, functions_of, name_of, versions_of
 from cloudburst_runtime.executor.needs import Needs
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import HELD_SHARE, Tallied, Tally
@@ -30,6 +30,7 @@ Keys = tuple[tuple[str, int], ...]
 
 AHEAD_MAX = 64
 """So many tasks that wait are looked at for how many copies they are worth."""
+TOLD_MAX = 16
 
 
 class Loading:
@@ -152,6 +153,14 @@ class Loading:
             return False
         there = {library for each in functions_of(beside) for library in each.libraries}
         return there.issuperset(self.needs.of(function))
+
+    def slow_among(self, tasks: list[Task]) -> dict[str, int]:
+        """The versions of those of their functions that have taken long."""
+        return dict(filter(self.load_ms.__contains__, counted(tasks))) if self.load_ms else {}
+
+    def latest(self) -> dict[str, int]:
+        """The same of the last few that have."""
+        return dict([*islice(reversed(self.load_ms), TOLD_MAX)][::-1])
 
     def is_quick(self, task: Task) -> bool:
         """Whether none of its functions has taken long to load."""

@@ -49,7 +49,7 @@ class Stealing:
     tasks
         All tasks that the executor has, the latest last.
     load
-        Knows which functions take long to load.
+        Knows which functions take long to load: those go only to who has them.
     peers
         Those that there are connections with.
 
@@ -102,6 +102,7 @@ class Stealing:
             task
             for task in self._movable(runner, now)
             if task.id.client in message.clients and allowed.issuperset(function_names([task]))
+            if self._load.loading.slow_among([task]).items() <= message.loaded.items()
         ]
         kept = [task for task in tasks if task.opens or not runner.is_quick(task)][1::2]
         share = set(map(id, tasks)).difference(map(id, kept))
@@ -112,7 +113,8 @@ class Stealing:
 
     def _backlog(self, runner: Runner, now: Millis) -> Backlog:
         tasks = self._movable(runner, now)
-        return Backlog(runner.queue.count, function_names(tasks), sorted({task.id.client for task in tasks}))
+        clients, slow = sorted({task.id.client for task in tasks}), self._load.loading.slow_among(tasks)
+        return Backlog(runner.queue.count, function_names(tasks), clients, slow)
 
     def _tell(self, backlog: Backlog, now: Millis) -> Effects:
         self._told, self.is_asked = backlog, True
@@ -135,8 +137,7 @@ class Stealing:
         return [
             task
             for task in islice(runner.queue, STOLEN_MAX)
-            if not task.batching and task.step is None
-            if self._load.loading.is_quick(task) and _copied(task) <= HEAVY_BYTES
+            if not task.batching and task.step is None and _copied(task) <= HEAVY_BYTES
         ]
 
     # ------------------------------------------------------------ with too little
@@ -150,7 +151,7 @@ class Stealing:
     def at_rest(self) -> Effects:
         """Nothing runs, and nothing is ready."""
         self._holds_until, self.is_asked = 0.0, False
-        return [Send(NODE, Free(list(filter(is_client, self._peers()))))]
+        return [Send(NODE, Free(list(filter(is_client, self._peers())), self._load.loading.latest()))]
 
 
 def _is_arriving(task: Task) -> bool:

@@ -202,11 +202,13 @@ STOLEN_MAX = 64
 
 class Backlog(Wire, tag=155):
     """Executor → scheduler: so many tasks wait behind slow ones, and others may have those of these
-    functions and clients. It will say when it is `Free`."""
+    functions and clients. It will say when it is `Free`. ``slow``: the versions of those that take long to
+    load."""
 
     queued: int
     functions: list[str]
     clients: list[PeerName]
+    slow: dict[str, int] = {}
 
 
 class WhenFree(Wire, tag=156):
@@ -214,20 +216,25 @@ class WhenFree(Wire, tag=156):
 
 
 class Free(Wire, tag=157):
-    """Executor → scheduler: nothing runs here, and nothing is ready. These ``clients`` are connected."""
+    """Executor → scheduler: nothing runs here, and nothing is ready. These ``clients`` are connected.
+
+    ``loaded``: the versions of the last functions that took long to load here.
+    """
 
     clients: list[PeerName]
+    loaded: dict[str, int] = {}
 
 
 class Steal(Wire, tag=158):
     """Scheduler → executor: hand over some tasks of these functions and clients, and tell the `Backlog`.
 
-    Other clients could not hear from the thief where their calls are (`Moved`).
+    Other clients could not hear from the thief where their calls are (`Moved`). ``loaded``: as of `Free`.
     """
 
     thief: PeerName
     functions: list[str]
     clients: list[PeerName]
+    loaded: dict[str, int] = {}
 
 
 class Retire(Wire, tag=86):

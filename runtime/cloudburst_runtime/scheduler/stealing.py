@@ -51,10 +51,13 @@ class Broker:
         """An executor has nothing to do."""
         self.forget(thief)
         for victim, backlog in sorted(self._backlogs.items(), key=lambda item: -item[1].queued):
-            functions = [name for name in backlog.functions if thief in self._places(name)]
+            lacking = {name for name, _ in backlog.slow.items() - message.loaded.items()}
+            functions = [
+                name for name in backlog.functions if name not in lacking and thief in self._places(name)
+            ]
             if functions and not set(backlog.clients).isdisjoint(message.clients):
                 del self._backlogs[victim]
-                return [Send(victim, Steal(thief, functions, message.clients))]
+                return [Send(victim, Steal(thief, functions, message.clients, message.loaded))]
         return []
 
     def forget(self, executor: PeerName) -> None:
