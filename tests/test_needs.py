@@ -148,3 +148,11 @@ def test_the_clock_counts_from_one_new_module_to_the_next_within_a_burst(monkeyp
     for name, now["ms"] in sought:
         clock.find_spec(name)
     assert [*map(clock.took_ms, "abcd")] == pytest.approx([15, 15, 1, None])
+
+
+@pytest.mark.parametrize(("now", "share", "cleared"), [(3e3, 0.0, []), (6e3, 1.0, []), (6e3, 0.0, ["fit"])])
+def test_instances_that_wait_for_each_other_while_they_are_built(bench, now, share, cleared):
+    bench.call(1, FIT)
+    bench.call(2, FIT)
+    bench.now = now
+    assert one(bench.take(Measured(share, loading=True, loaded_ago_ms=0.0)), Load)[1].cleared == cleared

@@ -21,8 +21,11 @@ from . import editions, inplace
 from .alike import is_note
 from .errors import fails
 
-Contents = list[tuple[Any, ...]]
-"""For each name of a member, what the ``__new__`` of its `inplace.base_in_c` takes."""
+Contents = list[tuple[tuple[Any, ...], dict[str, Any]]]
+"""For each member, what the ``__new__`` of its `inplace.base_in_c` takes, and its attributes that are
+constants: it may be hashed before the others come."""
+
+_CONSTANTS = (str, int, float, bool, bytes, type(None))
 
 
 def enum_parts(cls: Any, parts: tuple[Any, ...], state: Any) -> tuple[Any, ...]:
@@ -36,9 +39,12 @@ def enum_parts(cls: Any, parts: tuple[Any, ...], state: Any) -> tuple[Any, ...]:
     if any(sent.values()):
         state[1][editions.MEMBERS] = {to: its for to, its in sent.items() if its}
     is_whole = all(len(sent[to]) == len(given[to]) for to in given)  # else a base may make the rest again
-    values = {alias: each._value_ for alias, each in named.items()}
-    contents = _contents(cls) if is_whole else None
-    return bases, name, qualname, module, values, contents, identity, _further_values(cls)
+    values = {each._name_: each._value_ for each in named.values()}
+    names = {alias: each._name_ for alias, each in named.items()}
+    contents = (
+        _contents(cls, [*{each._name_: each for each in named.values()}.values()]) if is_whole else None
+    )
+    return bases, name, qualname, module, values, names, contents, identity, _further_values(cls)
 
 
 def _given_to(member: enum.Enum) -> dict[str, Any]:
@@ -54,16 +60,26 @@ def _travels(value: object) -> bool:
     return isinstance(value, type | types.FunctionType | enum.Enum) or not fails(pickle.dumps, value)
 
 
-def _contents(cls: Any) -> Contents | None:
+def _contents(cls: Any, members: list[Any]) -> Contents | None:
     """None if members are made from their values: that is right, or no better way is known."""
-    base, members = inplace.base_in_c(cls), cls._member_map_.values()
+    base, new = inplace.base_in_c(cls), cls._new_member_
     if base.__module__ == "datetime":
-        return [base.__reduce__(each)[1] for each in members]
-    if cls._member_type_ is base and type(cls._new_member_) is not types.FunctionType:
+        return [(base.__reduce__(each)[1], _constants_of(each)) for each in members]
+    if cls._member_type_ is base and (type(new) is not types.FunctionType or new.__module__ == "enum"):
         return None
-    if base is object:
-        return [() for _ in members]
-    return [*map(base.__getnewargs__, members)] if hasattr(base, "__getnewargs__") else None
+    if base is not object and not hasattr(base, "__getnewargs__"):
+        return None
+    return [(() if base is object else base.__getnewargs__(each), _constants_of(each)) for each in members]
+
+
+def _constants_of(member: object) -> dict[str, Any]:
+    return {name: value for name, value in _attributes(member).items() if type(value) in _CONSTANTS}
+
+
+def _attributes(of: object) -> dict[str, Any]:
+    """Those in slots too."""
+    state: Any = object.__getstate__(of)
+    return {**(state[0] or {}), **state[1]} if type(state) is tuple else state or {}
 
 
 def _further_values(cls: Any) -> dict[Any, str]:
@@ -86,6 +102,7 @@ def empty_enum(
     qualname: str,
     module: str,
     values: dict[str, Any],
+    names: dict[Any, str],
     contents: Contents | None,
     identity: str,
     further: dict[Any, str],
@@ -96,30 +113,43 @@ def empty_enum(
     if contents:
         each = zip(values.values(), contents, strict=True)
         body["__new__"], body["__init__"] = lambda cls, *_: _made(cls, *next(each)), lambda *_: None
-    for alias, value in values.items():
-        body[alias] = enum.member(value) if callable(value) else value
+    for own, value in values.items():
+        body[own] = enum.member(value) if callable(value) else value
     cls = meta.__new__(meta, name, bases, body)
     if contents:
         del cls.__init__, cls.__new_member__
+        cls._new_member_ = _made  # with a closure in it, it would be unpickled anew for each value
+    _name_all(cls, names)
     cls.__module__, cls.__qualname__ = module, qualname
-    cls._value2member_map_.update({value: member(cls, alias) for value, alias in further.items()})
+    cls._value2member_map_.update({value: member(cls, own) for value, own in further.items()})
     return _lookup_class_or_track(identity, cls)
 
 
+def _name_all(cls: Any, names: dict[Any, str]) -> None:
+    """Add the aliases, each in its place."""
+    named = {alias: member(cls, own) for alias, own in names.items()}
+    for alias in named.keys() - cls._member_map_.keys():
+        if isinstance(alias, str) and alias not in ("name", "value"):
+            setattr(cls, alias, named[alias])
+    cls._member_map_.clear()
+    cls._member_map_.update(named)
+
+
 def _made(cls: Any, value: Any, content: tuple[Any, ...]) -> Any:
-    made = inplace.base_in_c(cls).__new__(cls, *content)
-    if type(value) is cls._member_type_:  # it may be hashed before its attributes come
-        state: Any = object.__getstate__(value)
-        for attributes in state if type(state) is tuple else [state]:
-            inplace.complete(made, attributes or {})
-    object.__setattr__(made, "_value_", value)
+    args, constants = content
+    made = inplace.base_in_c(cls).__new__(cls, *args)
+    fields = _attributes(value) if type(value) is cls._member_type_ else {}
+    inplace.complete(made, {**fields, **constants, "_value_": value})
     return made
 
 
 def reduced(each: enum.Enum) -> Any:
-    """A member by its name: the copy of its value may be equal to no other."""
-    is_usual = type(each).__reduce_ex__ is enum.Enum.__reduce_ex__
-    return (member, (type(each), each._name_)) if is_usual and _is_named(each) else NotImplemented
+    """A member by its name if the copy of its value may be equal to no other. Else by its value, as usual:
+    ``_missing_`` may have added it since the other process got the enum."""
+    if type(each).__reduce_ex__ is not enum.Enum.__reduce_ex__:
+        return NotImplemented
+    by_name = type(each._value_) not in _CONSTANTS and _is_named(each)
+    return (member, (type(each), each._name_)) if by_name else (type(each), (each._value_,))
 
 
 def member(cls: Any, name: str) -> Any:

@@ -3,6 +3,7 @@
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime.makeup import Makeup
 from tests.packing import cell
 from tests.processes.watching import PATIENCE
 
@@ -58,6 +59,16 @@ KINDS = {
         "class E(Base): A = 'i'",
         "E.A.codec.size",
     ),
+    "a base that hashes a label": (
+        "class Base(Enum):\n def __hash__(self): return hash(self._label_)\n def __new__(cls, value):\n"
+        "  made = object.__new__(cls)\n  made._value_, made._label_ = value, str(value)\n  return made\n"
+        "class E(Base):\n A = 1\n def look(self): return TABLE[self]\nTABLE = {E.A: 2}",
+        "E.A.look()",
+    ),
+    "aliases that come first": (
+        "class E(Enum):\n A = 1\n def __init__(self, _): self._member_map_[self._name_.lower()] = self",
+        "E['a'].name",
+    ),
     "unhashable values": ("class E(Enum): A = [1]; B = {2: 3}", "E([1])"),
     "called as attributes are": ("class E(Enum): name = 1; value = 2; A = 3", "E.name.value, E.value.name"),
 }
@@ -78,3 +89,26 @@ def test_an_enum_with(text, question):
         answer, back = function(member).get(PATIENCE)
         assert answer == ask(member)[0]
         assert back is member
+
+
+def test_a_member_that_is_added_later():
+    notebook = cell(
+        """
+        import enum
+        class E(enum.Enum):
+            A = 1
+            @classmethod
+            def _missing_(cls, value):
+                made = object.__new__(cls)
+                made._name_, made._value_ = f"U{value}", value
+                return cls._member_map_.setdefault(made._name_, made)
+        def make(value): return E(value)
+        """
+    )
+    assert cb.function(notebook["make"])(8).get(PATIENCE).name == "U8"
+
+
+@pytest.mark.parametrize("kind", ["texts", "a base that labels"])
+def test_an_enum_that_has_come_can_be_remembered(kind):
+    notebook = cell(f"from enum import *\n{KINDS[kind][0]}", Makeup=Makeup)
+    assert cb.function(eval("lambda: Makeup(E).holds()", notebook), name="steady")().get(PATIENCE)

@@ -28,6 +28,8 @@ SPAN_MS_MIN, SPAN_SHARE = 50.0, 0.25
 """A call that is alone is measured over so long, or over this share of its time so far."""
 SETTLED_MS = 200.0
 """A call that has loaded nothing for so long has what it needs."""
+STUCK_MS = 5_000.0
+"""An instance that sleeps when it has been built for so long may wait for its like."""
 MARGIN_SHARE = 0.1
 """For so much more of the time than the process has computed, calls have to have run to count as asleep."""
 
@@ -86,6 +88,8 @@ class Trials:
             self.ran(runner.running[0], runner.since, now)
             is_settled = min(event.loaded_ago_ms, now - runner.since) >= SETTLED_MS
             cleared = self._asleep(event, now) or (self._light(runner.running[0]) if is_settled else [])
+            if event.loading and event.share < MARGIN_SHARE and now - runner.since >= STUCK_MS:
+                cleared = list(self._functions)
         if cleared and self.has_asked:
             self._watched = None
         self.has_asked = False

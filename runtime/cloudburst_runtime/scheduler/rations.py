@@ -62,9 +62,8 @@ class Rations:
         lacking = {name: needs for name in new if (needs := set(loaded.needs[name]) - free.equipped)}
         wanted = (name for name in lacking if loaded.left[name] and not self._is_full(name, ready, now))
         got = lacking.get(next(wanted, ""), set())
-        return {name for name, needs in lacking.items() if not needs <= got} | {free.doing}.intersection(
-            rationed
-        )
+        running = {free.doing}.intersection(rationed)
+        return running | {name for name, needs in lacking.items() if not needs <= got}
 
     def _is_free(self, function: str, now: Millis) -> bool:
         return function in self._nesting.callers or self._cleared_until.get(function, now) > now
