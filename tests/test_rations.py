@@ -48,9 +48,12 @@ def test_a_regular_one_counts_while_it_runs_the_function():
     assert len(holders(world.say("e1", mixed()))) == 1
 
 
-def test_holders_get_a_queue_by_which_they_measure_it():
-    [shed] = sent(amid_downloads().say("e1", Load(8, "fetch", ["fit"], 8, needs=NEEDS)), Shed)
-    assert [shed.to.count(name) for name in set(shed.to)] == [4, 4]
+def test_holders_get_one_call_and_then_a_queue_by_which_they_measure_it():
+    world = amid_downloads()
+    [first] = sent(world.say("e1", Load(8, "fetch", ["fit"], 8, needs=NEEDS)), Shed)
+    assert len(first.to) == len(set(first.to)) == 2
+    [second] = sent(world.say(first.to[0], Load(0)), Shed)
+    assert second.to == first.to[:1] * 4
 
 
 def test_nobody_is_started_for_what_has_holders_enough():

@@ -164,6 +164,10 @@ def _half(loaded: Executor, free: Executor) -> int:
 
 
 def _sample(loaded: Executor, free: Executor, rations: list[str], cores: int) -> int:
-    """The same of `rations` that wait behind another function: each of their few holders gets its share."""
-    unknown = sum(loaded.waiting[name] for name in rations if name not in (loaded.running, free.computed))
+    """The same of `rations` that wait behind another function: each of their few holders gets its share.
+
+    Not at first: until one has ended, they may be waiting for each other.
+    """
+    tried = [name for name in rations if name in free.functions]
+    unknown = sum(loaded.waiting[name] for name in tried if name not in (loaded.running, free.computed))
     return 0 if free.doing or loaded.silent else min(unknown // max(2, cores), HALF_MAX)
