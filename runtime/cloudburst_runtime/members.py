@@ -34,16 +34,17 @@ def enum_parts(cls: Any, parts: tuple[Any, ...], state: Any) -> tuple[Any, ...]:
     named = cls._member_map_
     for alias in named:
         state[0].pop(alias, None)
-    given = {each._name_: _given_to(each) for each in named.values()}
+    made = {each._name_: each for each in named.values()}
+    given = {own: _given_to(each) for own, each in made.items()}
     sent = {to: {key: part for key, part in its.items() if _travels(part)} for to, its in given.items()}
     if any(sent.values()):
         state[1][editions.MEMBERS] = {to: its for to, its in sent.items() if its}
     is_whole = all(len(sent[to]) == len(given[to]) for to in given)  # else a base may make the rest again
-    values = {each._name_: each._value_ for each in named.values()}
+    # An alias that is called as an attribute of members is: only the metaclass can have it be both.
+    made |= {alias: named[alias] for alias in ("name", "value") if alias in named}
+    values = {own: each._value_ for own, each in made.items()}
     names = {alias: each._name_ for alias, each in named.items()}
-    contents = (
-        _contents(cls, [*{each._name_: each for each in named.values()}.values()]) if is_whole else None
-    )
+    contents = _contents(cls, [*made.values()]) if is_whole else None
     return bases, name, qualname, module, values, names, contents, identity, _further_values(cls)
 
 
@@ -129,7 +130,7 @@ def _name_all(cls: Any, names: dict[Any, str]) -> None:
     """Add the aliases, each in its place."""
     named = {alias: member(cls, own) for alias, own in names.items()}
     for alias in named.keys() - cls._member_map_.keys():
-        if isinstance(alias, str) and alias not in ("name", "value"):
+        if isinstance(alias, str):
             setattr(cls, alias, named[alias])
     cls._member_map_.clear()
     cls._member_map_.update(named)

@@ -69,6 +69,7 @@ KINDS = {
         "class E(Enum):\n A = 1\n def __init__(self, _): self._member_map_[self._name_.lower()] = self",
         "E['a'].name",
     ),
+    "aliases called as attributes are": ("class E(Enum): A = name = value = 1", "E.name, E.value.value"),
     "unhashable values": ("class E(Enum): A = [1]; B = {2: 3}", "E([1])"),
     "called as attributes are": ("class E(Enum): name = 1; value = 2; A = 3", "E.name.value, E.value.name"),
 }

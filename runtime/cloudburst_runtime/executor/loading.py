@@ -31,6 +31,7 @@ Keys = tuple[tuple[str, int], ...]
 AHEAD_MAX = 64
 """So many tasks that wait are looked at for how many copies they are worth."""
 TOLD_MAX = 16
+"""Of so many slow functions a thief says that it has them."""
 
 
 class Loading:

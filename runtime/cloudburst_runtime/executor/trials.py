@@ -1,7 +1,7 @@
 """Whether a function that has `needs` may go to many executors after all: whether it is *cleared*.
 
-Law: it is if its calls sleep, or if it has loaded all and that was quick. This file looks at tasks and
-changes none.
+Law: it is if its calls sleep, if it has loaded all and that was quick, or if it is stuck in being built.
+This file looks at tasks and changes none.
 
 Where tasks wait, the measurements of `load` tell. A long call that is alone is measured for this: its like
 may wait elsewhere.
