@@ -18,6 +18,7 @@ from cloudburst_runtime.messages import (
     Pin,
     Plan,
     Probe,
+    Ref,
     Shed,
     Trigger,
 )
@@ -97,3 +98,7 @@ SHARED = Value(b"", [], Shared("gone/e2", 1, 1, 0, [100_000]))
 
 def shed(bench, *to):
     return bench.tell("node", Shed(list(to)))
+
+
+def referring(bench, number=1):
+    return bench.call(number, args=Args(encode(((None,), {})), [Ref(0, "k")]))

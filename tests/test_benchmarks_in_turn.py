@@ -18,7 +18,7 @@ from benchmarks.contender import Contender
 from benchmarks.ours import Cloudburst
 from benchmarks.station import answer
 from benchmarks.stations import StationError
-from tests.test_benchmarks import TINY, FakeClock
+from tests.benchmarking import TINY, FakeClock
 
 SERIES = "registered functions"
 Cost = Callable[[int], float]

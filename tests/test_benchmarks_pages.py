@@ -18,7 +18,7 @@ from benchmarks.cases.chains import ON_TWO
 from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, put_title, title
 from benchmarks.contender import PEERS
 from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
-from tests.test_benchmarks import entry, result_of
+from tests.benchmarking import entry, result_of
 
 US = 1e-6
 TIMES = goals.RATIO

@@ -6,11 +6,8 @@ import pytest
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, PeerLost, Send, SetTimer, Timer
 from cloudburst_runtime.executor import endings
-from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.runner import NESTED_MAX
 from cloudburst_runtime.executor.tasks import (
-    BeginMeasure,
-    Computed,
     Execute,
     Gave,
     Interrupt,
@@ -22,7 +19,6 @@ from cloudburst_runtime.executor.tasks import (
     Outcome,
     Ran,
     Reply,
-    StillRunning,
     Suspend,
     TooDeep,
 )
@@ -35,38 +31,29 @@ from cloudburst_runtime.messages import (
     Call,
     Calls,
     Cancel,
-    DagNode,
-    Doing,
     Due,
     Entry,
-    ExecutorLost,
     Failed,
     Failure,
     Fetch,
     Fix,
-    FunctionSpec,
     Get,
     GetReply,
     Gone,
     Handover,
     Header,
-    Idle,
     Load,
     Mail,
-    Moved,
     Pin,
-    Plan,
     Probe,
     Put,
     PutReply,
     Ref,
     Result,
-    Retire,
     Returns,
     Running,
     Seen,
     Session,
-    Shed,
     Trigger,
     Unknown,
     Unpin,
@@ -86,6 +73,7 @@ from tests.executor_bench import (
     messages,
     one,
     plan,
+    referring,
     shed,
 )
 
@@ -432,10 +420,6 @@ def test_a_source_that_fails_leaves_the_race_to_the_other(bench):
 # ---------------------------------------------------------------- references
 
 
-def referring(bench, number=1):
-    return bench.call(number, args=Args(encode(((None,), {})), [Ref(0, "k")]))
-
-
 def test_a_reference_is_waited_for_and_occupies_nothing(bench):
     effects = referring(bench)
     _, get = one(effects, Get)
@@ -690,291 +674,6 @@ def test_a_repeated_trigger_of_a_task_whose_outcome_was_dropped_is_not_run_again
     assert executed(bench.tell("e2", Trigger(head, 0, 1, encode(1), {}))) == [["c1.1.0.1"]]
 
 
-# ---------------------------------------------------------------- handing over
-
-
-def test_tasks_of_another_function_than_the_one_they_wait_for_are_handed_over_first(bench):
-    for number in (1, 2, 3):
-        bench.call(number)
-    bench.call(4, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
-    assert [m.header.number for _, m in messages(shed(bench, "e4", "e5"), Handover)] == [4, 2]
-
-
-def test_what_a_function_waits_for_is_told_and_handed_over_from_behind_ever_so_many_that_are_to_stay(bench):
-    bench.core.validate = lambda: None  # it would go through all tasks for each
-    for number in range(1, AHEAD_MAX + 10):
-        bench.call(number)
-    bench.call(9_999, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
-    load = one(bench.take(Measured(0.0, calling=True, called=("g",))), Load)[1]
-    assert (load.functions, load.called) == (["f", "g"], ["g"])
-    assert load.counts == [AHEAD_MAX + 8, 1]
-    load = one(bench.take(Measured(0.0, calling=True, called=("f",))), Load)[1]
-    assert load.functions == ["f"]  # that is among the next: it need not go through all
-    handed = messages(bench.tell("node", Shed(["e4", "e5"], but=["f"])), Handover)
-    assert [message.header.number for _, message in handed] == [9_999]
-
-
-def test_a_function_is_served_until_it_has_waited_for_long_and_has_not_run_lately(bench):
-    def served_after(ms):
-        bench.now += ms
-        return one(bench.take(Measured(1.0)), Load)[1].served
-
-    def call_g(number):
-        bench.call(number, plan=JOIN, schedule=("e2", "e1", "e3"), node=1)
-
-    bench.call(1)
-    call_g(2)
-    bench.call(3)
-    call_g(4)
-    assert served_after(50) == ["g", "f"]
-    assert served_after(50) == []
-    bench.ran()
-    bench.ran()
-    assert served_after(500) == ["g"]
-    assert served_after(500) == [], "it is behind a long run now"
-
-
-def test_a_function_that_long_asks_for_something_may_do_nothing_else(bench):
-    def asking(**seen):
-        return one(bench.take(Measured(1.0, **seen)), Load)[1].asking
-
-    bench.call(1)
-    bench.call(2)
-    bench.call(3)
-    assert not asking(looking=True)
-    bench.now += 1_000
-    assert asking(looking=True)
-    assert asking(calling=True)
-    assert not asking()
-    assert not asking(looking=True)
-    bench.now += 1_000
-    bench.ran()
-    assert not asking(looking=True), "it may have read what it needs, and compute with that"
-
-
-@pytest.mark.parametrize(
-    ("polls", "keys", "computes"), [(500.0, 3, False), (1.0, 3, True), (500.0, 1_000, True)]
-)
-def test_one_that_long_does_nothing_but_ask_for_a_few_keys_is_blocked(bench, polls, keys, computes):
-    def computing():
-        return one(bench.take(Measured(1.0, looking=True, polls=polls)), Load)[1].computing
-
-    for number in (1, 2, 3):
-        bench.call(number)
-    bench.core.running[0].met = {f"k{key}": {} for key in range(keys)}
-    assert computing()
-    bench.now += 1_000
-    assert computing() == computes
-    bench.ran()
-    assert computing(), "of the next call that is not known yet"
-
-
-@pytest.mark.parametrize(("keys", "computes"), [(3, False), (1_000, True)])
-def test_so_it_is_with_the_keys_that_it_reads_by_a_client(bench, keys, computes):
-    bench.call(1)
-    bench.call(2)
-    measured = Measured(1.0, looking=True, polls=500.0, keys=keys)
-    bench.take(measured)
-    bench.now += 1_000
-    assert one(bench.take(measured), Load)[1].computing == computes
-
-
-@pytest.mark.parametrize(("places", "computes"), [(128, False), (127, True), (0, True)])
-def test_one_that_takes_much_memory_gets_no_such_benefit_of_the_doubt(places, computes):
-    bench = Bench(executors_max=32)
-    bench.call(1)
-    bench.call(2)
-    measured = Measured(1.0, looking=True, polls=500.0, places=places)
-    bench.take(measured)
-    bench.now += 1_000
-    load = one(bench.take(measured), Load)[1]
-    assert (load.computing, load.asking, load.places) == (computes, True, None)
-
-
-def test_waiting_tasks_are_handed_over_and_the_client_is_told(bench):
-    for number in (1, 2, 3):
-        bench.call(number)
-    effects = shed(bench, "e4", "e5")
-    assert [(peer, m.header.number) for peer, m in messages(effects, Handover)] == [("e4", 2), ("e5", 3)]
-    assert [(m.number, m.executor, m.hops) for _, m in messages(effects, Moved)] == [
-        (2, "e4", 1),
-        (3, "e5", 1),
-    ]
-    assert messages(bench.call(2)) == [("c1", Moved(2, 0, 0, "e4", 1))]
-    assert executed(bench.ran()) == []
-
-
-@pytest.mark.parametrize(("surplus_ms", "computed"), [(1.0, "f"), (-1.0, "")])
-def test_who_is_free_again_says_once_whether_what_it_ran_last_has_computed(bench, surplus_ms, computed):
-    for number in (1, 2, 3):
-        bench.call(number)
-    first, second = (one(shed(bench, "e2"), Handover)[1] for _ in range(2))
-    bench.ran()
-    bench.tell("e2", msgspec.structs.replace(first, hops=2))
-    assert [bench.core.handle(Computed(each), bench.now) for each in (1.0, surplus_ms)] == [[], []]
-    assert one(bench.ran(), Load) == ("node", Load(0, computed=computed))
-    bench.tell("e2", msgspec.structs.replace(second, hops=2))
-    assert one(bench.ran(), Load) == ("node", Load(0))
-
-
-def test_who_was_given_a_task_says_when_it_is_free_again(bench):
-    bench.call(1)
-    bench.call(2)
-    _, given = one(shed(bench, "e2"), Handover)
-    assert not messages(bench.ran(), Load)
-    bench.tell("e2", msgspec.structs.replace(given, hops=2))
-    assert one(bench.ran(), Load) == ("node", Load(0))
-    bench.call(3)
-    assert not messages(bench.ran(), Load)
-
-
-def test_a_task_may_come_back_and_its_repetition_is_not_taken_for_that(bench):
-    bench.call(1)
-    bench.call(2)
-    _, given = one(shed(bench, "e2"), Handover)
-    assert executed(bench.tell("e2", given)) == []
-    assert len(bench.core.tasks) == 1
-    bench.tell("e2", msgspec.structs.replace(given, hops=2))
-    assert executed(bench.ran()) == [["c1.2.0.0"]]
-    assert bench.core.past.moved == {}
-
-
-def test_a_handover_back_that_was_lost_is_noticed_by_a_probe(bench):
-    bench.call(1)
-    bench.call(2)
-    shed(bench, "e2")
-    assert messages(bench.probe(2, hops=0)) == [("c1", Moved(2, 0, 0, "e2", 1))]
-    assert [(peer, type(sent)) for peer, sent in messages(bench.probe(2, hops=1))] == [("e2", Probe)]
-    assert messages(bench.probe(2, hops=2)) == [("c1", Unknown(2, 0, 0))]
-
-
-def test_a_question_may_be_read_before_the_task_that_was_handed_over_earlier(bench):
-    """As where C code has kept the interpreter, and both wait in sockets."""
-    bench.call(1)
-    assert messages(bench.probe(2, hops=1)) == []
-    assert messages(bench.probe(3, hops=1)) == []
-    bench.tell("e2", Handover(Header("c1", 2, 0, SINGLE, ["e2"]), 0, Args(encode(((2,), {}))), [], {}))
-    assert messages(bench.take(Timer("arrival"))) == [("c1", Unknown(3, 0, 0))]
-    assert executed(bench.ran()) == [["c1.2.0.0"]]
-
-
-@pytest.mark.parametrize("comes", [False, True])
-def test_a_handover_is_missed_though_the_client_has_sent_one_of_its_inputs_again(bench, comes):
-    """The others are sent again to where the task began, and go no further."""
-    bench.trigger(1, 0, 2)
-    assert messages(bench.probe(1, 2, JOIN, ("e2", "e3", "e1"), hops=1)) == []
-    if comes:
-        header = Header("c1", 1, 0, JOIN, ["e2", "e3", "e4"])
-        inputs = [Trigger(header, source, 2, encode("v"), {}) for source in (0, 1)]
-        assert executed(bench.tell("e4", Handover(header, 2, None, inputs, {}))) == [["c1.1.0.2"]]
-    assert messages(bench.take(Timer("arrival"))) == ([] if comes else [("c1", Unknown(1, 0, 2))])
-
-
-def test_a_race_takes_its_failed_and_rejected_inputs_along_as_such(bench):
-    bench.call(9)
-    bench.trigger(1, 0, 2, "a", RACE)
-    bench.trigger(1, 1, 2, plan=RACE, failure=Failure("user", "boom"))
-    _, given = one(shed(bench, "e2"), Handover)
-    other = Bench()
-    assert executed(other.tell("e1", given)) == [["c1.1.0.2"]]
-    assert one(other.ran(invalid=True), Result)[1].failure.message == "boom"
-
-
-def test_a_race_goes_with_the_inputs_that_there_are_and_the_others_follow(bench):
-    bench.call(9)  # which may be one of those that compete, and never end
-    bench.trigger(1, 0, 2, "a", RACE)
-    _, given = one(shed(bench, "e2"), Handover)
-    _, late = one(bench.trigger(1, 1, 2, "b", RACE), Trigger)
-    other = Bench()
-    assert executed(other.tell("e1", given)) == [["c1.1.0.2"]]
-    other.tell("e1", late)
-    assert executed(other.ran(invalid=True)) == [["c1.1.0.2"]]
-    overtaken = Bench()
-    overtaken.call(8)
-    overtaken.tell("e1", late)
-    overtaken.tell("e1", given)
-    overtaken.tell("e1", late)  # as a probe has it sent again
-    assert len(overtaken.core.tasks[given.header.task(2)].unused) == 2
-
-
-def test_what_a_race_has_tried_is_not_tried_again_where_its_handover_was_lost(bench):
-    bench.trigger(1, 0, 2, "a", RACE)
-    bench.ran(invalid=True)
-    bench.call(9)
-    bench.trigger(1, 1, 2, "b", RACE)
-    assert one(shed(bench, "e2"), Handover)[1].used == [0]
-    _, repeated = one(bench.trigger(1, 0, 2, "a", RACE), Trigger)
-    other = Bench()
-    assert other.tell("e1", repeated) == []
-    assert other.core.tasks == {}
-
-
-def test_a_task_whose_way_back_was_lost_does_not_begin_anew_after_a_probe(bench):
-    bench.call(9)
-    bench.trigger(1, 0, 2, "a", RACE)
-    _, given = one(shed(bench, "e2"), Handover)
-    assert messages(bench.tell("c1", Probe(given.header, 2, 2, 2))) == [("c1", Unknown(1, 0, 2))]
-    bench.trigger(1, 0, 2, "a", RACE)
-    assert given.header.task(2) not in bench.core.tasks
-
-
-def test_an_input_that_has_overtaken_its_race_makes_no_task_that_could_be_handed_on(bench):
-    """That handover would have a number that the client knows already, and takes no notice of."""
-    bench.call(9)
-    header = Header("c1", 1, 0, RACE, ["e2", "e3", "e2"])
-    bench.tell("e2", Trigger(header, 1, 2, encode("b"), {}, hops=1))
-    assert header.task(2) not in bench.core.tasks
-    assert messages(shed(bench, "e3"), Handover) == []
-    bench.tell("e2", Handover(header, 2, None, [Trigger(header, 0, 2, encode("a"), {})], {}, 1))
-    assert one(shed(bench, "e3"), Handover)[1].hops == 2
-
-
-def test_an_input_follows_a_race_forwards_alone(bench):
-    """Where the handover back is lost, each of two executors takes the task to be with the other."""
-    bench.call(9)
-    bench.trigger(1, 0, 2, "a", RACE)
-    shed(bench, "e2")
-    _, late = one(bench.trigger(1, 1, 2, "b", RACE), Trigger)
-    assert late.hops == 1
-    assert messages(bench.tell("e2", msgspec.structs.replace(late, hops=2)), Trigger) == []
-    assert one(bench.tell("e3", msgspec.structs.replace(late, asked=2, hops=0)), Trigger)[0] == "e2"
-
-
-def test_a_task_that_went_to_a_lost_executor_is_gone(bench):
-    bench.call(1)
-    bench.call(2)
-    shed(bench, "e2")
-    bench.tell("node", ExecutorLost("e2", "killed"))
-    assert messages(bench.probe(2)) == [("c1", Gone(2, 0, 0))]
-
-
-# ---------------------------------------------------------------- coming to rest
-
-
-def test_idleness_is_reported_again_after_twice_as_long():
-    bench = Bench(executor_idle_ms=100.0)
-    bench.now = 100.0
-    assert bench.take(Timer("idle")) == [Send("node", Idle()), SetTimer("idle", 200.0)]
-    bench.now = 200.0
-    assert bench.take(Timer("idle")) == [Send("node", Idle()), SetTimer("idle", 400.0)]
-    bench.call(1)
-    assert SetTimer("idle", 300.0) in bench.ran()
-
-
-def test_an_executor_with_a_waiting_task_is_not_idle_and_looks_again():
-    bench = Bench(executor_idle_ms=100.0)
-    referring(bench)
-    bench.now = 100.0
-    assert bench.take(Timer("idle")) == [SetTimer("idle", 200.0)]
-
-
-def test_a_retired_executor_leaves_when_it_has_nothing_left_to_do(bench):
-    bench.call(1)
-    assert bench.tell("node", Retire()) == []
-    assert bench.ran()[-1] == Leave()
-    assert Bench().tell("node", Retire()) == [Leave()]
-
-
 # ---------------------------------------------------------------- what user code asks for
 
 
@@ -1040,139 +739,3 @@ def test_an_executor_in_a_long_call_says_so_also_when_it_gave_its_queue_away(ben
     assert (peer, occupied.queued, occupied.running) == ("node", 0, load.running)
     assert occupied.running
     assert one(bench.ran(), Load)[1] == Load(0)
-
-
-@pytest.mark.parametrize(
-    ("seen", "computing"),
-    [({}, False), ({"loading": True}, True), ({"loading": True, "calling": True}, False)],
-)
-def test_who_loads_a_model_is_not_blocked(bench, seen, computing):
-    """Else executors come up to the maximum, and each loads it once more; but it may wait for other calls."""
-    bench.call(1)
-    bench.call(2)
-    bench.now = 100.0
-    bench.take(Timer("pressure"))
-    assert one(bench.take(Measured(0.0, **seen)), Load)[1].computing is computing
-
-
-def test_what_takes_long_to_load_waits_where_it_is_done_sooner(bench):
-    bench.call(1)
-    bench.call(2)
-    bench.now = 1_050.0
-    outcome = Outcome(encode("v"), None, 1_000.0, 1_050.0, load_ms=1_000.0)
-    bench.take(Ran(list(bench.core.running), [outcome]))
-    bench.call(3)
-    bench.now = 1_200.0
-    bench.take(Timer("pressure"))
-    assert messages(bench.take(Measured(1.0)), Load) == []
-    assert messages(bench.take(Measured(1.0, calling=True)), Load), "it may wait for what waits here"
-    bench.now = 2_100.0
-    assert messages(bench.take(Measured(1.0)), Load), "another one would have loaded it by now"
-
-
-def behind_a_model(bench, first_ms, waiting=(CHAIN,), model_ms=50.0):
-    """Calls wait while ``g`` runs, which was slow to load and is fed by ``f``."""
-
-    def end(run_ms, load_ms=0.0):
-        bench.now += load_ms + run_ms
-        outcome = Outcome(encode("v"), None, bench.now - run_ms, bench.now, load_ms=load_ms)
-        bench.take(Ran(list(bench.core.running), [outcome]))
-
-    bench.call(1, CHAIN, ("e1", "e1"))
-    end(first_ms)
-    end(model_ms, load_ms=1_000.0)
-    bench.call(2, CHAIN, ("e1", "e1"))
-    end(first_ms)
-    for number, each in enumerate(waiting, 3):
-        bench.call(number, each, ("e1", "e1"))
-    bench.now += 150.0
-    bench.take(Timer("pressure"))
-
-
-@pytest.mark.parametrize(("first_ms", "model_ms"), [(0.01, 50.0), (40.0, 50.0), (0.5, 0.1)])
-def test_so_do_the_lesser_steps_of_its_dag(bench, first_ms, model_ms):
-    behind_a_model(bench, first_ms, model_ms=model_ms)
-    assert messages(bench.take(Measured(1.0)), Load) == []
-    bench.now += 1_000.0
-    assert one(bench.take(Measured(1.0)), Load)[1].load_ms == 1_000.0
-
-
-@pytest.mark.parametrize(("first_ms", "waiting"), [(60.0, [CHAIN]), (0.01, [CHAIN, SINGLE])])
-def test_but_not_a_step_that_runs_longer_nor_another_call(bench, first_ms, waiting):
-    behind_a_model(bench, first_ms, waiting)
-    assert one(bench.take(Measured(1.0)), Load)[1].load_ms == 0.0
-
-
-def test_the_node_is_told_what_another_executor_would_take(bench):
-    """Of time, and of memory, if all that waits is like what runs and waits for no other function."""
-    bench.call(1)
-    bench.call(2)
-    bench.call(3)
-    bench.take(Ran(list(bench.core.running), [Outcome(encode("v"), None, 0.0, 0.0, load_ms=1_000.0)]))
-    bench.now = 3_000.0
-    bench.take(Timer("pressure"))
-    load = one(bench.take(Measured(0.0, places=3)), Load)[1]
-    assert (load.load_ms, load.places) == (1_000.0, 3)
-    assert one(bench.take(Measured(0.0, calling=True, places=3)), Load)[1].places is None
-
-
-def test_so_it_is_while_that_runs_for_long_and_nothing_waits_any_more(bench):
-    bench.call(1)
-    bench.call(2)
-    bench.now = 3_000.0
-    bench.take(Timer("pressure"))
-    bench.take(Measured(0.0, load_ms=1_000.0))
-    bench.tell("node", Shed(["e2"], granted=["f"]))
-    load = one(bench.take(Measured(0.0)), Load)[1]
-    assert (load.queued, load.running, load.load_ms) == (0, "f", 1_000.0)
-
-
-def test_that_it_took_long_to_load_is_known_before_the_first_run_has_ended(bench):
-    """It may wait for minutes, and until then other executors would come up to the maximum."""
-    bench.call(1)
-    bench.call(2)
-    bench.now = 3_000.0
-    bench.take(Timer("pressure"))
-    assert one(bench.take(Measured(0.0, load_ms=1_000.0)), Load)[1].load_ms == 1_000.0
-
-
-def test_its_next_version_may_not_take_long_to_load(bench):
-    bench.call(1)
-    bench.take(Ran(list(bench.core.running), [Outcome(encode("v"), None, 0.0, 0.0, load_ms=1_000.0)]))
-    bench.tell("node", Pin([FunctionSpec("f", 2, b"")], [Plan(9, "f", [DagNode("f")], [2], [])]))
-    bench.call(2, plan=9)
-    bench.call(3, plan=9)
-    bench.now = 200.0
-    bench.take(Timer("pressure"))
-    assert messages(bench.take(Measured(1.0)), Load)
-
-
-def test_what_an_executor_uses_is_measured_from_when_tasks_wait(bench):
-    """Else one that was at rest before counts as blocked, and calls that compute bring many more."""
-    bench.call(1)
-    timers = {effect.key: effect.due for effect in bench.call(2) if isinstance(effect, SetTimer)}
-    assert bench.now < timers["measure"] < timers["pressure"]
-    bench.now = 5_000.0  # user code has held it up
-    begin, again = bench.take(Timer("measure"))
-    assert isinstance(begin, BeginMeasure)
-    assert again == SetTimer("pressure", 5_050.0)
-
-
-def test_a_measurement_that_took_long_is_not_followed_by_one_of_a_moment(bench):
-    """Within some milliseconds one that computes may have had no processor, and would count as blocked."""
-    bench.call(1)
-    bench.call(2)
-    bench.now = 100.0
-    assert SetTimer("pressure", 200.0) in bench.take(Timer("pressure"))
-    bench.now = 195.0
-    assert SetTimer("pressure", 295.0) in bench.take(Measured(1.0))
-
-
-def test_the_node_is_told_once_of_a_long_call_and_once_of_its_end(bench):
-    bench.call(1)
-    told = one(bench.take(StillRunning("a", "")), Doing)
-    assert told == ("node", Doing(bench.core.running[0].function.name))
-    assert not [e for e in bench.take(StillRunning("ab", "")) if isinstance(e.message, Doing)]
-    assert one(bench.ran(), Doing)[1] == Doing("")
-    bench.call(2)
-    assert not [e for e in bench.ran() if isinstance(getattr(e, "message", None), Doing)]
