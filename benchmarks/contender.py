@@ -74,6 +74,11 @@ class Contender:
     def stop(self) -> None:
         """End; nothing of it is left."""
 
+    def restart(self) -> None:
+        """Have new workers, which have imported nothing yet."""
+        self.stop()
+        self.start()
+
     def address(self) -> str | None:
         """What another process gives to `attach`; None if it cannot be shared."""
         return None
@@ -139,6 +144,10 @@ class Contender:
 
     def beside_server(self, *seconds: float) -> Probe | None:
         """As `uneven`, while one more call waits all the time; the system may start processes for that."""
+        return None
+
+    def downloads(self, count: int, wait_seconds: float, seconds: float) -> Probe | None:
+        """So many times `programs.plot` of a `programs.download`, on new workers each time."""
         return None
 
     def behind_own(self, *seconds: float) -> Probe | None:

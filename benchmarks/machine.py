@@ -13,12 +13,14 @@ from __future__ import annotations
 import contextlib
 import itertools
 import mmap
+import multiprocessing
 import os
 import pickle
 import socket
 import struct
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from typing import ClassVar
 
@@ -195,6 +197,15 @@ for child in children:
     def computing(self, seconds: float) -> Probe:
         """So much computing in this process."""
         return timed(lambda: work.compute(seconds))
+
+    def one_download(self, wait_seconds: float, seconds: float) -> Probe:
+        """One wait, then one import and so much computing in a new process."""
+
+        def once() -> float:
+            with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
+                return pool.submit(programs.plot, programs.download(wait_seconds, seconds)).result()
+
+        return timed(once, expect=seconds)
 
     def half_a_shuffle(self, width: int, size: int) -> Probe:
         """Half of the time that the whole takes in this process, where no part has to be moved."""

@@ -93,6 +93,14 @@ class Programs(Runtime):
 
         return block
 
+    def downloads(self, count: int, wait_seconds: float, seconds: float) -> Probe:
+        download, plot = self._function("download", programs.download), self._function("plot", programs.plot)
+
+        def once() -> Any:
+            return self.cb.gather([plot(download(wait_seconds, seconds)) for _ in range(count)])
+
+        return timed(once, expect=[seconds] * count, before=self.restart)
+
     def behind_own(self, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)
         return programs.passing(

@@ -16,6 +16,7 @@ from typing import Any
 
 import numpy
 
+from benchmarks import work
 from benchmarks.measure import Probe, timed
 
 Map = Callable[..., Iterable[Any]]
@@ -143,3 +144,19 @@ def passing(
         return samples
 
     return block
+
+
+# ---------------------------------------------------------------- downloads, and a library for what they give
+
+
+def download(wait_seconds: float, seconds: float) -> float:
+    """Waits; what it gives takes so many seconds to `plot`."""
+    time.sleep(wait_seconds)
+    return seconds
+
+
+def plot(seconds: float) -> float:
+    """Computes, after an import that takes each process some tenths of a second."""
+    import matplotlib.figure  # noqa: F401
+
+    return work.compute(seconds)

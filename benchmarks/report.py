@@ -123,6 +123,9 @@ half of the work in one process; for a round of calls, its longest call if that 
 - Where *calls make calls* and wait for them, this project may fork more than two executors, as it does by
   default, Ray starts more processes, and Dask more threads. To start processes is not counted. The pools and
   ipyparallel have no such thing.
+- *Downloads* sleep, and the calls that follow import matplotlib, on new workers each time. The pools leave
+  the downloads to a thread each in the client; this project finds out which calls wait, and forks for those.
+  The limit has one wait and one import. The other peers are left out: they take seconds to start.
 - Of a *no-op behind* many calls only that is timed. It is `urgent` here, and has a priority in Dask.
 """
 

@@ -21,6 +21,7 @@ SMALL = {
     "refilled": (2, 0.001, 0.0, 0.002, 0.0, 0.0),
     "tree": ((2, 2), 0.001),
     "beside_server": (0.001, 0.001),
+    "downloads": (2, 0.001, 0.001),
     "behind_own": (0.001, 0.001),
     "beside_map": (10, 0.001),
 }
@@ -37,6 +38,7 @@ def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
         "limit ours ours peer",
         *["limit ours peer"] * 2,
         *["limit ours"] * 2,
+        "limit ours peer",
         "ours peer",
         "ours",
     ]

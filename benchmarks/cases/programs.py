@@ -28,6 +28,7 @@ TREES = (
 )
 MAP, MAP_QUICK, MAP_CALL_SECONDS = 1_500, 300, 0.002
 OWN_MAP = 400
+DOWNLOADS, DOWNLOAD_SECONDS, PLOT_SECONDS = 64, 0.2, 0.02
 
 
 @cases_of
@@ -90,6 +91,16 @@ def beside_server(effort: Effort) -> list[Case]:
     seconds, options = (MAP_CALL_SECONDS,) * OWN_MAP, {**GROWING, "only_for": "server"}
     limit = ("half_of_it", (sum(seconds),))
     case = Case(GROUP, name, "beside_server", seconds, limit=limit, options=options, **_long(effort))
+    return [] if effort.quick else [case]
+
+
+@cases_of
+def downloads(effort: Effort) -> list[Case]:
+    """Many workers are to wait, and few of them to import."""
+    name = f"{DOWNLOADS} downloads of {DOWNLOAD_SECONDS:g} s, then {PLOT_SECONDS * 1e3:g} ms with a library"
+    args, options = (DOWNLOADS, DOWNLOAD_SECONDS, PLOT_SECONDS), {**GROWING, "only_for": "downloads"}
+    limit = ("one_download", (DOWNLOAD_SECONDS, DOWNLOADS * PLOT_SECONDS / 2))
+    case = Case(GROUP, name, "downloads", args, limit=limit, options=options, **_long(effort))
     return [] if effort.quick else [case]
 
 

@@ -5,7 +5,7 @@ Law: a pool has no store: arrays are sent with each call, and every link of a ch
 
 from __future__ import annotations
 
-from concurrent.futures import Executor
+from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
@@ -71,6 +71,14 @@ class Pool(Contender):
 
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         return programs.refilling_futures(partial(self.pool.submit, work.compute), in_flight, seconds)
+
+    def downloads(self, count: int, wait_seconds: float, seconds: float) -> Probe:
+        def once() -> list[float]:
+            with ThreadPoolExecutor(count) as threads:
+                downloaded = threads.map(programs.download, [wait_seconds] * count, [seconds] * count)
+                return list(self.pool.map(programs.plot, downloaded))
+
+        return timed(once, expect=[seconds] * count, before=self.restart)
 
     def behind_own(self, *seconds: float) -> Probe:
         submit = self.pool.submit
