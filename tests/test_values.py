@@ -507,14 +507,17 @@ def in_a_message(value: object, kind: type) -> Value:
 
 
 @pytest.mark.parametrize("kind", [bytes, bytearray])
-def test_arrays_out_of_a_message_are_aligned_and_copied_once_for_all_readers(kind: type) -> None:
-    value = in_a_message([np.full(1_000, each) for each in range(8)], kind)
+@pytest.mark.parametrize(("length", "is_for_all"), [(1_000, False), (1_024, True)])
+def test_arrays_out_of_a_message_are_aligned_and_large_ones_copied_once_for_all_readers(
+    kind: type, length: int, is_for_all: bool
+) -> None:
+    value = in_a_message([np.full(length, each) for each in range(8)], kind)
     assert not all(array.flags.aligned for array in decode(value)), "else this shows nothing"
     first, second = decode(value.readable()), decode(value.readable())
     assert [(array.flags.aligned, array.flags.writeable, array[-1]) for array in first] == [
         (True, False, each) for each in range(8)
     ]
-    assert all(map(np.shares_memory, first, second))
+    assert set(map(np.shares_memory, first, second)) == {is_for_all}
 
 
 def test_arrays_of_ones_own_out_of_a_large_message_are_aligned() -> None:

@@ -44,6 +44,10 @@ class Memory(Protocol):
         """Hold what ``shared`` names; None if it is no longer there, or cannot be reached."""
         ...
 
+    def private(self, shared: Shared) -> list[memoryview] | None:
+        """As `Shared.private`."""
+        ...
+
 
 class Installed:
     """The process's memory; None where values never lie in shared memory, as in the simulator."""
@@ -124,6 +128,10 @@ class Shared(msgspec.Struct, array_like=True, dict=True, weakref=True):
         return tuple(
             (each.arena, each.segment, each.generation, each.offset, len(each.lengths)) for each in parts
         )
+
+    def private(self) -> list[memoryview] | None:
+        """Writable buffers, of which a page is copied when it is written to; None if there can be none."""
+        return None if Installed.memory is None or self.parts else Installed.memory.private(self)
 
     def views(self) -> list[memoryview]:
         """Read-only views of the buffers; the same ones each time, unless they are copies.

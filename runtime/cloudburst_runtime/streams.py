@@ -99,8 +99,10 @@ _CALL = b"".join(
 """How a `stream` begins. No pickler names a function in this way at protocol 5."""
 
 
-def stream(count: int, arrays: int) -> bytes:
+def stream(count: int, arrays: int, note: bytes = b"") -> bytes:
     """The pickle that goes with buffers of which ``count`` are a value's pieces, and the others its own.
+
+    ``note``: a few bytes that stand in it, and mean nothing to who loads it.
 
     Examples
     --------
@@ -108,7 +110,8 @@ def stream(count: int, arrays: int) -> bytes:
     ('a', 3)
     """
     buffers = pickle.NEXT_BUFFER * (count + arrays)
-    return b"".join((_CALL, bytes([count]), buffers, pickle.TUPLE, pickle.REDUCE, pickle.STOP))
+    noted = note and pickle.SHORT_BINBYTES + bytes([len(note)]) + note + pickle.POP
+    return b"".join((_CALL, bytes([count]), noted, buffers, pickle.TUPLE, pickle.REDUCE, pickle.STOP))
 
 
 def pieces_in(data: bytes) -> int:

@@ -21,14 +21,14 @@ from typing import Any
 
 import msgspec
 
-from . import arrays, by_name, parted, streams
+from . import arrays, by_name, parted, streams, writers
 from .by_value import BY_VALUE, MAIN, Pickler, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
 from .makeup import Unsteady
 from .named import refers_to
 from .parted import Parts
-from .segments import HUGE_BYTES
+from .segments import HUGE_BYTES, SHARED_BYTES_MIN
 from .shared import Shared
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, learn, spelled
 from .streams import LONG_BYTES_MIN, File, stands_out
@@ -89,11 +89,32 @@ class Value(msgspec.Struct, array_like=True, gc=False):
         return self
 
     def readable(self) -> Value:
-        """The same, `frozen`, for those who compute with it: see `align`."""
-        if not self.buffers:
+        """The same for one of many who compute with it: as a rule `frozen`, and see `align`.
+
+        What is small is a copy all the same, for ``numpy.add.at`` writes to arrays that are read-only.
+        """
+        if not self.buffers and self.shared is None:
             return self
+        if (writer := writers.named_in(self.data)) and (own := self._for_writer(writer)):
+            return Value(self.data, own)
+        if self.shared is not None:
+            return self
+        if sum(map(len, self.buffers)) < SHARED_BYTES_MIN:
+            return Value(self.data, [memoryview(buffer.tobytes()) for buffer in self.buffers])
         self.align(bytes)
         return self.frozen()
+
+    def _for_writer(self, writer: bytes) -> list[memoryview] | None:
+        """Buffers that one of the `writers` has for itself, unless that costs too much."""
+        buffers = self.buffers if self.shared is None else self.shared.views()
+        count = streams.pieces_in(self.data)
+        size = sum(map(len, buffers[count:]))
+        own = self.shared.private() if self.shared is not None and size >= writers.MAPPED_BYTES_MIN else None
+        if own is not None:
+            return buffers[:count] + own[count:]
+        if size <= writers.COPIED_BYTES_MAX or writer == writers.HEEDLESS:
+            return buffers[:count] + [memoryview(_copy(buffer)) for buffer in buffers[count:]]
+        return None
 
     def align(self, copy: Callable[[memoryview], Any]) -> None:
         """Put copies, once and for all, in the place of buffers that lie in a message: there they begin at
@@ -170,12 +191,13 @@ def encode(value: object, same_bytes: bool = False) -> Value:
 
 def _written(file: File, buffers: list[memoryview]) -> Value:
     """The value of what a pickler has written."""
-    return _long(file.pieces(), buffers) if file.long else _whole(file.getvalue(), buffers)
+    data = file.getvalue()
+    return _long(file.pieces(), buffers, data) if file.long else _whole(data, buffers)
 
 
 def _whole(data: bytes, buffers: list[memoryview]) -> Value:
     """The value of a pickle that is in one piece."""
-    return Value(data, buffers or NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers)
+    return Value(data, buffers or NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers, data)
 
 
 def _in_parts(items: list[Any]) -> Value:
@@ -189,9 +211,13 @@ def _in_parts(items: list[Any]) -> Value:
     return Value(data, buffers or NO_BUFFERS)
 
 
-def _long(pieces: list[Any], buffers: list[memoryview]) -> Value:
-    """A long pickle: its pieces are buffers themselves, which go by way of shared memory."""
-    return Value(streams.stream(len(pieces), len(buffers)), [memoryview(piece) for piece in pieces] + buffers)
+def _long(pieces: list[Any], buffers: list[memoryview], names: bytes) -> Value:
+    """A long pickle: its pieces are buffers themselves, which go by way of shared memory.
+
+    ``names``: has all that they name; no reader is to search them for `writers`.
+    """
+    data = streams.stream(len(pieces), len(buffers), writers.named_in(names) if buffers else b"")
+    return Value(data, [memoryview(piece) for piece in pieces] + buffers)
 
 
 def in_buffers(value: Value) -> Value:
@@ -203,7 +229,7 @@ def in_buffers(value: Value) -> Value:
     >>> decode(value), len(value.buffers), in_buffers(value) is value
     ('text', 1, True)
     """
-    return value if streams.pieces_in(value.data) else _long([value.data], value.buffers)
+    return value if streams.pieces_in(value.data) else _long([value.data], value.buffers, value.data)
 
 
 def with_ends_apart(value: Value, bytes_min: int) -> Value:
@@ -230,13 +256,13 @@ def with_ends_apart(value: Value, bytes_min: int) -> Value:
         pieces[-1:] = last[:end], last[end:]
     if len(first := pieces[0]) - END_BYTES >= bytes_min:
         pieces[:1] = first[:END_BYTES], first[END_BYTES:]
-    return value if len(pieces) == count == 1 else _long(pieces, value.buffers[count:])
+    return value if len(pieces) == count == 1 else _long(pieces, value.buffers[count:], value.data)
 
 
 def in_one_piece(value: Value) -> Value:
     """The same value, with a copy of its pickle if that has several."""
     count = streams.pieces_in(value.data)
-    return _long([b"".join(value.buffers[:count])], value.buffers[count:]) if count > 1 else value
+    return _long([b"".join(value.buffers[:count])], value.buffers[count:], value.data) if count > 1 else value
 
 
 def encode_numbers(args: tuple[Any, ...]) -> Value:

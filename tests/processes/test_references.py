@@ -53,3 +53,18 @@ def test_it_is_let_go_with_its_key(change, tmp_path):
     assert not (tmp_path / "gone").exists()
     change("watched")
     eventually((tmp_path / "gone").exists)
+
+
+def test_a_cloud_class_that_is_given_so_is_built_once_in_each_executor():
+    @cb.function
+    class Model:
+        def __init__(self):
+            self.built = os.getpid(), os.urandom(8)
+
+        def run(self):
+            return self.built
+
+    cb.put("served", Model)
+    ask = cb.function(lambda model: model(), name="ask")
+    built = {ask(cb.ref("served", copy=False)).get(LIMIT) for _ in range(10)}
+    assert len(built) == len(dict(built))

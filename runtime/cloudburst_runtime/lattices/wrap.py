@@ -114,7 +114,7 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     lattice
         What the store holds.
     decode
-        How to decode the value of a last-writer-wins pair; it gets read-only buffers.
+        How to decode the value of a last-writer-wins pair; it gets one that is `Value.readable`.
     key
         Where it was found, for the message of an error.
 
@@ -130,7 +130,7 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     """
     if type(lattice) is LWW or type(lattice) is Atomic:  # mostly it is: `Pair` takes longer to ask
         value = lattice.value
-        return decode(value.readable() if value.buffers else value)
+        return decode(value.readable() if value.buffers or value.shared is not None else value)
     if type(lattice) in WITHOUT_VALUES:
         return lattice.reveal()
     if isinstance(lattice, Causal):

@@ -21,6 +21,7 @@ import errno
 import mmap
 import os
 import resource
+import sys
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -82,6 +83,12 @@ class Private(mmap.mmap):
     """A mapping that keeps the ``hold`` on what it shows: however an array is made of it, that keeps it."""
 
     hold: object
+
+
+def may_be_private() -> bool:
+    """Whether a `private` mapping costs no more than is written: towards a limit it counts whole."""
+    limits = {resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_DATA, resource.RLIMIT_AS)}
+    return sys.platform == "linux" and limits == {resource.RLIM_INFINITY}
 
 
 def private(fd: int, offset: int, size: int) -> tuple[Private, int]:

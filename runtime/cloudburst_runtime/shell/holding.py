@@ -23,6 +23,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+from cloudburst_runtime.imported import imported
 from cloudburst_runtime.shared import Installed, Shared, spans
 from cloudburst_runtime.shell import arena_file, backing, threads
 from cloudburst_runtime.shell.brief import CALLS
@@ -149,6 +150,24 @@ class Hold:
         return nbytes <= COPIED_BYTES_MAX and "numpy" not in sys.modules
 
 
+def map_privately(shared: Shared) -> tuple[mmap.mmap, list[memoryview]] | None:
+    """A private mapping of one segment, which keeps the hold on it, and the buffers in that.
+
+    Each is of an array that has just its bytes, as a copy is: user code may ask for their ``obj``.
+    """
+    hold, numpy = shared.held, imported("numpy", "frombuffer")
+    if not isinstance(hold, Hold) or numpy is None:
+        return None
+    starts, size = spans(shared.lengths)
+    try:
+        mapping, begin = backing.private(hold.mapped.fd, shared.offset, size)
+    except OSError:  # no room for a mapping: perhaps there is for a copy
+        return None
+    mapping.hold = hold
+    places = zip(starts, shared.lengths, strict=True)
+    return mapping, [memoryview(numpy.frombuffer(mapping, "B", length, begin + at)) for at, length in places]
+
+
 class _End(weakref.ref[Hold]):
     """Watches a hold; what is queued when it has ended."""
 
@@ -198,6 +217,11 @@ class Holding:
             self._ends.add(end)
             CALLS.note(began)
             return hold
+
+    def private(self, shared: Shared) -> list[memoryview] | None:
+        """As `Shared.private`."""
+        made = map_privately(shared) if backing.may_be_private() else None
+        return made and made[1]
 
     def settle(self) -> None:
         """Give up the locks of the holds that have ended."""

@@ -11,18 +11,14 @@ array, and for as long as the row of its call goes on.
 
 from __future__ import annotations
 
-import contextlib
 import mmap
-import resource
-import sys
 
 from cloudburst_runtime import streams
 from cloudburst_runtime.executor.loans import Borrowers
-from cloudburst_runtime.imported import imported
 from cloudburst_runtime.segments import HUGE_BYTES
-from cloudburst_runtime.shared import Shared, spans
+from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.shell import backing, memory
-from cloudburst_runtime.shell.holding import Hold
+from cloudburst_runtime.shell.holding import map_privately
 from cloudburst_runtime.values import Value
 
 
@@ -43,7 +39,7 @@ class Lending:
         """The same value, which lies in shared memory, over writable buffers where these need no copy."""
         shared = value.shared
         assert shared is not None
-        if not (self._borrowers.may_borrow(function, shared.nbytes) and _may_map()):
+        if not (self._borrowers.may_borrow(function, shared.nbytes) and backing.may_be_private()):
             return value
         buffers: list[memoryview] = []
         pieces = streams.pieces_in(value.data)  # of a long pickle: they are not copied anyway
@@ -53,18 +49,11 @@ class Lending:
         return Value(value.data, buffers)
 
     def _views(self, shared: Shared, function: str) -> list[memoryview] | None:
-        """Each of an array that has just its bytes, as a copy is: user code may ask for their ``obj``."""
-        hold, numpy = shared.held, imported("numpy", "frombuffer")
-        if not isinstance(hold, Hold) or numpy is None:
+        if (made := map_privately(shared)) is None:
             return None
-        starts, size = spans(shared.lengths)
-        with contextlib.suppress(OSError):  # no room for a mapping: perhaps there is for a copy
-            mapping, begin = backing.private(hold.mapped.fd, shared.offset, size)
-            mapping.hold = hold
-            self.loans.append((function, mapping))
-            places = zip(starts, shared.lengths, strict=True)
-            return [memoryview(numpy.frombuffer(mapping, "B", length, begin + at)) for at, length in places]
-        return None
+        mapping, views = made
+        self.loans.append((function, mapping))
+        return views
 
     def settle(self, but: int = 0) -> None:
         """The calls are over, and their results gone: end the mappings, and see what was done to them.
@@ -83,8 +72,3 @@ class Lending:
             self._borrowers.note_kept(function)
         else:
             self._borrowers.note_returned(function, size, before - memory.private())
-
-
-def _may_map() -> bool:
-    limits = {resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_DATA, resource.RLIMIT_AS)}
-    return sys.platform == "linux" and limits == {resource.RLIM_INFINITY}
