@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
+from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING, Any
 
@@ -177,3 +178,32 @@ class Arrival:
         if self._waits:
             self._waits = False
             self._watch.end()
+
+
+class _Callback(Arrival):
+    """Calls a function in the event loop then, unless it was removed."""
+
+    def __init__(self, future: CloudburstFuture, callback: Callable[[CloudburstFuture], object]) -> None:
+        self._callback = callback
+        super().__init__(future)
+
+    def _over(self, arrived: asyncio.Future[None]) -> None:
+        if remove_callback(self._future, self._callback):
+            self._callback(self._future)
+
+
+_callbacks: dict[tuple[CloudburstFuture, object], _Callback] = {}
+
+
+def add_callback(future: CloudburstFuture, callback: Callable[[CloudburstFuture], object]) -> None:
+    """Have the running event loop call it when there is an outcome."""
+    _callbacks[future, callback] = _Callback(future, callback)
+
+
+def remove_callback(future: CloudburstFuture, callback: object) -> int:
+    """Take that back, and let the call go on; 1 if it was still to be called."""
+    if (arrival := _callbacks.pop((future, callback), None)) is None:
+        return 0
+    arrival.close()
+    future._unsubscribe(arrival._tell)
+    return 1

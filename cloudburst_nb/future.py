@@ -418,17 +418,42 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         >>> future.add_done_callback(lambda done: print("it was", done.get()))
         it was 9
         """
+        if self._result is None and self._client._shell.forked:
+            self._client._shell.check()
+        if _is_asyncios(fn):
+            from cloudburst_nb import awaiting
+
+            awaiting.add_callback(self, fn)
+            return
         loop = self._client._shell.loop
         with loop.lock:
             if self._result is None:
-                if self._client._shell.forked:
-                    self._client._shell.check()
                 if self._callbacks is None:
                     self._callbacks = []
                 self._callbacks.append((contextvars.copy_context(), fn))
                 loop.nudge()
                 return
         contextvars.copy_context().run(self._tell, fn)
+
+    def remove_done_callback(self, fn: Callable[[CloudburstFuture[T_co]], object]) -> int:
+        """Take back `add_done_callback`, unless there is an outcome; returns how often ``fn`` was added.
+
+        Examples
+        --------
+        >>> future = square(cb.ref("not yet"))
+        >>> future.add_done_callback(print)
+        >>> future.remove_done_callback(print), future.cancel()
+        (1, True)
+        """
+        if _is_asyncios(fn):
+            from cloudburst_nb import awaiting
+
+            return awaiting.remove_callback(self, fn)
+        with self._client._shell.loop.lock:
+            if self._result is not None or not (before := self._callbacks):
+                return 0
+            self._callbacks = [(context, each) for context, each in before if each != fn]
+            return len(before) - len(self._callbacks)
 
     def _subscribe(self, fn: Callable[[CloudburstFuture], None]) -> None:
         """Have ``fn`` called with the loop's lock held: it must be quick, and neither wait nor raise."""
@@ -633,6 +658,11 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             f"the future of {self._target!r} cannot be sent inside another value: give it as an argument by "
             "itself (a list of them as *futures), or give its .key"
         )
+
+
+def _is_asyncios(callback: object) -> bool:
+    """That of ``asyncio.wait``, which takes any future for its own, has to be called in its event loop."""
+    return getattr(callback, "__module__", None) == "asyncio.tasks"
 
 
 def _awaits_many(loop: Loop) -> bool:

@@ -66,3 +66,33 @@ def test_it_is_woken_when_the_time_of_a_call_is_over(monkeypatch, beside_another
     with cb.up(executors=1) as client:
         cb.function(lambda x: x, name="same")(0).get(LIMIT)
         asyncio.run(wait(client))
+
+
+def test_asyncio_waits_for_calls_as_for_its_own_futures_and_leaves_the_others_alone():
+    async def wait():
+        inverse = cb.function(lambda x: 1 / x, name="inverse")
+        late, failing = inverse(cb.ref("late")), inverse(cb.ref("zero"))
+        assert await asyncio.wait([late], timeout=0.01) == (set(), {late})
+        asyncio.get_running_loop().call_soon(cb.put, "zero", 0)
+        for when in (asyncio.FIRST_EXCEPTION, asyncio.FIRST_COMPLETED):
+            assert await asyncio.wait([late, failing], return_when=when) == ({failing}, {late})
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(asyncio.wait([late]), 0.01)
+        assert not any((late._subscribers, awaiting._callbacks, awaiting._watches))
+        asyncio.get_running_loop().call_soon(cb.put, "late", 2)
+        done, _ = await asyncio.wait([late, asyncio.create_task(asyncio.sleep(0, 1))])
+        return {each.result() for each in done}
+
+    with cb.up(executors=1):  # with `debug`, an event loop refuses other threads
+        assert asyncio.run(asyncio.wait_for(wait(), LIMIT), debug=True) == {0.5, 1}
+
+
+def test_a_callback_that_was_removed_is_not_called():
+    removed, kept = [], []
+    with cb.up(executors=1):
+        future = cb.function(abs)(cb.ref("never"))
+        for calls in (removed, kept, removed):
+            future.add_done_callback(calls.append)
+        assert future.remove_done_callback(removed.append) == 2
+        future.cancel()
+    assert (removed, kept) == ([], [future])
