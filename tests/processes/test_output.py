@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import codecs
 import ctypes
+import io
 import os
 import subprocess
 import sys
@@ -13,6 +15,8 @@ import psutil
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.future import CloudburstFuture
+from cloudburst_runtime.executor import progress
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("client")
@@ -237,3 +241,39 @@ def test_threads_and_odd_characters_of_a_function_do_no_harm():
     future = odd()
     assert future.get(LIMIT) is False
     assert sum(line.startswith("thread ") for line in future.stdout.splitlines()) == 5
+
+
+@pytest.mark.parametrize(
+    "stream",
+    [
+        lambda: sys.stdout.reconfigure(encoding="utf-8", line_buffering=True) or sys.stdout,
+        lambda: io.TextIOWrapper(sys.stdout.buffer, "utf-8", line_buffering=not sys.stdout.line_buffering),
+        lambda: codecs.getwriter("utf-8")(sys.stdout.detach()),
+    ],
+    ids=["reconfigured", "wrapped", "detached"],
+)
+def test_the_ways_to_ask_for_utf_8_work_in_each_call(stream):
+    @cb.function
+    def greet(number):
+        sys.stdout = stream()
+        print("grüß", number)
+
+    cb.gather(futures := greet.map(range(5)), timeout=LIMIT)
+    assert [future.stdout for future in futures] == [f"grüß {number}\n" for number in range(5)]
+
+
+def test_of_many_reports_of_progress_few_are_sent_and_the_last_one(monkeypatch):
+    @cb.function
+    def count(cloudburst):
+        time.sleep(0.2)  # that it runs has been told then
+        for number in range(1, 20_001):
+            cloudburst.progress(number / 40_000, number)
+        time.sleep(10 * LIMIT)
+
+    heard, observe, began = [], CloudburstFuture.observe, time.monotonic()
+    monkeypatch.setattr(CloudburstFuture, "observe", lambda *args: heard.append(observe(*args)))
+    future = count()
+    eventually(lambda: future.progress == (0.5, "20000"))
+    future.cancel()
+    periods = (time.monotonic() - began) * 1000 / progress.PERIOD_MS
+    assert progress.SENT_MAX <= len(heard) <= 2 * progress.SENT_MAX * periods

@@ -232,7 +232,10 @@ class UserLibrary:
         return "lww" if session is None else session.level
 
     def progress(self, fraction: float, text: str = "") -> None:
-        """Tell the caller how far this call is: a fraction from 0 to 1, and a few words."""
+        """Tell the caller how far this call is: a fraction from 0 to 1, and a few words.
+
+        It may be called in a tight loop: of many reports, the caller gets the latest within about 0.1 s.
+        """
         self._do("progress", (float(fraction), sendable(str(text))))
 
     def close(self) -> None:

@@ -12,6 +12,7 @@ import os
 import sys
 from collections.abc import Iterable, Iterator
 from os import SEEK_END, lseek
+from typing import Any
 
 from cloudburst_runtime.unnamed import unnamed_file
 
@@ -52,6 +53,7 @@ class Printed(io.TextIOBase):
     def __init__(self, fd: int, bytes_max: int) -> None:
         super().__init__()
         self._fd = fd
+        self.name = "<stdout>" if fd == 1 else "<stderr>"
         self._half = bytes_max // 2
         self.parts: list[str] = []
         self._size = 0
@@ -62,6 +64,15 @@ class Printed(io.TextIOBase):
 
     encoding = "utf-8"
     errors = "replace"
+    mode = "w"
+    line_buffering = write_through = True
+
+    def reconfigure(self, **_: object) -> None:
+        """As of a real stream. There is nothing to change: any text is taken, and at once."""
+
+    def detach(self) -> Any:
+        """What another text stream may be laid over; this one goes on."""
+        return self.buffer
 
     def write(self, text: str) -> int:
         if not isinstance(text, str):
@@ -164,6 +175,9 @@ class _Bytes(io.RawIOBase):
 
     def fileno(self) -> int:
         return self._stream.fileno()
+
+    def close(self) -> None:
+        """A text stream that was laid over it does that when it is dropped."""
 
 
 class Streams:

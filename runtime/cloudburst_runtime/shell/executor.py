@@ -29,6 +29,7 @@ from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.printed import Streams
+from cloudburst_runtime.executor.progress import Progress
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.sandbox import Sandbox
@@ -56,7 +57,7 @@ from cloudburst_runtime.executor.tasks import (
     TooDeep,
 )
 from cloudburst_runtime.executor.witness import WitnessLibrary
-from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId
+from cloudburst_runtime.ids import NODE, Millis, PeerName
 from cloudburst_runtime.lattices.wrap import detached, is_view
 from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
@@ -171,7 +172,8 @@ class ExecutorProcess:
         self.counter = Counter()
         self._rests_at: Millis | None = None
         self._garbage = heap.Garbage()
-        self._shown = ("", "")
+        self._progress = Progress()
+        self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
         self._courtesy = Courtesy()
         self._turns = Turns()
@@ -182,7 +184,6 @@ class ExecutorProcess:
         """How often it has written something, or told of its progress."""
         self._polls = Polls()
         inplace.asks = self._polls.by_client
-        self._shown_for: TaskId | None = None
         self._reported_at = 0.0
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
@@ -486,6 +487,8 @@ class ExecutorProcess:
         task = self._asking()
         if kind not in ("read", "send"):  # who gossips may do so until the others have joined
             self._told += 1
+        if kind == "progress" and not self._progress.note(self.sandbox.tasks or [task], arguments, now_ms()):
+            return None
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
         if inplace.answers != self._calling.heard:
@@ -642,17 +645,13 @@ class ExecutorProcess:
         return None
 
     def _report(self) -> list[Any]:
-        """Tell the caller that its call still runs, and what it has printed, when that changed."""
+        """Tell the caller that its call still runs, with its progress and output, when that changed."""
         running = self.core.running
         if not running or (len(running) > 1 and not running[0].batching):  # a row: soon it is known which
             return []
-        shown = tuple(
-            stream.last(LIVE_CHARACTERS_MAX) for stream in (self.streams.stdout, self.streams.stderr)
-        )
-        if self._shown_for == running[0].id and shown == self._shown:
-            return []
-        self._shown_for, self._shown = running[0].id, (shown[0], shown[1])
-        return self.core.handle(StillRunning(shown[0], shown[1]), now_ms())
+        printed = [stream.last(LIVE_CHARACTERS_MAX) for stream in (self.streams.stdout, self.streams.stderr)]
+        before, self._shown = self._shown, (running[0].id, running[0].progress, printed)
+        return [] if before == self._shown else self.core.handle(StillRunning(*printed), now_ms())
 
     def _after_fork(self) -> None:
         """A child that user code forked is no executor."""
