@@ -129,9 +129,10 @@ class Keys(Connection):
         lattice: str | None = None,
         timeout: float | None = 60.0,
     ) -> Any:
-        """The value under a key. An array of 4 KB or more is a read-only view, a smaller one a copy.
+        """The value under a key. An array of 4 KB or more is read-only, and a large one is not copied.
 
-        So are the columns of a data frame: `.copy()` gives one to write into.
+        So are the columns of a data frame: `.copy()` gives one to write into. A value with objects of other
+        libraries, such as a model, is as a rule writable.
 
         Parameters
         ----------

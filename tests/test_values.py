@@ -507,7 +507,7 @@ def in_a_message(value: object, kind: type) -> Value:
 
 
 @pytest.mark.parametrize("kind", [bytes, bytearray])
-@pytest.mark.parametrize(("length", "is_for_all"), [(1_000, False), (1_024, True)])
+@pytest.mark.parametrize(("length", "is_for_all"), [(1_000, False), (8_192, True)])
 def test_arrays_out_of_a_message_are_aligned_and_large_ones_copied_once_for_all_readers(
     kind: type, length: int, is_for_all: bool
 ) -> None:
@@ -528,7 +528,7 @@ def test_arrays_of_ones_own_out_of_a_large_message_are_aligned() -> None:
 
 
 def test_a_very_large_message_is_not_in_memory_twice() -> None:
-    value = in_a_message([np.ones(ALIGNED_BYTES_MAX // 8), np.ones(1_000)], bytearray)
+    value = in_a_message([np.ones(ALIGNED_BYTES_MAX // 8), np.ones(10_000)], bytearray)
     message = np.frombuffer(value.buffers[0].obj, "B")
     assert all(np.shares_memory(array, message) for array in (*decode(value.readable()), *decode_own(value)))
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import copyreg
 import io
 import pickle
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from . import marshalled
@@ -60,16 +60,16 @@ class Pickler(pickle.Pickler):
 
 def dumps(
     value: object, collect: Collect, of_arrays: dict[type, Reducer] | None = None, same_bytes: bool = False
-) -> tuple[File, bool]:
-    """The pickle, and whether it names anything: to search a long one takes longer than to make it.
+) -> tuple[File, Collection[type]]:
+    """The pickle, and the types of its objects; none if it names nothing, and so need not be searched.
 
     ``of_arrays``: in place of `reducer`, for a value that is known to have something of NumPy's.
     ``same_bytes``: see `values.encode`.
 
     Examples
     --------
-    >>> dumps({"__main__": [b"a"]}, bool)[1], dumps([range(3)], bool)[1]
-    (False, True)
+    >>> dumps({"__main__": [b"a"]}, bool)[1], range in dumps([range(3)], bool)[1]
+    ((), True)
     """
     file = _File()
     if not same_bytes:
@@ -82,4 +82,4 @@ def dumps(
     except _Overtaken as overtaken:
         file = _File()
         pickle.dump(overtaken.args[0], file, 5)
-    return file, pickler.reducers is not None
+    return file, pickler.reducers or ()

@@ -109,7 +109,15 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         annotated.REDUCERS | decorated.REDUCERS | guards.REDUCERS
     )
 
+    def __init__(
+        self, file: io.BytesIO, protocol: int | None, buffer_callback: Collect | None = None
+    ) -> None:
+        super().__init__(file, protocol, buffer_callback)
+        self.kinds: set[type] = set()
+        """Of the objects that it has met."""
+
     def reducer_override(self, obj: Any) -> Any:
+        self.kinds.add(type(obj))
         if type(obj) is types.CodeType:
             _, parts = self.dispatch_table[types.CodeType](obj)
             return bytecode.code, (obj.co_name, PYTHON, obj.co_filename, *parts)

@@ -99,10 +99,8 @@ _CALL = b"".join(
 """How a `stream` begins. No pickler names a function in this way at protocol 5."""
 
 
-def stream(count: int, arrays: int, note: bytes = b"") -> bytes:
+def stream(count: int, arrays: int) -> bytes:
     """The pickle that goes with buffers of which ``count`` are a value's pieces, and the others its own.
-
-    ``note``: a few bytes that stand in it, and mean nothing to who loads it.
 
     Examples
     --------
@@ -110,8 +108,7 @@ def stream(count: int, arrays: int, note: bytes = b"") -> bytes:
     ('a', 3)
     """
     buffers = pickle.NEXT_BUFFER * (count + arrays)
-    noted = note and pickle.SHORT_BINBYTES + bytes([len(note)]) + note + pickle.POP
-    return b"".join((_CALL, bytes([count]), noted, buffers, pickle.TUPLE, pickle.REDUCE, pickle.STOP))
+    return b"".join((_CALL, bytes([count]), buffers, pickle.TUPLE, pickle.REDUCE, pickle.STOP))
 
 
 def pieces_in(data: bytes) -> int:

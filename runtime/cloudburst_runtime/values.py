@@ -15,13 +15,13 @@ import contextlib
 import pickle
 import sys
 import types
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
 from typing import Any
 
 import msgspec
 
-from . import arrays, by_name, parted, streams, writers
+from . import arrays, by_name, mutators, parted, streams
 from .by_value import BY_VALUE, MAIN, Pickler, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
@@ -57,7 +57,7 @@ class Value(msgspec.Struct, array_like=True, gc=False):
     Attributes
     ----------
     data
-        The pickle stream.
+        The pickle stream; the mark of `mutators` may be behind it.
     buffers
         The stream's out-of-band buffers, in order; decoded arrays are views of them.
     shared
@@ -88,33 +88,27 @@ class Value(msgspec.Struct, array_like=True, gc=False):
                 return Value(self.data, [each.toreadonly() for each in self.buffers])
         return self
 
-    def readable(self) -> Value:
-        """The same for one of many who compute with it: as a rule `frozen`, and see `align`.
+    def readable(self, is_part: bool = False) -> Value:
+        """The same for one of many who compute with it: `frozen` and see `align`, but for `mutators`.
 
-        What is small is a copy all the same, for ``numpy.add.at`` writes to arrays that are read-only.
+        ``is_part``: of a map, which may have thousands; without a mark nothing of it is copied.
         """
-        if not self.buffers and self.shared is None:
-            return self
-        if (writer := writers.named_in(self.data)) and (own := self._for_writer(writer)):
-            return Value(self.data, own)
-        if self.shared is not None:
-            return self
-        if sum(map(len, self.buffers)) < SHARED_BYTES_MIN:
-            return Value(self.data, [memoryview(buffer.tobytes()) for buffer in self.buffers])
-        self.align(bytes)
-        return self.frozen()
-
-    def _for_writer(self, writer: bytes) -> list[memoryview] | None:
-        """Buffers that one of the `writers` has for itself, unless that costs too much."""
-        buffers = self.buffers if self.shared is None else self.shared.views()
+        shared, mark = self.shared, mutators.mark_of(self.data)
+        if shared is None:
+            if not self.buffers:
+                return self
+            if not (mark or is_part) and sum(map(len, self.buffers)) < SHARED_BYTES_MIN:  # as below, sooner
+                return Value(self.data, [memoryview(buffer.tobytes()) for buffer in self.buffers])
+            self.align(bytes)
+        if not mark and (is_part or (shared is not None and len(shared.lengths) == 1)):
+            return self.frozen()
+        buffers = self.frozen().buffers if shared is None else shared.views()
         count = streams.pieces_in(self.data)
-        size = sum(map(len, buffers[count:]))
-        own = self.shared.private() if self.shared is not None and size >= writers.MAPPED_BYTES_MIN else None
-        if own is not None:
-            return buffers[:count] + own[count:]
-        if size <= writers.COPIED_BYTES_MAX or writer == writers.HEEDLESS:
-            return buffers[:count] + [memoryview(_copy(buffer)) for buffer in buffers[count:]]
-        return None
+        pieces, beside = buffers[:count], buffers[count:]
+        is_mapped = mark and sum(map(len, beside)) >= mutators.MAPPED_BYTES_MIN
+        if is_mapped and shared is not None and (private := shared.private()):
+            return Value(self.data, pieces + private[count:])
+        return Value(self.data, pieces + mutators.with_copies(beside, mark, _copy if mark else bytes))
 
     def align(self, copy: Callable[[memoryview], Any]) -> None:
         """Put copies, once and for all, in the place of buffers that lie in a message: there they begin at
@@ -168,7 +162,7 @@ def encode(value: object, same_bytes: bool = False) -> Value:
         return encode_by_value(value)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
     try:
-        file, names = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None, same_bytes)
+        file, kinds = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None, same_bytes)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
         return encode_by_value(value)
     except Exception as error:
@@ -179,25 +173,27 @@ def encode(value: object, same_bytes: bool = False) -> Value:
             except type(error):  # it does that each time
                 return packed
         raise  # a signal handler has raised it, which may be at any time
-    if names:  # most arguments name nothing, and there may be hundreds of modules to look for
+    if kinds:  # most arguments name nothing, and there may be hundreds of modules to look for
         data = file.getvalue()
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
                 if mark is MAIN or file.long or refers_to(data, BY_VALUE.tops):
                     return encode_by_value(value)
                 break  # modules are often called as something that is in many values
-    return _written(file, buffers)
+    return _written(file, buffers, kinds)
 
 
-def _written(file: File, buffers: list[memoryview]) -> Value:
-    """The value of what a pickler has written."""
-    data = file.getvalue()
-    return _long(file.pieces(), buffers, data) if file.long else _whole(data, buffers)
+def _written(file: File, buffers: list[memoryview], kinds: Iterable[type]) -> Value:
+    """The value of what a pickler has written, which has met objects of these types."""
+    value = _long(file.pieces(), buffers) if file.long else _whole(file.getvalue(), buffers)
+    if buffers:
+        value.data += mutators.mark_for(kinds, BY_VALUE.names)
+    return value
 
 
 def _whole(data: bytes, buffers: list[memoryview]) -> Value:
     """The value of a pickle that is in one piece."""
-    return Value(data, buffers or NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers, data)
+    return Value(data, buffers or NO_BUFFERS) if len(data) < LONG_BYTES_MIN else _long([data], buffers)
 
 
 def _in_parts(items: list[Any]) -> Value:
@@ -208,15 +204,13 @@ def _in_parts(items: list[Any]) -> Value:
     buffers = [buffer for each in values for buffer in each.buffers]
     counts = [0] * len(plain) + [len(each.buffers) for each in values]
     data = parted.of_items(plain + [each.data for each in values], counts)
-    return Value(data, buffers or NO_BUFFERS)
+    mark = max((mutators.mark_of(each.data) for each in values if each.buffers), default=b"")
+    return Value(data + mark, buffers or NO_BUFFERS)
 
 
-def _long(pieces: list[Any], buffers: list[memoryview], names: bytes) -> Value:
-    """A long pickle: its pieces are buffers themselves, which go by way of shared memory.
-
-    ``names``: has all that they name; no reader is to search them for `writers`.
-    """
-    data = streams.stream(len(pieces), len(buffers), writers.named_in(names) if buffers else b"")
+def _long(pieces: list[Any], buffers: list[memoryview], marked_as: bytes = b"") -> Value:
+    """A long pickle: its pieces are buffers themselves, which go by way of shared memory."""
+    data = streams.stream(len(pieces), len(buffers)) + mutators.mark_of(marked_as)
     return Value(data, [memoryview(piece) for piece in pieces] + buffers)
 
 
@@ -305,11 +299,13 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            ValuePickler(file := File(), _collector(buffers), None).dump(value)
+            pickler: Pickler = ValuePickler(file := File(), _collector(buffers), None)
+            pickler.dump(value)
         except Unsteady:
             buffers.clear()
-            Pickler(file := File(), 5, buffer_callback=_collector(buffers)).dump(value)
-    return _written(file, buffers)
+            pickler = Pickler(file := File(), 5, buffer_callback=_collector(buffers))
+            pickler.dump(value)
+    return _written(file, buffers, pickler.kinds)
 
 
 def decode(value: Value) -> Any:

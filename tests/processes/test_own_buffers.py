@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime import mutators
 
 LIMIT = 20.0
 
@@ -45,7 +46,9 @@ def test_the_object_behind_a_buffer_of_a_stored_value_has_its_bytes_alone(one, s
     assert [each == blobs for each in found] == [True] * 3
 
 
-def test_an_array_that_a_class_lays_over_stored_memory_stays_as_it_was(one):
+@pytest.mark.parametrize("mark", [b"", mutators.MAY_WRITE], ids=["a view", "a private mapping"])
+def test_an_array_that_a_class_lays_over_stored_memory_stays_as_it_was(one, mark, monkeypatch):
+    monkeypatch.setattr(mutators, "mark_for", lambda *_: mark)
     count = 1 << 19
 
     one.put("image", Image(np.ones(count)))
@@ -54,7 +57,7 @@ def test_an_array_that_a_class_lays_over_stored_memory_stays_as_it_was(one):
         one.put("image", Image(np.full(count, float(number))))
         assert one.get("image").array[0] == number
         one.put(f"other/{number}", np.full(count, float(number)))  # these take all memory that is free
-    assert (first[0], first[-1], first.flags.writeable) == (1, 1, False)
+    assert (first[0], first[-1], first.flags.writeable) == (1, 1, bool(mark))
 
 
 @pytest.mark.parametrize("lattice", ["lww", "causal", "map[lww]"])

@@ -86,9 +86,8 @@ class UserLibrary:
     def get(self, key: str | list[str], deserialize: bool = True, siblings: bool = False) -> Any:
         """The value under a key, or a dict of values for a list of keys; None for a key that is missing.
 
-        An array of 4 KB or more comes as a read-only view of what the cache holds, a smaller one as a copy.
-        So do the columns of a data frame: `.copy()` gives one to write into. Sparse matrices and models of
-        scikit-learn are as a rule writable.
+        An array of 4 KB or more is read-only, and so are such columns of a data frame: `.copy()` gives one to
+        write into. A value with objects of other libraries, such as a model, is as a rule writable.
 
         Parameters
         ----------

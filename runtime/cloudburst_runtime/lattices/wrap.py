@@ -106,7 +106,9 @@ def delta(
     return _map(value, lattice, _inner(lattice), writer, stamp)
 
 
-def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, key: str = "") -> Any:
+def reveal(
+    lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, key: str = "", is_part: bool = False
+) -> Any:
     """The Python value of an element, as a user sees it.
 
     Parameters
@@ -117,6 +119,8 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
         How to decode the value of a last-writer-wins pair; it gets one that is `Value.readable`.
     key
         Where it was found, for the message of an error.
+    is_part
+        Whether of a map.
 
     Raises
     ------
@@ -130,16 +134,16 @@ def reveal(lattice: AnyLattice, decode: Callable[[Value], Any] = values.decode, 
     """
     if type(lattice) is LWW or type(lattice) is Atomic:  # mostly it is: `Pair` takes longer to ask
         value = lattice.value
-        return decode(value.readable() if value.buffers or value.shared is not None else value)
+        return decode(value.readable(is_part) if value.buffers or value.shared is not None else value)
     if type(lattice) in WITHOUT_VALUES:
         return lattice.reveal()
     if isinstance(lattice, Causal):
         latest = lattice.reveal()
-        return None if latest is None else decode(latest.readable())
+        return None if latest is None else decode(latest.readable(is_part))
     if isinstance(lattice, Custom):
-        return lattice.whole(lambda value: decode(value.readable()))
+        return lattice.whole(lambda value: decode(value.readable(is_part)))
     if isinstance(lattice, Priority):
-        return lattice.priority, decode(lattice.value.readable())
+        return lattice.priority, decode(lattice.value.readable(is_part))
     if isinstance(lattice, MapLattice):
         if len(lattice.entries) > COUNTED_MIN and decode is values.decode:
             return reread(lattice, lattice.entries, partial(_revealed_entries, lattice, key)).copy()
@@ -162,7 +166,7 @@ def _part(name: Any, part: AnyLattice, decode: Callable[[Value], Any], key: str)
     if type(part) is Mixed:
         where = f"{name!r} of the map under " + (f"key {key!r}" if key else "this key")
         raise LatticeMismatch(part.told(where, "map[{}]"))
-    return reveal(part, decode, key)
+    return reveal(part, decode, key, True)
 
 
 def one_of(lattice: AnyLattice, name: str, key: str) -> AnyLattice:

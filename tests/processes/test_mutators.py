@@ -1,18 +1,25 @@
 """Stored values that libraries write to by themselves: each reader has what was put."""
 
 import copy
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
-from scipy import sparse
+from scipy import linalg, sparse
 from sklearn.linear_model import SGDClassifier
 
 import cloudburst_nb as cb
-from cloudburst_runtime import writers
+from cloudburst_runtime import mutators
+from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.values import decode, encode
 from tests.processes.watching import DEADLINE
 
-BESIDE = {"alone": None, "in a long pickle": list(range(99_999)), "behind long bytes": bytes(200_000)}
+BESIDE = {
+    "alone": None,
+    "by value": lambda: 0,
+    "in a long pickle": list(range(99_999)),
+    "behind long bytes": bytes(200_000),
+}
 
 
 @pytest.fixture(scope="module")
@@ -29,8 +36,12 @@ def unsorted(count):
     return sparse.csr_array((np.arange(count, dtype=float), np.arange(count)[::-1].copy(), [0, count]))
 
 
+class Derived(SGDClassifier):
+    """Its pickle does not name its base."""
+
+
 def fitted(features):
-    return SGDClassifier(random_state=0).partial_fit(np.eye(2, features), [0, 1], [0, 1])
+    return Derived(random_state=0).partial_fit(np.eye(2, features), [0, 1], [0, 1])
 
 
 @pytest.mark.parametrize("beside", BESIDE)
@@ -65,9 +76,31 @@ def test_who_ignores_that_a_small_array_is_read_only_changes_no_cache(apply):
     assert set(read_in_turn(apply, "small", lambda array: np.add.at(array, [0], 1) or array[0])) == {1.0}
 
 
+def test_the_pivots_beside_a_large_factorisation_may_be_shifted(apply):
+    cb.put("lu", linalg.lu_factor(2 * np.eye(1_024)))
+    assert set(read_in_turn(apply, "lu", lambda lu: linalg.lu_solve(lu, np.ones(1_024))[0])) == {0.5}
+
+
 def test_without_a_mapping_much_is_copied_only_for_who_would_write_to_a_view(monkeypatch):
-    monkeypatch.setattr(writers, "COPIED_BYTES_MAX", 100_000)
-    small, large, model = (
-        decode(encode(each).readable()) for each in (unsorted(6_000), unsorted(20_000), fitted(20_000))
-    )
+    monkeypatch.setitem(mutators.COPIED_BYTES, mutators.MAY_WRITE, 100_000)
+    large, small = decode(encode([unsorted(20_000), unsorted(6_000)]).readable())
+    model = decode(encode(fitted(20_000)).readable())
     assert [each.flags.writeable for each in (small.data, large.data, model.coef_)] == [True, False, True]
+
+
+def test_parts_are_marked_as_their_items():
+    parts = cb.Parts([np.ones(1_000), (list(range(5_000)), unsorted(2_000))])
+    assert decode(encode(parts).readable())[1][1].max() == 1_999
+
+
+def test_the_users_own_objects_and_small_arrays_in_a_map_are_not_copied():
+    own = type("Own", (SimpleNamespace,), {"__module__": "__main__"})(weights=np.ones(20_000))
+    stored = delta({"own": own, "small": np.ones(1_000)}, "map[lww]", "c1", 1)
+    first, second = reveal(stored), reveal(stored)
+    assert np.shares_memory(first["own"].weights, second["own"].weights)
+    assert np.shares_memory(first["small"], second["small"])
+
+
+def test_nor_is_what_names_a_function_of_cythons_as_data_frames_do():
+    _, array = decode(encode((np.random.default_rng, np.ones(20_000))).readable())
+    assert not array.flags.writeable
