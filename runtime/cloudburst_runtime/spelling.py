@@ -1,6 +1,7 @@
 """Pickles of NumPy's arrays and numbers, spelled out here: NumPy's own take several times as long.
 
-Law: ``pickle.loads`` makes of them what it makes of NumPy's own, and they name nothing but NumPy.
+Law: ``pickle.loads`` makes of them what it makes of NumPy's own, and they name nothing but NumPy. But
+what is read-only for being `unbuffered.is_borrowed` does not stay so.
 
 NumPy and pickle import five modules to write one array, and two to read it; of a call with a small array that
 is nearly half. Only what is most common is spelled: arrays of numbers in C's order, and single numbers, by
@@ -109,11 +110,12 @@ def _spell_array(array: Any, parts: list[bytes], buffers: list[memoryview]) -> b
     if not _is_plain(array):
         return False
     raw, size = pickle.PickleBuffer(array).raw(), array.nbytes
+    stays_read_only = raw.readonly and not unbuffered.is_borrowed(array)
     if size >= OUT_OF_BAND_BYTES_MIN:
         buffers.append(raw)
-        parts += _ARRAY, pickle.NEXT_BUFFER, pickle.READONLY_BUFFER if raw.readonly else b""
+        parts += _ARRAY, pickle.NEXT_BUFFER, pickle.READONLY_BUFFER if stays_read_only else b""
     else:
-        kind = pickle.BINBYTES8 if raw.readonly else pickle.BYTEARRAY8
+        kind = pickle.BINBYTES8 if stays_read_only else pickle.BYTEARRAY8
         parts += _ARRAY, kind, size.to_bytes(8, "little"), raw.tobytes()
     parts.append(_end(array.dtype, array.shape[1:]))
     return True
@@ -124,6 +126,8 @@ def _reduced(array_over: Any, array: Any) -> Any:
     if not _is_plain(array):
         return unbuffered.reduced(array)
     view = array.data
+    if view.readonly and unbuffered.is_borrowed(array):
+        return unbuffered.reduced(array)
     is_copied = view.nbytes < OUT_OF_BAND_BYTES_MIN and not view.readonly
     data = bytearray(view) if is_copied else pickle.PickleBuffer(array)
     return array_over, (data, _row(array.dtype, array.shape[1:]))

@@ -11,6 +11,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 from .segments import SHARED_BYTES_MIN
@@ -23,6 +24,8 @@ def reducer(kind: type) -> Callable[[Any], Any] | None:
 
 def reduced(array: Any) -> Any:
     """Any plain array as pickle takes objects apart."""
+    if is_borrowed(array):
+        array = _as_if_writable(array)
     if not _is_worth_it(array):
         return array.__reduce_ex__(5)
     elements = array.dtype
@@ -30,6 +33,30 @@ def reduced(array: Any) -> Any:
         return (array.copy() if _has_gaps(array) else array).__reduce_ex__(5)
     raw = _plain(array.view(f"V{elements.itemsize}" if elements.names else "i8"))
     return type(array).view, (raw, elements if elements.names else elements.str)
+
+
+def is_borrowed(array: Any) -> bool:
+    """Whether it lies in a read-only buffer, as what is read of the store does. Its copies are writable.
+
+    Examples
+    --------
+    >>> import numpy
+    >>> is_borrowed(numpy.frombuffer(memoryview(bytes(16)))[1:]), is_borrowed(numpy.ones(2)[1:])
+    (True, False)
+    """
+    base = array.base
+    while base is not None and isinstance(base, type(array)):
+        base = base.base
+    return type(base) is memoryview and base.readonly
+
+
+def _as_if_writable(array: Any) -> Any:
+    """The same memory, for a pickler alone: that notes which buffers are read-only."""
+    if not array.nbytes or not _is_simple(array.dtype):
+        return array
+    told = array.view(f"V{array.itemsize}").__array_interface__
+    shown = SimpleNamespace(__array_interface__=told | {"data": (told["data"][0], False)}, keeps=array)
+    return sys.modules["numpy"].asarray(shown).view(array.dtype)
 
 
 def _derived(array: Any) -> Any:

@@ -104,3 +104,24 @@ def test_the_users_own_objects_and_small_arrays_in_a_map_are_not_copied():
 def test_nor_is_what_names_a_function_of_cythons_as_data_frames_do():
     _, array = decode(encode((np.random.default_rng, np.ones(20_000))).readable())
     assert not array.flags.writeable
+
+
+@pytest.mark.parametrize("kind", ["f8", "M8[s]", "U3", "i4,f8"])
+@pytest.mark.parametrize("rows", [30, 600])
+@pytest.mark.parametrize("beside", [None, range(3), lambda: 0], ids=["spelled", "pickled", "by value"])
+def test_what_is_read_of_the_store_and_passed_on_or_returned_is_writable(apply, kind, rows, beside):
+    def views(array):
+        return [beside, array, array.T, array[0], array[:, 1:]][: 5 if beside else 2]
+
+    def cleared(arrays):
+        before = [each.tolist() for each in arrays[1:]]
+        for each in arrays[1:]:
+            each[...] = 0
+        return before
+
+    cb.put("passed", stored := np.arange(rows * 40).reshape(rows, 40).astype(kind))
+    expected = cleared(views(stored.copy()))
+    assert cleared(apply(views, cb.ref("passed")).get(DEADLINE)) == expected
+    assert apply(cleared, views(cb.get("passed"))).get(DEADLINE) == expected
+    assert apply(cleared, apply(views, cb.ref("passed"))).get(DEADLINE) == expected
+    assert np.array_equal(cb.get("passed"), stored)
