@@ -201,11 +201,13 @@ for child in children:
     def one_download(self, wait_seconds: float, seconds: float) -> Probe:
         """One wait, then one import and so much computing in a new process."""
 
-        def once() -> float:
+        def block(_count: int, _seconds: float) -> list[float]:
             with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
-                return pool.submit(programs.plot, programs.download(wait_seconds, seconds)).result()
+                pool.submit(work.same, 1).result()
+                plot = partial(pool.submit, programs.plot)
+                return timed(lambda: plot(programs.download(wait_seconds, seconds)).result())(1, 0.0)
 
-        return timed(once, expect=seconds)
+        return block
 
     def half_a_shuffle(self, width: int, size: int) -> Probe:
         """Half of the time that the whole takes in this process, where no part has to be moved."""

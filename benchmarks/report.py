@@ -125,7 +125,8 @@ half of the work in one process; for a round of calls, its longest call if that 
   ipyparallel have no such thing.
 - *Downloads* sleep, and the calls that follow import matplotlib, on new workers each time. The pools leave
   the downloads to a thread each in the client; this project finds out which calls wait, and forks for those.
-  The limit has one wait and one import. The other peers are left out: they take seconds to start.
+  Its time includes the registrations. The limit has one wait and one import before its half of the work.
+  The other peers are left out: they take seconds to start.
 - Of a *no-op behind* many calls only that is timed. It is `urgent` here, and has a priority in Dask.
 """
 
