@@ -403,7 +403,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
         It is called in a thread of the client, one callback after the other: a slow one holds up later
         callbacks, but no call. What it prints is in the cell that asked for it. What it raises is shown and
-        otherwise ignored. `down` waits up to five seconds for those that are due.
+        otherwise ignored. `down` waits up to five seconds for those that are due. Only those of
+        ``asyncio.wait`` are called in their event loop.
 
         Raises
         ------
@@ -420,7 +421,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         """
         if self._result is None and self._client._shell.forked:
             self._client._shell.check()
-        if _is_asyncios(fn):
+        if _is_from_asyncio(fn):
             from cloudburst_nb import awaiting
 
             awaiting.add_callback(self, fn)
@@ -436,7 +437,12 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         contextvars.copy_context().run(self._tell, fn)
 
     def remove_done_callback(self, fn: Callable[[CloudburstFuture[T_co]], object]) -> int:
-        """Take back `add_done_callback`, unless there is an outcome; returns how often ``fn`` was added.
+        """Take back `add_done_callback`, unless there is an outcome.
+
+        Returns
+        -------
+        int
+            How many were removed: ``fn`` may have been added several times.
 
         Examples
         --------
@@ -445,7 +451,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         >>> future.remove_done_callback(print), future.cancel()
         (1, True)
         """
-        if _is_asyncios(fn):
+        if _is_from_asyncio(fn):
             from cloudburst_nb import awaiting
 
             return awaiting.remove_callback(self, fn)
@@ -660,7 +666,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         )
 
 
-def _is_asyncios(callback: object) -> bool:
+def _is_from_asyncio(callback: object) -> bool:
     """That of ``asyncio.wait``, which takes any future for its own, has to be called in its event loop."""
     return getattr(callback, "__module__", None) == "asyncio.tasks"
 
