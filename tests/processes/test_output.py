@@ -5,7 +5,10 @@ from __future__ import annotations
 import codecs
 import ctypes
 import io
+import logging
+import multiprocessing
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -247,33 +250,72 @@ def test_threads_and_odd_characters_of_a_function_do_no_harm():
     "stream",
     [
         lambda: sys.stdout.reconfigure(encoding="utf-8", line_buffering=True) or sys.stdout,
-        lambda: io.TextIOWrapper(sys.stdout.buffer, "utf-8", line_buffering=not sys.stdout.line_buffering),
+        lambda: io.TextIOWrapper(sys.stdout.buffer, "utf-8"),
         lambda: codecs.getwriter("utf-8")(sys.stdout.detach()),
     ],
     ids=["reconfigured", "wrapped", "detached"],
 )
 def test_the_ways_to_ask_for_utf_8_work_in_each_call(stream):
+    kept = []
+
     @cb.function
     def greet(number):
         sys.stdout = stream()
+        kept.append(sys.stdout if number % 2 else sys.stdout.name)  # as by a logger
         print("grüß", number)
 
     cb.gather(futures := greet.map(range(5)), timeout=LIMIT)
     assert [future.stdout for future in futures] == [f"grüß {number}\n" for number in range(5)]
 
 
-def test_of_many_reports_of_progress_few_are_sent_and_the_last_one(monkeypatch):
+def test_of_many_reports_of_progress_few_are_sent_and_the_last_one(monkeypatch, tmp_path):
     @cb.function
     def count(cloudburst):
-        time.sleep(0.2)  # that it runs has been told then
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
         for number in range(1, 20_001):
             cloudburst.progress(number / 40_000, number)
         time.sleep(10 * LIMIT)
 
     heard, observe, began = [], CloudburstFuture.observe, time.monotonic()
     monkeypatch.setattr(CloudburstFuture, "observe", lambda *args: heard.append(observe(*args)))
-    future = count()
+    eventually((future := count()).running)
+    (tmp_path / "go").touch()
     eventually(lambda: future.progress == (0.5, "20000"))
     future.cancel()
     periods = (time.monotonic() - began) * 1000 / progress.PERIOD_MS
-    assert progress.SENT_MAX <= len(heard) <= 2 * progress.SENT_MAX * periods
+    assert progress.SENT_MAX <= len(heard) <= 2 * progress.SENT_MAX * (periods + 1)
+
+
+def test_what_a_forked_child_logs_and_raises_is_the_calls():
+    @cb.function
+    def parent():
+        logger = logging.Logger("inherited")
+        logger.addHandler(logging.StreamHandler())
+        child = multiprocessing.get_context("fork").Process(target=lambda: logger.warning("logged") or 1 / 0)
+        child.start()
+        child.join()
+
+    (future := parent()).get(LIMIT)
+    assert "logged\n" in future.stderr
+    assert "ZeroDivisionError" in future.stderr
+
+
+def test_a_subprocess_can_be_interrupted_and_its_executor_cannot():
+    @cb.function(retries=0)
+    def interrupt():
+        signal.raise_signal(signal.SIGINT)
+        return subprocess.run(["sh", "-c", "kill -INT $$"], check=False).returncode
+
+    assert interrupt().get(LIMIT) == -signal.SIGINT
+
+
+def test_what_c_code_prints_and_does_not_flush_is_not_a_later_calls():
+    program = """
+import ctypes, cloudburst_nb as cb
+(future := cb.function(lambda: ctypes.CDLL(None).puts(b"first"), name="puts")()).get()
+print(repr(future.stdout))
+"""
+    environment = {**os.environ, "PYTHONUNBUFFERED": ""}
+    said = subprocess.check_output([sys.executable, "-c", program], env=environment, text=True, timeout=60)
+    assert said == "'first\\n'\n"

@@ -233,7 +233,8 @@ class UserLibrary:
     def progress(self, fraction: float, text: str = "") -> None:
         """Tell the caller how far this call is: a fraction from 0 to 1, and a few words.
 
-        It may be called in a tight loop: of many reports, the caller gets the latest within about 0.1 s.
+        It may be called in a tight loop: of many reports, the caller gets the latest within about 0.1 s,
+        unless C code keeps the interpreter then.
         """
         self._do("progress", (float(fraction), sendable(str(text))))
 

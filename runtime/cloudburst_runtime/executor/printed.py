@@ -163,7 +163,7 @@ class _Bytes(io.RawIOBase):
 
     def __init__(self, stream: Printed) -> None:
         super().__init__()
-        self._stream = stream
+        self._stream, self.name = stream, stream.name
 
     def write(self, data: object) -> int:
         raw = bytes(data)  # type: ignore[call-overload]
@@ -195,6 +195,15 @@ class Streams:
         self._files = {1: _memory_file(), 2: _memory_file()}
         self._restore()
 
+    def after_fork(self) -> None:
+        """A child writes to the descriptors, also by streams that it has inherited, as loggers do."""
+        for name, stream in (("stdout", self.stdout), ("stderr", self.stderr)):
+            with contextlib.suppress(OSError):  # user code has closed it
+                file = os.fdopen(stream.fileno(), "w", 1, "utf-8", "backslashreplace", closefd=False)
+                vars(stream).update(write=file.write, flush=file.flush)
+                if getattr(sys, name) is stream:
+                    setattr(sys, name, file)
+
     def _restore(self) -> None:
         """Undo what user code did to the descriptors."""
         for fd, file in self._files.items():
@@ -204,6 +213,9 @@ class Streams:
         """What the call that just ended has printed; without ``by_descriptor``, by Python's streams alone."""
         out, err = self.stdout, self.stderr
         if sys.stdout is not out or sys.stderr is not err:
+            for put_in_place in (sys.stdout, sys.stderr):
+                with contextlib.suppress(BaseException):  # it is user code's, and may be anything
+                    put_in_place.flush()
             sys.stdout, sys.stderr = out, err
         if by_descriptor and self._files:
             try:

@@ -170,7 +170,8 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
     )
     try:
         process = subprocess.Popen(
-            [sys.executable, "-c", code, directory, "detached" if detached else "owned"],
+            # Unbuffered: else what C code prints in one call would show in a later one.
+            [sys.executable, "-u", "-c", code, directory, "detached" if detached else "owned"],
             stdin=subprocess.DEVNULL if detached else subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,

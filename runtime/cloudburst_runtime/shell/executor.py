@@ -29,7 +29,7 @@ from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.printed import Streams
-from cloudburst_runtime.executor.progress import Progress
+from cloudburst_runtime.executor.progress import Throttle
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.sandbox import Sandbox
@@ -172,7 +172,7 @@ class ExecutorProcess:
         self.counter = Counter()
         self._rests_at: Millis | None = None
         self._garbage = heap.Garbage()
-        self._progress = Progress()
+        self._throttle = Throttle()
         self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
         self._courtesy = Courtesy()
@@ -231,7 +231,7 @@ class ExecutorProcess:
         sys.breakpointhook = _no_debugger
         signal.signal(INTERRUPT_SIGNAL, self._on_interrupt)
         interrupts.interrupting = int(INTERRUPT_SIGNAL)  # the clients that functions have put it off, too
-        signal.signal(signal.SIGINT, signal.SIG_IGN)
+        signal.signal(signal.SIGINT, lambda *_: None)  # to be ignored would pass on to subprocesses
         self._precedence.install()
         os.register_at_fork(after_in_child=self._after_fork)
         self.hub.listen()
@@ -487,7 +487,7 @@ class ExecutorProcess:
         task = self._asking()
         if kind not in ("read", "send"):  # who gossips may do so until the others have joined
             self._told += 1
-        if kind == "progress" and not self._progress.note(self.sandbox.tasks or [task], arguments, now_ms()):
+        if kind == "progress" and self._throttle.withholds(self.sandbox.tasks, arguments, now_ms()):
             return None
         if self.loop.amid():
             return self._perform_amid(task, kind, arguments)
@@ -657,7 +657,7 @@ class ExecutorProcess:
         """A child that user code forked is no executor."""
         self.hub.disown()
         self.arena.disown()
-        sys.stdout = open(1, "w", closefd=False)  # noqa: SIM115  (for the child's lifetime)
+        self.streams.after_fork()
 
 
 def _no_debugger(*args: object, **kwargs: object) -> NoReturn:
