@@ -24,7 +24,7 @@ COPIED_BYTES = {b"": SHARED_BYTES_MIN - 1, MAY_WRITE: 1 << 22, WILL_WRITE: math.
 MAPPED_BYTES_MIN = 1 << 19
 """Less is sooner copied."""
 
-_OF_DATA = "numpy pandas pyarrow polars xarray torch dateutil pytz pydantic msgspec"
+_OF_DATA = "numpy pandas pyarrow polars xarray torch dateutil pytz pydantic msgspec typing_extensions"
 _OURS = "cloudburst_nb cloudburst_runtime cloudpickle"
 _CONTENT_WITH_VIEWS = sys.stdlib_module_names.union(_OF_DATA.split(), _OURS.split())
 _HEEDLESS = frozenset(("sklearn.linear_model._stochastic_gradient", "gensim.models.word2vec"))

@@ -126,10 +126,11 @@ def _reduced(array_over: Any, array: Any) -> Any:
     if not _is_plain(array):
         return unbuffered.reduced(array)
     view = array.data
-    if view.readonly and unbuffered.is_borrowed(array):
-        return unbuffered.reduced(array)
-    is_copied = view.nbytes < OUT_OF_BAND_BYTES_MIN and not view.readonly
-    data = bytearray(view) if is_copied else pickle.PickleBuffer(array)
+    is_borrowed = view.readonly and unbuffered.is_borrowed(array)
+    if view.nbytes < OUT_OF_BAND_BYTES_MIN and (is_borrowed or not view.readonly):
+        data: Any = bytearray(view)
+    else:
+        data = pickle.PickleBuffer(unbuffered.as_if_writable(array) if is_borrowed else array)
     return array_over, (data, _row(array.dtype, array.shape[1:]))
 
 

@@ -25,7 +25,7 @@ def reducer(kind: type) -> Callable[[Any], Any] | None:
 def reduced(array: Any) -> Any:
     """Any plain array as pickle takes objects apart."""
     if is_borrowed(array):
-        array = _as_if_writable(array)
+        array = as_if_writable(array)
     if not _is_worth_it(array):
         return array.__reduce_ex__(5)
     elements = array.dtype
@@ -50,10 +50,10 @@ def is_borrowed(array: Any) -> bool:
     return type(base) is memoryview and base.readonly
 
 
-def _as_if_writable(array: Any) -> Any:
-    """The same memory, for a pickler alone: that notes which buffers are read-only."""
-    if not array.nbytes or not _is_simple(array.dtype):
-        return array
+def as_if_writable(array: Any) -> Any:
+    """The same for a pickler alone, which notes what is read-only: of a large one it is the same memory."""
+    if array.nbytes < SHARED_BYTES_MIN:
+        return array if _has_gaps(array) else array.copy("K")  # NumPy itself copies what has gaps
     told = array.view(f"V{array.itemsize}").__array_interface__
     shown = SimpleNamespace(__array_interface__=told | {"data": (told["data"][0], False)}, keeps=array)
     return sys.modules["numpy"].asarray(shown).view(array.dtype)
@@ -105,5 +105,6 @@ def _has_times(elements: Any) -> bool:
 
 def _has_gaps(array: Any) -> bool:
     """Whether it is in one piece in no order of its axes."""
-    axes = sorted(range(array.ndim), key=array.strides.__getitem__)
-    return not (array.flags.forc or array.transpose(axes).flags.f_contiguous)
+    if array.flags.forc:
+        return False
+    return not array.transpose(sorted(range(array.ndim), key=array.strides.__getitem__)).flags.f_contiguous

@@ -106,7 +106,7 @@ def test_nor_is_what_names_a_function_of_cythons_as_data_frames_do():
     assert not array.flags.writeable
 
 
-@pytest.mark.parametrize("kind", ["f8", "M8[s]", "U3", "i4,f8"])
+@pytest.mark.parametrize("kind", ["f8", ">f8", "M8[s]", "U3", "i4,f8"])
 @pytest.mark.parametrize("rows", [30, 600])
 @pytest.mark.parametrize("beside", [None, range(3), lambda: 0], ids=["spelled", "pickled", "by value"])
 def test_what_is_read_of_the_store_and_passed_on_or_returned_is_writable(apply, kind, rows, beside):
