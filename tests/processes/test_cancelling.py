@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import _thread
 import gc
 import os
+import signal
 import sys
 import time
 
@@ -97,6 +99,28 @@ def test_cancelling_interrupts_a_sleeping_call_and_the_executor_works_on():
     with pytest.raises(CallCancelled, match="'sleepy' was cancelled"):
         future.get(LIMIT)
     eventually(lambda: pid in cb.gather([where() for _ in range(10)]))
+
+
+def test_a_call_that_falls_asleep_just_as_it_is_signalled_is_interrupted_and_only_once(tmp_path):
+    @cb.function
+    def drowsy():
+        def too_early(thread, number):
+            """Python has noted the signal, and no system call is cut short."""
+            signal.pthread_kill = kill
+            _thread.interrupt_main(number)
+
+        kill, signal.pthread_kill = signal.pthread_kill, too_early
+        try:
+            (tmp_path / "asleep").touch()
+            time.sleep(3_600)
+        finally:
+            time.sleep(0.3)
+            (tmp_path / "tidied").touch()
+
+    future = drowsy()
+    eventually(lambda: future.running() and (tmp_path / "asleep").exists())
+    future.cancel()
+    eventually((tmp_path / "tidied").exists)
 
 
 def test_a_call_that_waits_is_cancelled_at_once_and_never_runs():

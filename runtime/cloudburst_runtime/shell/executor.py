@@ -172,6 +172,8 @@ class ExecutorProcess:
         self.counter = Counter()
         self._rests_at: Millis | None = None
         self._garbage = heap.Garbage()
+        self._is_signalled = False
+        """Whether user code was to be interrupted, and the handler has not run since."""
         self._throttle = Throttle()
         self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
@@ -200,7 +202,7 @@ class ExecutorProcess:
             SetTimer: self._set_timer,
         }
         self.interrupts = interrupts.Interrupts()
-        self.loop = Loop(self.core, self.hub, carry, self._report, self.interrupts)
+        self.loop = Loop(self.core, self.hub, carry, self._on_away, self.interrupts)
         self.interrupts.amid = self.loop.amid
         self.core.orders.has_unread = self.loop.has_unread
         self.core.arrears.announced = slate.announced
@@ -606,10 +608,17 @@ class ExecutorProcess:
         if self.core.runner.suspended:
             self.loop.afterwards.append(self._calling.abandon_suspended)
         if self.sandbox.in_user_code:
+            self._is_signalled = True
+            signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
+
+    def _signal_again(self) -> None:
+        """A signal wakes nobody who has let go of the interpreter, and is only about to sleep."""
+        if self.sandbox.in_user_code and all(task.cancelled for task in self.sandbox.tasks):
             signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
 
     def _on_interrupt(self, number: int, frame: Any) -> None:
-        if self.sandbox.in_user_code:
+        is_first, self._is_signalled = self._is_signalled, False  # who cleans up is not interrupted again
+        if is_first and self.sandbox.in_user_code:
             self.sandbox.raise_if_cancelled()
 
     # ------------------------------------------------------------ while user code runs for long
@@ -643,6 +652,11 @@ class ExecutorProcess:
         with self.loop.lock:
             self.loop.perform(self._report())
         return None
+
+    def _on_away(self) -> list[Any]:
+        if self._is_signalled:
+            self._signal_again()
+        return self._report()
 
     def _report(self) -> list[Any]:
         """Tell the caller that its call still runs, with its progress and output, when that changed."""
