@@ -319,3 +319,16 @@ print(repr(future.stdout))
     environment = {**os.environ, "PYTHONUNBUFFERED": ""}
     said = subprocess.check_output([sys.executable, "-c", program], env=environment, text=True, timeout=60)
     assert said == "'first\\n'\n"
+
+
+def test_a_forked_child_that_exits_amid_a_line_has_printed_it():
+    @cb.function
+    def parent():
+        if not (child := os.fork()):
+            sys.stdout.write("out")
+            sys.stderr.write("err")
+            sys.exit()
+        os.waitpid(child, 0)
+
+    (future := parent()).get(LIMIT)
+    assert (future.stdout, future.stderr) == ("out", "err")

@@ -33,6 +33,13 @@ def sendable(text: str) -> str:
     return text.encode("utf-8", "backslashreplace").decode()
 
 
+def flush_both() -> None:
+    """Flush whatever is in the place of stdout and of stderr."""
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(BaseException):  # it may be user code's, and so anything
+            stream.flush()
+
+
 class Printed(io.TextIOBase):
     """A text stream that keeps what is written, up to ``bytes_max`` characters: the first and last halves.
 
@@ -213,9 +220,7 @@ class Streams:
         """What the call that just ended has printed; without ``by_descriptor``, by Python's streams alone."""
         out, err = self.stdout, self.stderr
         if sys.stdout is not out or sys.stderr is not err:
-            for put_in_place in (sys.stdout, sys.stderr):
-                with contextlib.suppress(BaseException):  # it is user code's, and may be anything
-                    put_in_place.flush()
+            flush_both()
             sys.stdout, sys.stderr = out, err
         if by_descriptor and self._files:
             try:

@@ -27,7 +27,7 @@ from cloudburst_runtime.executor import arguments, failures, figures, hints, set
 from cloudburst_runtime.executor.ballast import Ballast
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
-from cloudburst_runtime.executor.printed import Streams
+from cloudburst_runtime.executor.printed import Streams, flush_both
 from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Outcome, Sessionless, Task, wanted_of
 from cloudburst_runtime.executor.whereabouts import Whereabouts
@@ -528,8 +528,7 @@ class Sandbox:
 
 def _end_child(error: BaseException | None = None) -> NoReturn:
     """End a process that user code forked, with the status that Python would give it."""
-    with contextlib.suppress(Exception):
-        sys.stdout.flush()
+    flush_both()
     status = error.code if isinstance(error, SystemExit) else int(error is not None)
     os._exit(status if isinstance(status, int) else int(status is not None))
 
