@@ -12,7 +12,7 @@ import cloudburst_nb as cb
 from cloudburst_runtime import mutators
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.values import decode, encode
-from tests.processes.watching import DEADLINE
+from tests.processes.watching import PATIENCE
 
 BESIDE = {
     "alone": None,
@@ -29,7 +29,7 @@ def apply(client):
 
 def read_in_turn(apply, key, act):
     """Of three calls two have the same executor; and a notebook holds what it reads again and again."""
-    return [apply(act, cb.ref(key)).get(DEADLINE) for _ in range(3)] + [act(cb.get(key)) for _ in range(6)]
+    return [apply(act, cb.ref(key)).get(PATIENCE) for _ in range(3)] + [act(cb.get(key)) for _ in range(6)]
 
 
 def unsorted(count):
@@ -121,7 +121,7 @@ def test_what_is_read_of_the_store_and_passed_on_or_returned_is_writable(apply, 
 
     cb.put("passed", stored := np.arange(rows * 40).reshape(rows, 40).astype(kind))
     expected = cleared(views(stored.copy()))
-    assert cleared(apply(views, cb.ref("passed")).get(DEADLINE)) == expected
-    assert apply(cleared, views(cb.get("passed"))).get(DEADLINE) == expected
-    assert apply(cleared, apply(views, cb.ref("passed"))).get(DEADLINE) == expected
+    assert cleared(apply(views, cb.ref("passed")).get(PATIENCE)) == expected
+    assert apply(cleared, views(cb.get("passed"))).get(PATIENCE) == expected
+    assert apply(cleared, apply(views, cb.ref("passed"))).get(PATIENCE) == expected
     assert np.array_equal(cb.get("passed"), stored)
