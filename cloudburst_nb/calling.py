@@ -92,7 +92,7 @@ class Caller(Connection):
         consistency, output_key, continuation, retries, urgent
             As for `Dag`.
         timeout
-            Seconds that the call may take; None: no limit but the function's own.
+            Seconds that the call may take, from now; None: no limit but the function's own.
 
         Raises
         ------

@@ -118,9 +118,10 @@ def function(
         How often a call is run again when its executor was lost: it runs at least once, and may run twice.
         Exceptions of user code are not retried.
     timeout
-        Seconds that a call may take, from its submission; None: no limit. In a DAG, seconds that the function
-        may run, whatever the others have; if all have one, the whole may take what they add up to along its
-        longest way, or what the call says, ``dag(x, timeout=5)``.
+        Seconds that the function may run, by itself or in a DAG; None: no limit. Neither waiting for its turn
+        or its arguments counts, nor loading it. Then it is interrupted, with `CallTimeout` for its caller; if
+        it still runs two seconds later, its executor is replaced. The time-out of a call, as in
+        ``dag(x, timeout=5)``, counts from its submission.
     batching
         Up to 20 waiting requests become one call, with a list per argument; it returns a list, or
         what has as many items by position: an array, a series, the rows of a data frame. Requests that

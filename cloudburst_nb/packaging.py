@@ -143,7 +143,7 @@ def pack(
     retries
         How often a call is run again when its executor was lost.
     timeout
-        Seconds that one call may take; None: no limit.
+        Seconds that one call may run; None: no limit.
     batching, gpu
         Whether one call takes up to 20 waiting requests as lists; whether it needs an executor with a GPU.
     source

@@ -25,7 +25,7 @@ from cloudburst_runtime.values import decode, encode
 FAN = [(0, 1), (0, 2), (0, 3), (1, 4), (2, 4), (3, 4)]
 PLANS = {
     "f": Plan(1, "f", [DagNode("f")], [1], []),
-    "slow": Plan(2, "slow", [DagNode("slow")], [1], [], timeout=2.0),
+    "slow": Plan(2, "slow", [DagNode("slow")], [1], []),
     "p": Plan(3, "p", [DagNode("a"), DagNode("b")], [1, 1], [(0, 1)]),
     "wide": Plan(5, "wide", [DagNode(name) for name in "abcde"], [1] * 5, FAN),
     "race": Plan(6, "race", [DagNode("a"), DagNode("b"), DagNode("c", [])], [1, 1, 1], [(0, 2), (1, 2)]),

@@ -810,8 +810,8 @@ def test_a_call_that_takes_too_long_ends(bench):
     assert "0.5 s" in next(e for e in effects if isinstance(e, Resolve)).result.failure.message
 
 
-def test_a_functions_own_timeout_counts_from_the_submission(bench):
-    asked = bench.submit(1, "slow")
+def test_a_calls_timeout_counts_from_the_submission(bench):
+    asked = bench.submit(1, "slow", timeout=2.0)
     bench.now = 1500.0
     bench.place(asked)
     bench.now = 2000.0
@@ -821,7 +821,7 @@ def test_a_functions_own_timeout_counts_from_the_submission(bench):
 def test_a_call_that_only_waited_until_its_timeout_says_what_that_includes(bench):
     """Whoever makes 20,000 calls at once may have meant the time that each of them runs."""
     bench.running(1, "slow")
-    bench.submit(2, "slow")
+    bench.submit(2, "slow", timeout=2.0)
     bench.now = 2000.0
     late = {e.number: e.result.failure for e in bench.take(Timer("deadline")) if isinstance(e, Resolve)}
     assert "includes what the call waited behind others" in late[2].message

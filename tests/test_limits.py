@@ -1,4 +1,4 @@
-"""Functions with a time limit as steps of a DAG: each has its own, whatever the others have."""
+"""Functions with a time limit: each has its own, which counts while it runs."""
 
 from __future__ import annotations
 
@@ -6,13 +6,24 @@ import pytest
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import limits
-from cloudburst_runtime.executor.tasks import Execute, Gave, Interrupt, Lingers, Outcome, Ran
-from cloudburst_runtime.messages import Failure, FunctionSpec, Handover, Pin, Result, Shed, Trigger
+from cloudburst_runtime.executor.tasks import Execute, Gave, Interrupt, Outcome, Ran
+from cloudburst_runtime.ids import TaskId
+from cloudburst_runtime.messages import (
+    Cancel,
+    Failure,
+    FunctionSpec,
+    Handover,
+    Overdue,
+    Pin,
+    Result,
+    Shed,
+    Trigger,
+)
 from cloudburst_runtime.sim import workload
 from cloudburst_runtime.sim.run import run
 from cloudburst_runtime.values import decode, encode
+from tests import client_bench as clients
 from tests.executor_bench import Bench, executed, messages, one, plan
-from tests.scheduling import World, dag, fn
 
 FUNCTIONS = [FunctionSpec("brief", 1, b"", timeout=2.0), FunctionSpec("briefer", 1, b"", timeout=0.5)]
 ALONE, FIRST, RACE, BATCH = 11, 12, 13, 14
@@ -24,9 +35,22 @@ PLANS = [
 ]
 
 
+class Timing(Bench):
+    """User code begins as soon as it is to, and ends just before the core hears of that."""
+
+    def take(self, event):
+        if isinstance(event, Gave | Ran) and self.core.limits.timed:
+            self.core.limits.end(self.core.running[0], self.now)
+        effects = super().take(event)
+        for tasks in [each.tasks for each in effects if isinstance(each, Execute)]:
+            if (seconds := tasks[0].function.timeout) and self.core.limits.begin(tasks, seconds, self.now):
+                effects += super().take(Timer(limits.TIMER))
+        return effects
+
+
 @pytest.fixture
 def bench():
-    made = Bench()
+    made = Timing()
     made.tell("node", Pin(FUNCTIONS, PLANS))
     return made
 
@@ -72,15 +96,22 @@ def test_a_step_that_has_given_its_result_is_not_late(bench):
 def test_a_step_that_waits_for_the_store_after_it_has_run_is_not_late_but_the_next_may_be(bench):
     for number in (1, 2):
         bench.call(number, FIRST)
-    bench.take(Lingers())
-    assert look(bench, 2000.0) == [SetTimer(limits.TIMER, 4000.0)]
+    assert bench.core.limits.end(bench.core.running[0], 1999.0) is None
+    assert look(bench, 2000.0) == []
     assert one(bench.ran(), Trigger)[1].failure is None
     assert interrupted(look(bench, 4000.0)) == ["c1.2.0.0"]
 
 
-def test_its_time_begins_when_it_runs_and_not_when_it_waits(bench):
+def test_what_ends_late_has_failed_though_no_timer_went_off(bench):
+    bench.call(1, ALONE)
+    failure = bench.core.limits.end(bench.core.running[0], 2000.0)
+    assert failure == Failure("CallTimeout", "the call of 'brief' took longer than its timeout of 2 s")
+
+
+@pytest.mark.parametrize("called", [ALONE, FIRST])
+def test_its_time_begins_when_it_runs_and_not_when_it_waits(bench, called):
     bench.call(1)
-    bench.call(2, FIRST)
+    bench.call(2, called)
     bench.now = 1500.0
     assert executed(bench.ran()) == [["c1.2.0.0"]]
     assert due(look(bench, 2000.0)) == [3500.0]
@@ -90,12 +121,14 @@ def test_its_time_begins_when_it_runs_and_not_when_it_waits(bench):
 def test_the_shortest_limit_is_looked_at_first(bench):
     bench.tell("node", Pin([], [plan(20, ["briefer", "g"], [(0, 1)])]))
     assert due(bench.call(1, FIRST)) == [2000.0]
+    bench.ran()
     assert due(bench.call(2, 20)) == [500.0]
+    bench.ran()
     assert due(bench.call(3, FIRST)) == []
 
 
-def test_functions_without_a_limit_and_plain_calls_set_no_timer(bench):
-    assert due(bench.call(1, ALONE)) == [], "the client sees to these, from their submission"
+def test_functions_without_a_limit_set_no_timer(bench):
+    assert due(bench.call(1)) == []
     bench.ran()
     assert due(bench.call(2, 2)) == []
 
@@ -164,24 +197,30 @@ def test_a_step_that_was_handed_over_is_looked_after_there(bench):
     bench.call(2, FIRST)
     _, moved = one(bench.tell("node", Shed(["e2"])), Handover)
     assert look(bench, 2000.0) == []
-    there = Bench()
+    there = Timing()
     there.tell("node", Pin(FUNCTIONS, PLANS))
     there.now = 100.0
     assert due(there.tell("e1", moved)) == [2100.0]
 
 
-# ---------------------------------------------------------------- what the scheduler makes of limits
+# ---------------------------------------------------------------- the supervisor's word
 
 
-def test_a_race_may_take_its_time_once_for_each_input():
-    world = World()
-    world.hello("e1")
-    world.register("c1", fn("a", timeout=1.0), fn("b", timeout=1.0), fn("c", timeout=2.0))
-    world.define("c1", race := dag("p", "abc", "ac", "bc"))
-    assert world.lease("c1", "p", "dag").plan.timeout == 3.0
-    race.nodes[2].invalid = []
-    world.define("c1", race, replace=True)
-    assert world.lease("c1", "p", "dag").plan.timeout == 5.0
+def test_an_overdue_step_ends_its_call():
+    client = clients.Bench()
+    client.running(1, "p")
+    others = [TaskId("c2", 1, 0, 1), TaskId("c1", 2, 0, 1), TaskId("c1", 1, 1, 1)]
+    assert client.tell("node", Overdue(others, 2.0)) == []
+    effects = client.tell("node", Overdue([*others, TaskId("c1", 1, 0, 1)], 2.0))
+    assert effects[-1].result.failure.message == "'b', a step of 'p', took longer than its timeout of 2 s"
+    assert messages(effects, Cancel)
+
+
+def test_a_race_may_do_without_an_overdue_step():
+    client = clients.Bench()
+    client.running(1, "race", args={})
+    assert client.tell("node", Overdue([TaskId("c1", 1, 0, 0)], 2.0)) == []
+    assert list(client.core.calls) == [1]
 
 
 # ---------------------------------------------------------------- under faults

@@ -223,11 +223,11 @@ class TestDags:
 
 class TestPlace:
     def test_a_single_function_is_a_dag_of_one_node(self, world: World) -> None:
-        world.register("c1", fn("f", retries=3, timeout=2.5, batching=True))
+        world.register("c1", fn("f", retries=3, batching=True))
         lease = world.lease("c1", "f")
         assert lease.plan.nodes == [DagNode("f", batching=True)]
         assert (lease.plan.versions, lease.plan.edges) == ([1], [])
-        assert (lease.plan.retries, lease.plan.timeout) == (3, 2.5)
+        assert lease.plan.retries == 3
 
     def test_all_executors_of_a_node_are_in_the_lease(self, world: World) -> None:
         world.register("c1", fn("f"))
@@ -267,11 +267,11 @@ class TestPlace:
         assert pin.plans == [old]
 
     def test_a_dag_takes_what_its_functions_need(self, world: World) -> None:
-        world.register("c1", fn("a", retries=0, timeout=1.0), fn("b", batching=True, timeout=2.0))
+        world.register("c1", fn("a", retries=0), fn("b", batching=True))
         world.define("c1", dag("p", "ab", "ab"))
         plan = world.lease("c1", "p", "dag").plan
         assert [node.batching for node in plan.nodes] == [False, True]
-        assert (plan.retries, plan.timeout) == (0, 3.0)
+        assert plan.retries == 0
 
     def test_multiexec_lists_are_in_the_plan(self, world: World) -> None:
         world.register("c1", fn("a"), fn("b"))

@@ -278,9 +278,8 @@ def test_a_row_ends_before_a_function_that_is_not_known_to_be_short():
     assert rows == [[1, 2], [3], [4, 5]]
 
 
-@pytest.mark.parametrize("option", [{"retries": 0}, {"timeout": 1.0}])
-def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance(option):
-    executor = settled({F: 0.01, NEW_G.number: 0.01}, replace(NEW_G, **option))
+def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance():
+    executor = settled({F: 0.01, NEW_G.number: 0.01}, replace(NEW_G, retries=0))
     bring(executor, 1, [F, NEW_G.number, NEW_G.number, F])
     assert executor.row() == [1, 2, 3]
 

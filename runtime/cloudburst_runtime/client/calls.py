@@ -138,8 +138,10 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         Calls of this client whose results are arguments here: number → where each goes, or an item of it.
     arrived
         Until it is submitted, a list for each of these, which has the result if that has come meanwhile.
-    retries, timeout
+    retries
         None: as the plan says.
+    timeout
+        Seconds from its submission (`deadlines`). Those of its functions are for their executors to keep.
     held, header
         The lease of the present attempt, and what travels with it; no header while none is under way.
     level, session

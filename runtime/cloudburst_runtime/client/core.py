@@ -81,6 +81,7 @@ from cloudburst_runtime.messages import (
     Kept,
     Leg,
     Moved,
+    Overdue,
     Peeked,
     Placed,
     Produced,
@@ -174,6 +175,7 @@ class ClientCore:
             Returns: self._on_returns,
             Reclaimed: self.relief.on_reclaimed,
             Peeked: self.relief.on_peeked,
+            Overdue: self.recovery.on_overdue,
             Placed: self._on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
@@ -302,7 +304,7 @@ class ClientCore:
             call.take_past()
         if call.common or (call.plain and call.timeout is call.retries is None and not call.depends):
             held = self.leases.held.get((call.kind, call.target, None, call.refs))
-            if held is not None and held.simple and held.lease.plan.timeout is None:
+            if held is not None and held.simple:
                 call.retries = held.lease.plan.retries
                 sends = self.dispatcher.send_plain(call, held, self.floor, now)
                 return sends if self._tick_armed else [*sends, *self._arm_tick(now)]
@@ -357,13 +359,8 @@ class ClientCore:
         if call.depends:
             return []
         effects: Effects = []
-        if call.attempt == 0:
-            plan = held.lease.plan
-            if call.retries is None:
-                call.retries = plan.retries
-            if call.timeout is None and plan.timeout is not None:
-                call.timeout = plan.timeout
-                effects += self._deadlines.add(call)
+        if call.retries is None:
+            call.retries = held.lease.plan.retries
         if call.args_by_node is not None:  # an earlier attempt was sent as one task
             call.args, call.args_by_node = call.args_by_node, None
         try:

@@ -35,6 +35,7 @@ from cloudburst_runtime.messages import (
     Header,
     Kept,
     Moved,
+    Overdue,
     Probe,
     Running,
     Trigger,
@@ -349,6 +350,18 @@ class Recovery:
         if is_sequel(call) and not message.waits:
             call.turn = 0
         return [Observed(call.number, message)] if message.done or not message.waits else []
+
+    def on_overdue(self, message: Overdue, now: Millis) -> Effects:
+        """Functions are late, and their executor may be unable to say so. A race may do without them."""
+        effects: Effects = []
+        for task in message.tasks:
+            call = self._calls.get(task.number) if task.client == self._name else None
+            if call is None or call.header is None or task.attempt != call.attempt:
+                continue
+            assert call.held is not None
+            if not call.held.multiexec:
+                effects += self._resolve(call, call.held.lease.plan.overran(task.node, message.seconds), now)
+        return effects
 
     def on_kept(self, message: Kept, now: Millis) -> Effects:
         """An executor keeps something for a call; if it is over, the word of that was lost."""

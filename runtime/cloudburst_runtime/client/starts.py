@@ -143,9 +143,7 @@ def make_one_task(call: OwnedCall, held: Held) -> None:
 
 
 def may_go_together(calls: list[OwnedCall], held: Held) -> bool:
-    """Whether plain calls are one task each, and have no time-out to be set."""
-    if held.lease.plan.timeout is not None:
-        return False
+    """Whether plain calls are one task each."""
     if held.fusing is None:
         return held.simple
     if calls[0].refs and any(map(held.fusing.refers_elsewhere, calls)):  # these go by a window

@@ -106,8 +106,8 @@ class Catalog:
             known, ready = self.plan(number), None
             if known is not None and len(known.topology.preds[node]) == inputs:
                 ready = self._all_of(known, node)
-            if ready is not None and (ready.node.invalid is not None or ready.function.timeout is not None):
-                ready = None  # it takes inputs one at a time, or is watched while it runs
+            if ready is not None and ready.node.invalid is not None:
+                ready = None  # it takes inputs one at a time
             self._steps[place] = ready
             return ready
 

@@ -79,7 +79,6 @@ from cloudburst_runtime.executor.tasks import (
     Gave,
     Interrupt,
     Leave,
-    Lingers,
     Measured,
     Op,
     Outcome,
@@ -195,7 +194,7 @@ class ExecutorCore:
             self.releases,
             deliver=self._deliver,
         )
-        self.limits = Limits(self.tasks, self.runner, self._on_outcome)
+        self.limits = Limits(self.tasks, self._on_outcome)
         self.waiting = Waiting(
             name,
             config.resend_ms,
@@ -203,7 +202,6 @@ class ExecutorCore:
             self.catalog,
             self.operations,
             ready=self.runner.add,
-            ready_limited=self.limits.ready,
             fail=self.endings.fail,
         )
         self.reception = Reception(
@@ -342,8 +340,6 @@ class ExecutorCore:
         if kind is Suspend:
             chosen = inlining.chosen(event.wanted, self.tasks, self.runner)
             return self.runner.inline(chosen, now) if chosen else []
-        if kind is Lingers:
-            return self.limits.on_lingers()
         if kind is Constructed:
             return self.building.on_constructed(event, now)
         raise TypeError(f"the executor core knows no event {event!r}")

@@ -1,21 +1,20 @@
-"""How long the functions of a DAG may run: each for as long as its own time-out says.
+"""How long functions may run: each for as long as its own time-out says.
 
-Law: the time begins when the function does; neither waiting nor other functions count. One that is late has
-failed at once, whether or not its user code can be interrupted. Functions without a limit are not looked at.
+Law: the time begins when its user code does; neither waiting nor loading counts. One that is late has failed
+at once, whether or not it can be interrupted. Functions without a limit are not looked at.
 
-A call of a single function has its client see to its time-out, which counts from the submission. Here there
-is one timer for all tasks. It goes off when the first of those that are ready could be late; which of them
-is, and which has only waited, is seen then. So a task that ends in time has nothing to put off.
+There is one timer, and a run that ends in time does not put it off: so of many short runs few take an event.
+While C code keeps the interpreter no timer goes off here; the supervisor sees to that (`launch.watchdog`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from copy import copy
+from math import inf
 from typing import Any
 
-from cloudburst_runtime.effects import SetTimer
-from cloudburst_runtime.executor.runner import Runner
+from cloudburst_runtime.effects import Record, SetTimer
 from cloudburst_runtime.executor.tasks import Interrupt, Outcome, Task
 from cloudburst_runtime.ids import Millis, TaskId
 from cloudburst_runtime.messages import Failure
@@ -25,6 +24,15 @@ Effects = list[Any]
 TIMER = "limit"
 
 
+class Timed(Record, frozen=True):
+    """A task or a batch whose user code runs, since when, and until when it may."""
+
+    tasks: list[Task]
+    seconds: float
+    since: Millis
+    due: Millis
+
+
 class Limits:
     """Looks after the time limits of one executor's tasks.
 
@@ -32,90 +40,57 @@ class Limits:
     ----------
     tasks
         The executor's tasks.
-    runner
-        Runs them, and knows since when.
     ended
         Takes a task and its outcome.
+
+    Attributes
+    ----------
+    timed
+        What runs with a limit; several if some are suspended (`inlining`). Only `begin` and `end` change it,
+        which the thread of user code calls between events or amid one.
     """
 
     def __init__(
-        self,
-        tasks: dict[TaskId, Task],
-        runner: Runner,
-        ended: Callable[[Task, Outcome, list[Task], Millis], Effects],
+        self, tasks: dict[TaskId, Task], ended: Callable[[Task, Outcome, list[Task], Millis], Effects]
     ) -> None:
+        self.timed: list[Timed] = []
         self._tasks = tasks
-        self._runner = runner
         self._ended = ended
-        self._due: Millis | None = None
-        self._lingers_after: int | None = None
-        """How many tasks had ended when some last began to wait for the store."""
+        self._due: Millis = inf
 
-    def ready(self, task: Task, now: Millis) -> Effects:
-        """A task is ready whose function has a limit, as a step of a DAG."""
-        return [*self._look_by(now + _limit_ms(task)), *self._runner.add(task, now)]
+    def begin(self, tasks: list[Task], seconds: float, now: Millis) -> bool:
+        """User code begins; return whether the timer is to go off now, so that it is set in time for this."""
+        due = now + seconds * 1000
+        self.timed.append(Timed(tasks, seconds, now, due))
+        return due < self._due
 
-    def _look_by(self, due: Millis) -> Effects:
-        if self._due is not None and self._due <= due:
-            return []
-        self._due = due
-        return [SetTimer(TIMER, due)]
-
-    def on_lingers(self) -> Effects:
-        """What runs was in time, however long it waits for the store."""
-        self._lingers_after = self._runner.ran_count
-        return []
+    def end(self, task: Task, now: Millis) -> Failure | None:
+        """It has ended; what that task has given does not count if there is a failure."""
+        run = self.timed.pop()
+        return _failure(task, run) if now >= run.due else None
 
     def on_timer(self, now: Millis) -> Effects:
         """End what is late, and look again when the next one could be."""
-        self._due = None
-        runner, effects = self._runner, []
-        in_user_code = runner.suspended if self._lingers_after == runner.ran_count else runner.runs()
-        for tasks, since in in_user_code:
-            running = [task for task in tasks if is_limited(task) and not _is_over(task)]
-            if late := [task for task in running if since + _limit_ms(task) <= now]:
-                effects += self._end(late, since, now)
-            else:
-                effects += [each for task in running for each in self._look_by(since + _limit_ms(task))]
-        for task in runner.queue:
-            if is_limited(task):
-                effects += self._look_by(now + _limit_ms(task))
-        return effects
+        self._due = inf  # first: what begins from now on asks for a look of its own
+        runs = self.timed.copy()
+        effects = [effect for run in runs if run.due <= now for effect in self._fail(run, now)]
+        self._due = min((run.due for run in runs if run.due > now), default=inf)
+        return effects if self._due == inf else [*effects, SetTimer(TIMER, self._due)]
 
-    def _end(self, late: list[Task], since: Millis, now: Millis) -> Effects:
+    def _fail(self, run: Timed, now: Millis) -> Effects:
         """Go on as if they had failed, though they run: with copies, for a race may have inputs left."""
+        late = [task for task in run.tasks if not task.cancelled]
         rests = [copy(task) for task in late]
         for task, rest in zip(late, rests, strict=True):
-            task.cancelled = True
+            task.cancelled, task.plain = True, False  # the end of a plain one expects it among the tasks
             self._tasks[task.id] = rest
         effects: Effects = []
         for rest in rests:
-            outcome = Outcome(None, _failure(rest), since, now, *rest.printed)
+            outcome = Outcome(None, _failure(rest, run), run.since, now, *rest.printed)
             effects += self._ended(rest, outcome, rests, now)
         return [*effects, *map(Interrupt, late)]
 
 
-def _is_over(task: Task) -> bool:
-    """Whether nothing more is to come of a task that runs: it has given something, or nobody wants it."""
-    return task.cancelled or task.given is not None
-
-
-def is_limited(task: Task) -> bool:
-    """Whether it is a step of a DAG, of a function with a time-out."""
-    assert task.function is not None
-    return task.function.timeout is not None and task.known is not None and not task.known.single
-
-
-def _limit_ms(task: Task) -> Millis:
-    assert task.function is not None
-    assert task.function.timeout is not None
-    return task.function.timeout * 1000
-
-
-def _failure(task: Task) -> Failure:
-    assert task.function is not None
+def _failure(task: Task, run: Timed) -> Failure:
     assert task.known is not None
-    name, target, limit = task.function.name, task.known.plan.target, task.function.timeout
-    return Failure(
-        "CallTimeout", f"{name!r}, a step of {target!r}, took longer than its timeout of {limit:g} s"
-    )
+    return task.known.plan.overran(task.id.node, run.seconds)

@@ -376,9 +376,9 @@ class Runner:
 
 
 def _has_one_chance(task: Task) -> bool:
-    """Whether its call would fail, though it has run, should the next one in its row crash or stay in C."""
+    """Whether its call would fail, though it has run, should the next one in its row crash."""
     assert task.known is not None
-    return not task.known.plan.retries or task.known.plan.timeout is not None
+    return not task.known.plan.retries
 
 
 def _spans(outcomes: list[Outcome]) -> list[Millis]:

@@ -16,7 +16,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, NoReturn, cast
+from typing import TYPE_CHECKING, Any, NoReturn, Protocol, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -75,6 +75,16 @@ class Loaded(Struct, frozen=True):
     edition: editions.Edition
 
 
+class Timing(Protocol):
+    """Is told when the user code of a function with a time-out begins and ends, as `limits.Limits` is."""
+
+    def start(self, tasks: list[Task], seconds: float, now: float) -> None:
+        """It begins."""
+
+    def stop(self, task: Task, now: float) -> Failure | None:
+        """It has ended; a failure if that is too late."""
+
+
 class Sandbox:
     """Runs tasks, one call at a time, in the thread that calls `run`; amid another only by `suspension`.
 
@@ -99,6 +109,8 @@ class Sandbox:
         What runs: one task, or a batch.
     loading, loaded_at
         Whether its function is being loaded, or built; and when that was last over.
+    stopwatch
+        None: functions may take as long as they like, as under a debugger.
     """
 
     def __init__(
@@ -129,6 +141,7 @@ class Sandbox:
         self.whereabouts = Whereabouts()
         self.thread = threading.get_ident()
         self.ballast = Ballast()
+        self.stopwatch: Timing | None = None
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
         self._asyncio: asyncio.AbstractEventLoop | None = None
@@ -210,7 +223,7 @@ class Sandbox:
         """
         function, where = task.function, self.whereabouts
         assert function is not None
-        failure, result = None, None
+        failure = result = stopwatch = None
         began = started = monotonic() * 1000.0
         decode_ms = 0.0
         try:
@@ -230,6 +243,8 @@ class Sandbox:
                 self.seeds.for_task(task)
             started = monotonic() * 1000.0
             decode_ms = started - began
+            if function.timeout is not None and (stopwatch := self.stopwatch) is not None:
+                stopwatch.start(self.tasks, function.timeout, started)
             self.in_user_code = True
             if task.cancelled and self.is_unwanted(task):
                 raise Interrupted  # before there was anything to interrupt
@@ -243,6 +258,8 @@ class Sandbox:
         ended = monotonic() * 1000.0
         if self.forked or PYPLOT in sys.modules or not where.hears:
             self._tidy()
+        if stopwatch is not None:
+            failure = stopwatch.stop(task, ended) or failure
         self.library._task = self.witnessing._task = None
         return failure, result, started, ended, decode_ms
 

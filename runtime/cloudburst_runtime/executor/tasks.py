@@ -331,10 +331,6 @@ class Constructed(Record, frozen=True):
     outcome: Outcome
 
 
-class Lingers(Record, frozen=True):
-    """The sandbox has run what runs; `Ran` will follow after a wait for the store (`Endings.wait_ms`)."""
-
-
 class TakenBack(Record, frozen=True):
     """Of the row that runs, these have run, with these outcomes, and those ``left`` will not begin."""
 

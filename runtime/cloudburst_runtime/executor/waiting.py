@@ -56,8 +56,6 @@ class Waiting:
         Where plans and functions, and where the values of references come from.
     ready
         Takes a task that has everything it needs.
-    ready_limited
-        The same of a step of a DAG whose function has a time-out.
     fail
         Takes a task that misses something for good, and why.
     """
@@ -70,7 +68,6 @@ class Waiting:
         catalog: Catalog,
         operations: Operations,
         ready: Callable[[Task, Millis], Effects],
-        ready_limited: Callable[[Task, Millis], Effects],
         fail: Fail,
     ) -> None:
         self._name = name
@@ -79,7 +76,6 @@ class Waiting:
         self._catalog = catalog
         self._operations = operations
         self._ready = ready
-        self._ready_limited = ready_limited
         self._fail = fail
         self._armed = False
         self._absent: dict[PeerName, int] = {}
@@ -127,8 +123,6 @@ class Waiting:
             task.function = self._catalog.use(key)
             if task.function is None:
                 return self._fetch(task, key, now)
-        if task.function.timeout is not None and not known.single:
-            return self._ready_limited(task, now)
         return self._ready(task, now)
 
     def next_try(self, task: Task, failure: Failure | None, now: Millis) -> Effects:

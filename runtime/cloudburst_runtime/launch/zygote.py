@@ -23,6 +23,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import Any, NoReturn
 
 from cloudburst_runtime.config import from_json
@@ -44,6 +45,7 @@ from cloudburst_runtime.launch.children import (
     run_child,
     unforked,
 )
+from cloudburst_runtime.launch.watchdog import Watchdog
 from cloudburst_runtime.messages import Exited, Hello, Kill, Peek, Peeked, Spawn, Stop
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
@@ -112,6 +114,7 @@ class Supervisor:
         self.children: dict[int, str] = {}
         self.pids: dict[str, int] = {}
         self.reasons: dict[str, str] = {}
+        self.watchdog = Watchdog()
         self.slates: dict[str, Slate] = {}
         self.board = Board()
         self.ceiling = Ceiling(config) if config.executor_memory_bytes else None
@@ -249,19 +252,31 @@ class Supervisor:
             if to_end:
                 return
             self._replace_gateway()
-            for event in self.hub.collect(self.hub.wait(self._watch_memory())):
+            wait_ms = min(self._watch_memory(), self._watch_time())
+            for event in self.hub.collect(self.hub.wait(None if wait_ms == inf else wait_ms)):
                 if not self._handle(event):
                     return
 
-    def _watch_memory(self) -> float | None:
+    def _watch_memory(self) -> float:
         """See to executors that have none left; in how many milliseconds that is due again."""
         if self.ceiling is None:
-            return None
+            return inf
         if not self.ceiling.wait_ms(now := now_ms()):
             for pid in self.ceiling.look([self.pids[name] for name in self.slates], now):
                 self.reasons[self.children[pid]] = OUT_OF_MEMORY
                 self._kill(pid)
         return self.ceiling.wait_ms(now)
+
+    def _watch_time(self) -> float:
+        """The same of those whose function has no time left."""
+        now = now_ms()
+        for word in self.watchdog.look({name: slate.dial for name, slate in self.slates.items()}, now):
+            if isinstance(word, Kill):
+                self.reasons[word.name] = word.reason
+                self._kill(self.pids[word.name])
+            else:
+                self.hub.send(NODE, word)
+        return self.watchdog.due - now
 
     def _handle(self, event: Any) -> bool:
         if type(event) is PeerLost:

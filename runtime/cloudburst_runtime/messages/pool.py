@@ -241,6 +241,13 @@ class Retire(Wire, tag=86):
     """Scheduler → executor: leave, once nothing is left to do."""
 
 
+class Overdue(Wire, tag=182):
+    """Supervisor → node → their clients: these tasks run on, though they had only so many seconds."""
+
+    tasks: list[TaskId]
+    seconds: float
+
+
 class ExecutorLost(Wire, tag=87):
     """Scheduler → all: this executor is gone. ``retired``: it left with nothing to do. ``heir``: the executor
     that looks after what it may have left in the store. ``running``: as of `Exited`."""
@@ -279,6 +286,7 @@ OfPool: TypeAlias = (
     | Unread
     | Peek
     | Peeked
+    | Overdue
     | Idle
     | Doing
     | Ran

@@ -8,7 +8,7 @@ from typing import Literal, TypeAlias
 import msgspec
 
 from cloudburst_runtime.ids import PeerName
-from cloudburst_runtime.messages.base import Wire
+from cloudburst_runtime.messages.base import Failure, Wire
 from cloudburst_runtime.values import Value
 
 
@@ -35,7 +35,7 @@ class FunctionSpec(Wire):
     library, library_init
         Whether a request, and whether a class's ``__init__``, gets the user library as first argument.
     retries, timeout
-        How often a call is run again when its executor was lost; seconds, or None.
+        How often a call is run again when its executor was lost; the seconds that it may run, or None.
     cells
         The texts of the notebook's cells that the code comes from, by file name, for tracebacks.
     made
@@ -107,9 +107,14 @@ class Plan(Wire):
     versions: list[int]
     edges: list[tuple[int, int]]
     retries: int = 1
-    timeout: float | None = None
     fusible: bool = False
     colocatable: bool = False
+
+    def overran(self, node: int, seconds: float) -> Failure:
+        """What a node's function fails with that has run for longer than this."""
+        name = self.nodes[node].function
+        who = f"the call of {name!r}" if len(self.nodes) == 1 else f"{name!r}, a step of {self.target!r},"
+        return Failure("CallTimeout", f"{who} took longer than its timeout of {seconds:g} s")
 
     def functions(self) -> list[tuple[str, int]]:
         """The name and the version of each node's function."""

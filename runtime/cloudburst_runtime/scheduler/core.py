@@ -51,6 +51,7 @@ from cloudburst_runtime.messages import (
     Inherited,
     Load,
     Message,
+    Overdue,
     Peek,
     Peeked,
     Place,
@@ -179,6 +180,9 @@ class SchedulerCore:
             return self._executor_gone(event.name, event.reason, now, event.running)
         if isinstance(event, Peeked):
             return self._peeked(event, now)
+        if isinstance(event, Overdue):
+            clients = dict.fromkeys(task.client for task in event.tasks)
+            return [Send(client, event) for client in clients if client not in self._lost_clients]
         if isinstance(event, Unwritten):
             return self._unwritten(event, now)
         if event.peer in self.pool.executors:

@@ -95,7 +95,7 @@ def fused(plan: Plan) -> Plan:
     (-7, 'pipe', [-7])
     """
     number = -plan.number
-    return Plan(number, plan.target, [DagNode(plan.target)], [number], [], plan.retries, plan.timeout)
+    return Plan(number, plan.target, [DagNode(plan.target)], [number], [], plan.retries)
 
 
 def uses_store(function: FunctionSpec) -> bool:

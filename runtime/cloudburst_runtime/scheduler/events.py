@@ -6,7 +6,7 @@ from typing import NamedTuple, TypeAlias
 
 from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import PeerName, TaskId
-from cloudburst_runtime.messages import Peek, Peeked
+from cloudburst_runtime.messages import Overdue, Peek, Peeked
 
 
 class Exited(NamedTuple):
@@ -39,5 +39,5 @@ class Stop(NamedTuple):
     """End the runtime, after what was sent before this has left. (As an empty tuple it is falsy.)"""
 
 
-Event: TypeAlias = Received | PeerLost | Timer | Exited | Peeked | Unwritten
+Event: TypeAlias = Received | PeerLost | Timer | Exited | Peeked | Overdue | Unwritten
 Effect: TypeAlias = Send | SetTimer | Persist | Spawn | Kill | Peek | Stop

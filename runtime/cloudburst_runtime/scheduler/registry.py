@@ -356,7 +356,6 @@ class Registry:
         plan = Plan(self._number, target, nodes, versions, edges)
         topology = Topology.of(plan)
         plan.retries = min(self.latest(node.function).retries for node in nodes)
-        plan.timeout = self._timeout(plan, topology)
         if len(nodes) > 1 and all(map(self._is_fusible, nodes)):
             plan.fusible = self._take_turns(plan, topology)
             plan.colocatable = not plan.fusible
@@ -388,18 +387,6 @@ class Registry:
         task with a session does not go apart, so that slow branches would wait for each other."""
         stores = any(uses_store(self.latest(node.function)) for node in plan.nodes)
         return not stores or all(alone(plan, topology))
-
-    def _timeout(self, plan: Plan, topology: Topology) -> float | None:
-        """The longest that a call may take if every function keeps to its own time-out, in seconds."""
-        ends = [0.0] * len(plan.nodes)
-        for node in topology.order:
-            limit = self.latest(plan.nodes[node].function).timeout
-            if limit is None:
-                return None
-            preds = topology.preds[node]
-            runs = 1 if plan.nodes[node].invalid is None else len(preds) or 1  # a race: for each input
-            ends[node] = runs * limit + max((ends[pred] for pred in preds), default=0.0)
-        return ends[topology.sink]
 
 
 def _made_of(planned: Planned) -> list[str | tuple[str, int]]:

@@ -43,7 +43,6 @@ from cloudburst_runtime.executor.tasks import (
     Gave,
     Interrupt,
     Leave,
-    Lingers,
     Measure,
     Measured,
     Nest,
@@ -80,6 +79,7 @@ from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
+from cloudburst_runtime.shell.stopwatch import Stopwatch
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Polls, Usage, started_ms, surplus_ms
 from cloudburst_runtime.steady import monotonic
@@ -206,6 +206,7 @@ class ExecutorProcess:
         self.interrupts.amid = self.loop.amid
         self.core.orders.has_unread = self.loop.has_unread
         self.core.arrears.announced = slate.announced
+        self.sandbox.stopwatch = Stopwatch(self.core.limits, slate.dial, self.loop.post)
         self._precedence = Precedence(lambda: self.sandbox.in_user_code)
         self.loop.with_precedence = self._precedence.take
         self._polling = Polling(self.loop, FRESH_MS)
@@ -338,7 +339,6 @@ class ExecutorProcess:
 
     def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
         """These have run, and would add to what a store is behind with."""
-        self.loop.post(Lingers())
         with self._usage.store_is_behind():  # or more executors would come, each to add as much
             self.loop.wait(lambda: all(map(self.core.endings.may_end, tasks)), now_ms() + wait_ms)
 

@@ -55,7 +55,7 @@ class _Supervised:
     def handle(self, event: Any, now: Millis) -> list[Any]:
         if type(event) is Received and event.peer == SUPERVISOR:
             message = event.message
-            if isinstance(message, messages.Peeked):
+            if isinstance(message, messages.Peeked | messages.Overdue):
                 return self.core.handle(message, now)
             assert isinstance(message, messages.Exited)
             return self.core.handle(Exited(message.name, message.reason, message.running), now)

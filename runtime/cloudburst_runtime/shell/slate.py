@@ -19,6 +19,7 @@ from cloudburst_runtime.executor.arrears import CLIENTS_MAX
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.messages import Begun
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.stopwatch import Dial
 
 BYTES = 1 << 17
 """Of one side: enough for some thousand tasks. Only pages that are written to take memory."""
@@ -75,6 +76,8 @@ class Slate:
         self._limit = _HEAD_BYTES + BYTES
         self.news = self._head[_NEWS:]
         """That word, which the executor reads before each run, and clears."""
+        self.dial = Dial()
+        """Until when that may run."""
 
     def write(self, tasks: list[TaskId]) -> None:
         """These are to run next."""

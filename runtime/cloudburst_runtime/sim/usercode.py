@@ -10,12 +10,14 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor import limits
 from cloudburst_runtime.executor.functions import versions_of
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Op, Outcome, Task, wanted_of
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.lattices.wrap import delta, reveal, siblings
-from cloudburst_runtime.messages import Failure
+from cloudburst_runtime.messages import Failure, Overdue
 from cloudburst_runtime.sim import programs
 from cloudburst_runtime.sim.history import Act, Spot
 from cloudburst_runtime.values import decode, encode
@@ -47,7 +49,7 @@ class UserCode:
         self._asked = (0, "")
         self._asking: int | None = None
         self._listening = False
-        self._over = False
+        self._over = self._is_timed = False
 
     @property
     def has_begun(self) -> bool:
@@ -66,9 +68,28 @@ class UserCode:
         self._steps = programs.begin(self._served, address)
         self._load_ms = time_to_load(self.process, versions_of(self.tasks[0])[0])
         if self._load_ms:
-            self._continue(self._load_ms, lambda: None)
+            self._continue(self._load_ms, self._start_time)
         else:
+            self._start_time()
             self._resume(self._turn, None)
+
+    def _start_time(self) -> None:
+        function = self.tasks[0].function
+        if function is None or function.timeout is None or self._over:
+            return
+        self._is_timed = True
+        if self.process.core.limits.begin(self.tasks, function.timeout, self.world.now):
+            self.process.take(Timer(limits.TIMER))
+        word = Overdue([task.id for task in self.tasks], function.timeout)
+        self.world.after(
+            1000 * function.timeout + self.process.pace.uniform(0, 2 * STEP_MS), self._bark, word
+        )
+
+    def _bark(self, word: Overdue) -> None:
+        """As the watchdog, but so soon that it often crosses the executor's own word."""
+        if self.process.alive and not self._over:
+            self.world.met["overdue"] += 1
+            self.world.node().take(word)
 
     def look(self) -> None:
         """There may be a message now."""
@@ -206,6 +227,8 @@ class UserCode:
         node = self.tasks[0].node
         invalid = [decode(value) for value in (node.invalid or [])] if node is not None else []
         now = self.world.now
+        if self._is_timed and (late := self.process.core.limits.end(self.tasks[0], now)):
+            results = [(None, late)] * len(results)
         if self.tasks[0].is_race:
             self.world.history.tried(now, self.spot, results[0][1] is not None)
         load_ms = min(self._load_ms, now - self.started)

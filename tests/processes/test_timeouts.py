@@ -1,0 +1,77 @@
+"""A function's time-out counts while it runs, and holds whatever it does."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb.client import Client
+from cloudburst_nb.errors import CallTimeout
+from cloudburst_runtime.shell.client import ClientShell
+from tests.processes.watching import directory_of, eventually, runtime
+
+LIMIT = 60.0
+
+
+@pytest.fixture
+def client(alone):
+    with runtime(executors_min=1, executors_max=1) as made:
+        yield made
+
+
+@pytest.fixture
+def work(client):
+    @client.function(timeout=1)
+    def work(how):
+        if how == "sleeps":
+            time.sleep(2 * LIMIT)
+        if how == "stays in C":
+            sum(range(10**15))
+        while how == "ignores it":
+            with contextlib.suppress(BaseException):
+                time.sleep(LIMIT)
+        return os.getpid()
+
+    return work
+
+
+@pytest.mark.parametrize(("how", "executors"), [("sleeps", 1), ("stays in C", 2), ("ignores it", 2)])
+def test_of_a_map_only_the_call_fails_that_is_late(work, how, executors):
+    first = cb.gather(work.map(range(200)), timeout=LIMIT)  # from now on they run in rows
+    futures = work.map([*range(20), how, *range(200)])
+    with pytest.raises(CallTimeout, match=r"^the call of 'work' took longer than its timeout of 1 s$"):
+        futures.pop(20).get(LIMIT)
+    assert len({*first, *cb.gather(futures, timeout=LIMIT)}) == executors
+
+
+def test_a_step_that_stays_in_c_is_late_and_ended_though_there_are_other_clients(client, work):
+    pipe = client.dag("pipe", work >> client.function(lambda x: x, name="same"))
+    with Client(ClientShell(directory_of(client)), None) as other:
+        assert len(other.status().clients) == 2
+        pid = pipe(0).get(LIMIT)
+        with pytest.raises(CallTimeout, match="'work', a step of 'pipe', took longer"):
+            pipe("stays in C").get(LIMIT)
+        eventually(lambda: pid not in [each.pid for each in client.status().executors])
+
+
+def test_neither_loading_counts_nor_waiting_for_a_key(client, work):
+    @client.function(timeout=1)
+    class Slow:
+        def __init__(self):
+            time.sleep(1.2)
+
+        def run(self, cloudburst):
+            cloudburst.put("built", 1)
+            return os.getpid()
+
+    waits = work(cb.ref("built"))
+    assert Slow().get(LIMIT) == waits.get(LIMIT)
+
+
+def test_a_limit_may_be_of_any_length(client):
+    naps = client.function(lambda: time.sleep(0.05), name="naps", timeout=1e18, retries=0)
+    assert [naps().get(LIMIT) for _ in range(2)] == [None, None]
