@@ -7,8 +7,8 @@ shortest way.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from itertools import islice
+from collections.abc import Iterable, Sequence
+from itertools import islice, repeat
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb import runtimes
@@ -50,6 +50,9 @@ KINDS = ("function", "dag")
 TOGETHER_MIN, TOGETHER_MAX = 32, 128
 """So many calls of a ``map`` are sent in one piece: few at first, or the executors would wait for them."""
 _NO_NODES: list[str] = []
+_AT_HAND = frozenset(
+    map(type, ([], (), range(0), "", b"", set(), {}, {}.keys(), {}.values(), {}.items(), repeat(0)))
+)
 
 
 class Caller(Connection):
@@ -173,26 +176,28 @@ class Caller(Connection):
         shell.submit(OwnedCall(number, "dag", name, {}, submitted=now, numbers=rows), future)
         return future
 
-    def _map_function(self, name: str, rows: Iterator[tuple[Any, ...]]) -> list[CloudburstFuture]:
+    def _map_function(self, name: str, iterables: Sequence[Iterable[Any]]) -> list[CloudburstFuture]:
         """Each row is encoded before the next is drawn: it may be the same array with other numbers in it."""
+        rows = zip(*iterables, strict=False)
+        session = ENTERED.get() and current(self)
+        if (session and session.level == "atomic") or not all(map(_is_at_hand, iterables)):
+            return [self._call_plain("function", name, row, {}, _NO_NODES) for row in rows]
         futures: list[CloudburstFuture] = []
         count = TOGETHER_MIN
-        while made := self._call_together(name, islice(rows, count)):
+        while made := self._call_together(name, islice(rows, count), session):
             futures += made
             count = min(2 * count, TOGETHER_MAX)
         return futures
 
-    def _call_together(self, name: str, rows: Iterable[tuple[Any, ...]]) -> list[CloudburstFuture]:
+    def _call_together(
+        self, name: str, rows: Iterable[tuple[Any, ...]], session: ClientSession | None
+    ) -> list[CloudburstFuture]:
         """Some calls that are sent in one piece; those that wait for futures are submitted by themselves."""
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
         now, new_number, settled = now_ms(), self._shell.new_number, self._shell.settled
         for row in rows:
-            session = ENTERED.get() and current(self)  # a generator of rows may enter one, or put
-            if session and session.level == "atomic":
-                futures.append(self._submit("function", name, {None: (row, {})}))
-                continue
             call = OwnedCall(new_number(), "function", name, {}, True, True, submitted=now)
             packed = plain_arguments(name, row, {}, settled) or with_futures(self, name, row, {}, call)
             call.args[None] = packed
@@ -202,7 +207,7 @@ class Caller(Connection):
                 self._make_in(session, call)
             if packed.refs:
                 call.refs = future._refs = keys_of(packed.refs)
-            if calls and not (call.common and session is calls[0].session and call.past is calls[0].past):
+            if calls and not (call.common and call.past is calls[0].past):
                 self._shell.submit_all(calls, plain)
                 calls, plain = [], []
             if not call.common:
@@ -372,3 +377,8 @@ def _retries(retries: int | None) -> int | None:
     if retries is None or (type(retries) is int and 0 <= retries <= RETRIES_MAX):
         return retries
     raise ValueError(f"retries is a number of attempts, from 0 to {RETRIES_MAX}; not {retries!r:.80}")
+
+
+def _is_at_hand(items: Iterable[Any]) -> bool:
+    """Whether it is sure to take no time to draw them: no call is to wait for the next one's item."""
+    return type(items) in _AT_HAND or type(items).__name__ == "ndarray"

@@ -207,7 +207,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
             raise TypeError(f"{self.name}.map() needs at least one iterable")
         client = runtimes.ensure()
         self._settle(client)
-        return client._map_function(self.name, zip(*iterables, strict=False))
+        return client._map_function(self.name, iterables)
 
     @overload
     def local(self, /, *args: P.args, **kwargs: P.kwargs) -> T_co: ...

@@ -382,3 +382,13 @@ def test_who_makes_call_after_call_reads_what_has_come_whatever_their_options(cl
     future = client.call("absolute", (-1,), **options)
     assert looks
     assert future.get(LIMIT) == 1
+
+
+def test_no_call_of_a_map_waits_for_the_next_item_of_a_generator(tmp_path):
+    def pages():
+        for end in (1, 300, 310):
+            yield from range(len(os.listdir(tmp_path)), end)
+            eventually(lambda end=end: len(os.listdir(tmp_path)) == end)
+
+    touch = cb.function(lambda n: (tmp_path / str(n)).touch() or n, name="touch")
+    assert cb.gather(touch.map(pages()), timeout=LIMIT) == [*range(310)]

@@ -292,7 +292,7 @@ def test_many_calls_with_references_get_the_values_of_their_own_keys():
 
 
 def test_a_call_of_a_map_says_which_key_it_waits_for():
-    futures = cb.function(lambda value: value, name="same").map(cb.ref(f"not/{n}") for n in range(MANY))
+    futures = cb.function(lambda value: value, name="same").map([cb.ref(f"not/{n}") for n in range(MANY)])
     with pytest.raises(cb.errors.CallTimeout, match="once 'not/5' is in the store"):
         futures[5].get(timeout=0.01)
 
