@@ -7,6 +7,7 @@ from cloudburst_runtime.executor.load import AHEAD_MAX
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
     Leave,
+    Measure,
     Measured,
     Outcome,
     Ran,
@@ -26,6 +27,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.values import encode
 from tests.executor_bench import (
+    BATCH,
     CHAIN,
     JOIN,
     SINGLE,
@@ -56,6 +58,17 @@ def test_what_a_function_waits_for_is_told_and_handed_over_from_behind_ever_so_m
     assert load.functions == ["f"]  # that is among the next: it need not go through all
     handed = messages(bench.tell("node", Shed(["e4", "e5"], but=["f"])), Handover)
     assert [message.header.number for _, message in handed] == [9_999]
+
+
+@pytest.mark.parametrize(("batch_ms", "is_worth_help"), [(0.5, False), (5.0, True)])
+def test_a_batch_is_quick_or_slow_as_a_whole(bench, batch_ms, is_worth_help):
+    bench.core.validate = lambda: None
+    for number in range(1, 5_000):
+        bench.call(number, BATCH)
+    while bench.now < 100:
+        batch, bench.now = bench.core.running, bench.now + batch_ms
+        bench.take(Ran(batch, [Outcome(encode(1), None, bench.now - batch_ms, bench.now)] * len(batch)))
+    assert (Measure() in bench.take(Timer("pressure"))) == is_worth_help
 
 
 def test_a_function_is_served_until_it_has_waited_for_long_and_has_not_run_lately(bench):

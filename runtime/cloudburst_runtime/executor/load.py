@@ -190,8 +190,10 @@ class LoadWatch:
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
         # Quick calls are not helped by more executors than there are cores.
         # One stall upsets their moving average, but not their number.
-        is_brisk = (runner.ran_count - done) * QUICK_MS > now - then and len(runner.queue) > MANY
-        if now - runner.since >= period or (runner.mean_run_ms >= QUICK_MS and not is_brisk):
+        # A batch counts as one call: its requests are all sent to one executor.
+        quick_ms = QUICK_MS / len(runner.running) if runner.running[0].batching else QUICK_MS
+        is_brisk = (runner.ran_count - done) * quick_ms > now - then and len(runner.queue) > MANY
+        if now - runner.since >= period or (runner.mean_run_ms >= quick_ms and not is_brisk):
             return [*effects, Measure()]
         return effects + self._calm(runner, now) if is_brisk else effects
 
