@@ -44,6 +44,29 @@ def test_what_can_be_changed_or_is_long_is_not_shared(item: object) -> None:
     assert len(set(map(id, items))) == 4
 
 
+@pytest.mark.parametrize("item", [("kept", 1), ["kept", 1], {"kept": 1}], ids=type)
+def test_plain_records_are_decoded_once_and_copied_for_each_reader(item: Any) -> None:
+    lattice = delta(COUNTS | {"record": item}, "map", "c1", 1)
+    words = []
+    for stamp, name in enumerate(["new", "new", "new", "newer", "newer"], 2):
+        found = reveal(lattice)
+        assert (type(found), found["record"]) == (dict, item)
+        words.append(next(iter(found["record"])))
+        if not isinstance(item, tuple):
+            found["record"].clear()
+        lattice = lub(lattice, delta({name: stamp}, "map", "c1", stamp))
+    assert [word is words[-1] for word in words] == [False, True, True, True, True]
+
+
+@pytest.mark.parametrize("item", [([],), [[]], {0: []}], ids=type)
+def test_nothing_is_shared_of_what_lies_deeper(item: Any) -> None:
+    lattice = delta(COUNTS | {"record": item}, "map", "c1", 1)
+    for _ in range(4):
+        found = reveal(lattice)["record"]
+        assert found == item
+        found[0].append(1)
+
+
 def test_who_asks_for_bytes_gets_bytes() -> None:
     lattice = delta(COUNTS, "map", "c1", 1)
     for _ in range(3):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Mapping
+from itertools import chain
 from typing import Any, TypeAlias, TypeVar
 
 from cloudburst_runtime.canonical import BARE, canonical
@@ -25,6 +26,8 @@ ITEM_BYTES_MAX = 256
 ITEMS_PER_CHANGE = 64
 """So many are decoded in the time that it takes to find the place of one."""
 
+_COPIED = frozenset((list, dict))
+
 
 class Memo:
     """The entries that were read last, and what they came to. Neither is ever changed: no lock."""
@@ -33,6 +36,15 @@ class Memo:
 
     def __init__(self) -> None:
         self.last: tuple[Entries, Any] | None = None
+
+
+class _Nested(dict[Any, Any]):
+    """One with lists or dicts among its values, whose items nobody can change."""
+
+    __slots__ = ()
+
+    def copy(self) -> dict[Any, Any]:
+        return {name: each.copy() if type(each) in _COPIED else each for name, each in self.items()}
 
 
 def pass_on(before: Lattice, after: Lattice) -> None:
@@ -44,7 +56,7 @@ def pass_on(before: Lattice, after: Lattice) -> None:
 def reread(
     lattice: Lattice, entries: Entries, decode: Callable[[Entries], Decoded], key: SortKey = canonical
 ) -> Decoded:
-    """What ``decode`` makes of the entries of a lattice; whoever hands it to a reader is to copy it.
+    """What ``decode`` makes of the entries of a lattice; whoever hands it to a reader is to use its ``copy``.
 
     That is canonical values in a list, or as the keys of a dict, sorted by ``key``.
     """
@@ -62,19 +74,31 @@ def reread(
         if was_read:
             memo = notes["memo"] = Memo()
         changes = changes_of(last[0], entries, len(entries) // ITEMS_PER_CHANGE)
-        if changes is not None and _is_flat(fresh := decode(changes)):
+        if changes is not None and (fresh := _keepable(decode(changes))) is not None:
             decoded = _patched(kept, fresh, key)
+            if isinstance(decoded, dict) and _Nested in (type(kept), type(fresh)):
+                decoded = _Nested(decoded)
     is_short = lattice.nbytes <= ITEM_BYTES_MAX * len(entries)
     if decoded is not None and len(decoded) == len(entries):  # else some are one to Python, as 1 and 1.0
         memo.last = (entries, decoded) if is_short else None
         return decoded
     decoded = decode(entries)
-    memo.last = (entries, decoded) if is_short and _is_flat(decoded) else None
-    return decoded
+    keepable = _keepable(decoded) if is_short else None
+    memo.last = None if keepable is None else (entries, keepable)
+    return decoded if keepable is None else keepable
 
 
-def _is_flat(decoded: Decoded) -> bool:
-    return isinstance(decoded, list) or BARE.issuperset(map(type, decoded.values()))
+def _keepable(decoded: Decoded) -> Decoded | None:
+    """The same with a ``copy`` that shares nothing which can be changed; None if it is too deep for that."""
+    if isinstance(decoded, list) or not (kinds := set(map(type, decoded.values())) - BARE):
+        return decoded
+    if not kinds <= {tuple, *_COPIED}:
+        return None
+    parts = (each for each in decoded.values() if type(each) in kinds)
+    items = chain.from_iterable(chain(each, each.values()) if type(each) is dict else each for each in parts)
+    if not all(map(BARE.__contains__, map(type, items))):
+        return None
+    return decoded if kinds == {tuple} else _Nested(decoded)
 
 
 def _patched(kept: Decoded, fresh: Decoded, key: SortKey) -> Decoded | None:
