@@ -51,7 +51,10 @@ TOGETHER_MIN, TOGETHER_MAX = 32, 128
 """So many calls of a ``map`` are sent in one piece: few at first, or the executors would wait for them."""
 _NO_NODES: list[str] = []
 _AT_HAND = frozenset(
-    map(type, ([], (), range(0), "", b"", set(), {}, {}.keys(), {}.values(), {}.items(), repeat(0)))
+    map(
+        type,
+        ([], (), range(0), "", b"", set(), frozenset(), {}, {}.keys(), {}.values(), {}.items(), repeat(0)),
+    )
 )
 
 

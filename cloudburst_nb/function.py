@@ -193,6 +193,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def map(self, *iterables: Iterable[Any]) -> list[CloudburstFuture[T_co]]:
         """Call it once per element (of several iterables: per tuple of elements); futures in order.
 
+        Calls begin as a generator yields; it is drawn to its end before this returns.
+
         Raises
         ------
         TypeError

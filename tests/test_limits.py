@@ -35,7 +35,7 @@ PLANS = [
 ]
 
 
-class Timing(Bench):
+class Running(Bench):
     """User code begins as soon as it is to, and ends just before the core hears of that."""
 
     def take(self, event):
@@ -50,7 +50,7 @@ class Timing(Bench):
 
 @pytest.fixture
 def bench():
-    made = Timing()
+    made = Running()
     made.tell("node", Pin(FUNCTIONS, PLANS))
     return made
 
@@ -197,7 +197,7 @@ def test_a_step_that_was_handed_over_is_looked_after_there(bench):
     bench.call(2, FIRST)
     _, moved = one(bench.tell("node", Shed(["e2"])), Handover)
     assert look(bench, 2000.0) == []
-    there = Timing()
+    there = Running()
     there.tell("node", Pin(FUNCTIONS, PLANS))
     there.now = 100.0
     assert due(there.tell("e1", moved)) == [2100.0]

@@ -24,7 +24,17 @@ from cloudburst_runtime.executor.sandbox import LONG_MS, Sandbox
 from cloudburst_runtime.executor.tasks import Known, Task
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.lattices import LWW
-from cloudburst_runtime.messages import Args, Context, DagNode, FunctionSpec, Header, Inline, Plan, Ref
+from cloudburst_runtime.messages import (
+    Args,
+    Context,
+    DagNode,
+    Failure,
+    FunctionSpec,
+    Header,
+    Inline,
+    Plan,
+    Ref,
+)
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.values import Value, decode, encode
 
@@ -62,6 +72,23 @@ def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
     task = Task(header.task(0), header, args=Args(encode(((), {}))), node=DagNode("f"), function=function)
     assert sandbox.run_one(task, in_a_row).failure is None
     assert expected == HAPPENED
+
+
+@pytest.mark.parametrize("late", [None, Failure("CallTimeout", "late")])
+@pytest.mark.parametrize("timeout", [None, 2.0])
+def test_only_user_code_with_a_limit_is_timed_and_gives_nothing_if_it_was_late(timeout, late):
+    HAPPENED.clear()
+    sandbox = Sandbox(SimpleNamespace(), Streams(100))
+    sandbox.stopwatch = SimpleNamespace(
+        start=lambda tasks, seconds, now: HAPPENED.append(seconds),
+        stop=lambda task, now: HAPPENED.append("stopped") or late,
+    )
+    header = Header("c1", 1, 0, 1, ["e1"])
+    function = FunctionSpec("f", 1, pickle.dumps(Noticed), timeout=timeout)
+    task = Task(header.task(0), header, args=Args(encode(((), {}))), node=DagNode("f"), function=function)
+    failure = sandbox.run_one(task).failure
+    assert failure == (late if timeout else None)
+    assert [*([timeout, "stopped"] if timeout else []), *([] if failure else ["encoded"])] == HAPPENED
 
 
 # ---------------------------------------------------------------- batches

@@ -128,7 +128,7 @@ def test_a_large_part_is_read_where_it_lies_and_is_the_calls_own(client):
     reads = client.function(lambda array: (is_mapped(array), int(array.sum())), name="reads")
     clears = client.function(lambda array: array.fill(0), name="clears")
     clears(large.part(1)).get(LIMIT)
-    assert client.gather(reads.map(map(large.part, range(3))), timeout=LIMIT) == [
+    assert client.gather(reads.map([*map(large.part, range(3))]), timeout=LIMIT) == [
         (True, each * count) for each in range(3)
     ]
 

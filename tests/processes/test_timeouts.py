@@ -11,6 +11,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import CallTimeout
+from cloudburst_runtime.seconds import SECONDS_MAX
 from cloudburst_runtime.shell.client import ClientShell
 from tests.processes.watching import directory_of, eventually, runtime
 
@@ -73,5 +74,5 @@ def test_neither_loading_counts_nor_waiting_for_a_key(client, work):
 
 
 def test_a_limit_may_be_of_any_length(client):
-    naps = client.function(lambda: time.sleep(0.05), name="naps", timeout=1e18, retries=0)
+    naps = client.function(lambda: time.sleep(0.05), name="naps", timeout=SECONDS_MAX, retries=0)
     assert [naps().get(LIMIT) for _ in range(2)] == [None, None]

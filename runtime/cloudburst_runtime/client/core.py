@@ -375,7 +375,7 @@ class ClientCore:
             elif held.simple or call.attempt or self.windows.admit(call, now):
                 effects += self.dispatcher.send(call, held, self.floor, now)
         except LookupError as error:
-            return effects + self._resolve(call, Failure("InvalidDag", str(error.args[0])), now)
+            return self._resolve(call, Failure("InvalidDag", str(error.args[0])), now)
         if not self._tick_armed:
             effects += self._arm_tick(now)
         return effects

@@ -17,7 +17,8 @@ from cloudburst_runtime.messages import Kill, Overdue
 from cloudburst_runtime.shell.stopwatch import Dial
 
 LEAD_MS = 200.0
-"""For so long it is left to the executor, which has more to tell: what was printed, and which steps ran."""
+"""For so long it is left to the executor, which has more to tell: what was printed, and which steps ran.
+So often, too, it is looked for runs that have begun unannounced."""
 
 GRACE_MS = 2_000.0
 """For user code to clean up."""

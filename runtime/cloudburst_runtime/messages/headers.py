@@ -318,8 +318,7 @@ class Header(Wire):
         Fixed arguments of later nodes that are so few and small that they travel here: these nodes are not
         among the ``fixed`` ones.
     one_chance
-        The call has a time-out or no retries, though its plan may not say so: no other function is to cost it
-        its result.
+        The call has a time-out of its own, or no retries: no other function is to cost it its result.
     urgent
         Its tasks go before all others of its client that wait (`executor.queue`).
     """

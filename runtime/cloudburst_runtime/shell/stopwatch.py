@@ -55,7 +55,7 @@ class Dial:
         head[_DUE] = run.due
         if (now := now_ms()) >= head[_WATCHED_UNTIL]:
             head[_WATCHED_UNTIL] = now + WATCHED_MS
-            os.kill(self._supervisor, signal.SIGCHLD)
+            os.kill(self._supervisor, signal.SIGCHLD)  # which only wakes it
 
     def read(self) -> tuple[Millis, Millis]:
         """Until when what runs may, or 0; and until when another run may begin unannounced."""

@@ -103,14 +103,8 @@ def _excuses(operation: Operation, history: History, crashed: bool) -> list[str]
 
 
 def _may_be_late(call: Operation, history: History) -> bool:
-    """Whether it has lasted for as long as one of its functions may."""
-    events = history.events
-    acts = [event.act for event in events if event.act is not None and event.act.kind == "register"]
-    limits_ms = {act.name: act.timeout * 1000 for act in acts if act.timeout is not None}
-    if not limits_ms or call.end is None:
-        return False
-    names = [name for graph in _definitions(call, history.operations()) for name in graph[0]]
-    return any(events[call.begin].at + limits_ms.get(name, inf) <= events[call.end].at for name in names)
+    """Whether one of its functions had run for as long as it may by its end."""
+    return call.end is not None and history.overran.get(call.act.call, inf) <= history.events[call.end].at
 
 
 def _futures(operation: Operation) -> list[int]:

@@ -136,6 +136,8 @@ class History:
     """
 
     events: list[Event] = field(default_factory=list)
+    overran: dict[str, Millis] = field(default_factory=dict)
+    """By call, when user code of it had first run for as long as it may."""
 
     def invoke(self, at: Millis, session: str, op: int, act: Act, spot: Spot | None = None) -> None:
         """A session begins an operation; with a ``spot``, a function begins a step."""

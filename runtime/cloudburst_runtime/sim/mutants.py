@@ -39,6 +39,7 @@ from cloudburst_runtime.messages import (
     Due,
     Entry,
     Moved,
+    Overdue,
     Peeked,
     Reclaim,
     Result,
@@ -403,6 +404,23 @@ class _Snatching(ClientCore):
         self.relief._reclaim = lambda peer, calls, now: self.relief._make_again(calls, now)  # type: ignore[method-assign]
 
 
+class _Alarmed(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self._handlers[Overdue] = self._on_overdue
+
+    def _on_overdue(self, word: Overdue, now: Millis) -> Any:
+        tasks = [task._replace(number=task.number + 1, node=0) for task in word.tasks]
+        return self.recovery.on_overdue(replace(word, tasks=tasks), now)
+
+
+class _Backdating(ExecutorCore):
+    def start(self, now: Millis) -> Any:
+        begin = self.limits.begin
+        self.limits.begin = lambda tasks, seconds, now: begin(tasks, seconds, tasks[0].ready_at)  # type: ignore[method-assign]
+        return super().start(now)
+
+
 class _Misreading(ClientCore):
     """Takes the word on a slate otherwise than it is."""
 
@@ -749,6 +767,8 @@ MUTANTS: dict[str, Mutant] = {
     "client-forgets-steps": Mutant("what has run is made again", client=_OnlyNow, scenario="relief/dags"),
     "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
     "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
+    "client-blames": Mutant("the call after a late one fails", client=_Alarmed, scenario="loads/limits"),
+    "executor-counts-waits": Mutant("they use up a time-out", executor=_Backdating, scenario="loads/limits"),
     "executor-blames": Mutant(
         "who waits behind a late step fails", executor=_Strict, scenario="loads/limits"
     ),

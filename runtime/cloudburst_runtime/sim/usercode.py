@@ -78,17 +78,20 @@ class UserCode:
         if function is None or function.timeout is None or self._over:
             return
         self._is_timed = True
+        self.world.after(1000 * function.timeout, self._overrun, function.timeout)
         if self.process.core.limits.begin(self.tasks, function.timeout, self.world.now):
             self.process.take(Timer(limits.TIMER))
-        word = Overdue([task.id for task in self.tasks], function.timeout)
-        self.world.after(
-            1000 * function.timeout + self.process.pace.uniform(0, 2 * STEP_MS), self._bark, word
-        )
+
+    def _overrun(self, seconds: float) -> None:
+        if self.process.alive and not self._over:
+            for task in self.tasks:
+                self.world.history.overran.setdefault(str(task.id.call), self.world.now)
+            word = Overdue([task.id for task in self.tasks], seconds)
+            self.world.after(self.process.pace.uniform(0, 2 * STEP_MS), self._bark, word)
 
     def _bark(self, word: Overdue) -> None:
         """As the watchdog, but so soon that it often crosses the executor's own word."""
         if self.process.alive and not self._over:
-            self.world.met["overdue"] += 1
             self.world.node().take(word)
 
     def look(self) -> None:
