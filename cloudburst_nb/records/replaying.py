@@ -139,6 +139,10 @@ def _instance_of(call: Called, step: KeptStep) -> tuple[Any, ...]:
     return (call.client, step.executor, step.function, step.version)
 
 
+def _was_late(step: KeptStep) -> bool:
+    return step.failure is not None and step.failure.kind == "CallTimeout" and not step.failure.traceback
+
+
 def _order(each: tuple[Called, KeptStep]) -> tuple[Any, ...]:
     return (each[0].client, each[1].started, each[1].place)
 
@@ -171,8 +175,9 @@ class Replay:
     _unrecorded: set[tuple[Any, ...]] = field(default_factory=set)
 
     def all(self) -> Iterator[Replayed]:
-        """Every step of every call, in the order in which each executor ran them."""
-        return self.steps([(call, step) for call in self.record.calls for step in call.steps])
+        """Every step of every call, in the order in which each executor ran them; none that was cut short."""
+        calls = self.record.calls
+        return self.steps([(call, step) for call in calls for step in call.steps if not _was_late(step)])
 
     def steps(self, wanted: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
         """These steps; those that ran as one batch run as one."""
@@ -193,6 +198,9 @@ class Replay:
 
     def _batch(self, batch: list[tuple[Called, KeptStep]]) -> Iterator[Replayed]:
         call, step = batch[0]
+        if self.wrap is None and any(_was_late(each) for _, each in batch):
+            yield from self._not(batch, "it was ended by its timeout, and might never end by itself")
+            return
         if (missing := step.size - len(batch)) > 0:
             yield from self._not(
                 batch, f"it ran in a batch with {missing} calls of others, or cancelled ones"
