@@ -216,11 +216,16 @@ def test_an_overdue_step_ends_its_call():
     assert messages(effects, Cancel)
 
 
-def test_a_race_may_do_without_an_overdue_step():
-    client = clients.Bench()
-    client.running(1, "race", args={})
-    assert client.tell("node", Overdue([TaskId("c1", 1, 0, 0)], 2.0)) == []
-    assert list(client.core.calls) == [1]
+@pytest.mark.parametrize(
+    ("names", "is_told"), [("brief f g h", False), ("f g brief h", False), ("f g h brief", True)]
+)
+def test_it_is_not_said_of_what_a_race_may_do_without(bench, names, is_told):
+    names = names.split()
+    bench.tell("node", Pin([], [plan(22, names, [(0, 2), (1, 2), (2, 3)], multi=[names[2]])]))
+    bench.call(1, 22, ["e1"] * 4)
+    while not bench.core.limits.timed:
+        bench.ran()
+    assert bool(bench.core.limits.timed[0].overdue().tasks) == is_told
 
 
 # ---------------------------------------------------------------- under faults

@@ -9,11 +9,20 @@ import pytest
 
 from cloudburst_runtime.executor.limits import Limits
 from cloudburst_runtime.ids import TaskId
-from cloudburst_runtime.launch.watchdog import GRACE_MS, LEAD_MS, OVERRAN, SLEEP_MS_MAX, Watchdog
+from cloudburst_runtime.launch.watchdog import (
+    GRACE_MS,
+    LEAD_MS,
+    NEEDED_GRACE_MS,
+    OVERRAN,
+    SLEEP_MS_MAX,
+    Watchdog,
+)
 from cloudburst_runtime.messages import Kill, Overdue
 from cloudburst_runtime.shell import stopwatch
 
-TASK, INNER = (SimpleNamespace(id=TaskId("c1", number, 0, 0)) for number in (1, 2))
+TASK, INNER = (
+    SimpleNamespace(id=TaskId("c1", number, 0, 0), known=SimpleNamespace(races=())) for number in (1, 2)
+)
 
 
 class Watched:
@@ -49,6 +58,15 @@ def test_clients_are_told_once_and_the_executor_is_ended_later(watched):
     assert watched.look(told_at) == ([Overdue([TASK.id], 5.0)], told_at + GRACE_MS)
     assert watched.look(told_at + 1) == ([], told_at + GRACE_MS)
     assert watched.look(told_at + GRACE_MS) == ([Kill("e1", OVERRAN)], inf)
+
+
+@pytest.mark.parametrize("races", [False, True])
+def test_it_is_ended_much_later_if_another_call_would_pay_for_that(watched, races):
+    watched.dial.stack(0 if races else 1)
+    racer = SimpleNamespace(known=SimpleNamespace(races={0}), is_race=True)
+    watched.start(0.0, 5.0, racer if races else TASK)
+    assert watched.look(6_000.0) == ([Overdue([] if races else [TASK.id], 5.0)], 6_000 + NEEDED_GRACE_MS)
+    assert watched.look(6_000 + NEEDED_GRACE_MS)[0] == [Kill("e1", OVERRAN)]
 
 
 def test_each_run_has_its_grace_however_late_it_is_found(watched):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
+import subprocess
+import sys
 import time
 
 import pytest
@@ -11,6 +13,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import CallTimeout
+from cloudburst_nb.records.errors import RecordError
 from cloudburst_runtime.seconds import SECONDS_MAX
 from cloudburst_runtime.shell.client import ClientShell
 from tests.processes.watching import directory_of, eventually, runtime
@@ -71,6 +74,32 @@ def test_neither_loading_counts_nor_waiting_for_a_key(client, work):
 
     waits = work(cb.ref("built"))
     assert Slow().get(LIMIT) == waits.get(LIMIT)
+
+
+def test_a_caller_outlives_the_late_call_that_it_runs_itself(client):
+    @client.function(timeout=0.1)
+    def inner():
+        try:
+            time.sleep(LIMIT)
+        finally:
+            time.sleep(2.5)
+
+    outer = client.function(lambda: type(cb.get_function("inner")().exception()), name="outer", retries=0)
+    assert outer().get(LIMIT) is CallTimeout
+
+
+def test_what_was_late_is_not_replayed(work, tmp_path):
+    with cb.record(tmp_path / "late.record"):
+        cb.function(abs)(1).get(LIMIT)
+        late = work("sleeps")
+        assert isinstance(late.exception(LIMIT), CallTimeout)
+    with pytest.raises(RecordError, match="ended by its timeout"):
+        cb.replay(late)
+    subprocess.run(
+        [sys.executable, "-m", "cloudburst_nb.cli", "replay", tmp_path / "late.record"],
+        check=True,
+        timeout=LIMIT,
+    )
 
 
 def test_a_limit_may_be_of_any_length(client):

@@ -352,15 +352,14 @@ class Recovery:
         return [Observed(call.number, message)] if message.done or not message.waits else []
 
     def on_overdue(self, message: Overdue, now: Millis) -> Effects:
-        """Functions are late, and their executor may be unable to say so. A race may do without them."""
+        """Functions are late, and their executor may be unable to say so."""
         effects: Effects = []
         for task in message.tasks:
             call = self._calls.get(task.number) if task.client == self._name else None
             if call is None or call.header is None or task.attempt != call.attempt:
                 continue
             assert call.held is not None
-            if not call.held.multiexec:
-                effects += self._resolve(call, call.held.lease.plan.overran(task.node, message.seconds), now)
+            effects += self._resolve(call, call.held.lease.plan.overran(task.node, message.seconds), now)
         return effects
 
     def on_kept(self, message: Kept, now: Millis) -> Effects:

@@ -17,7 +17,7 @@ from typing import Any
 from cloudburst_runtime.effects import Record, SetTimer
 from cloudburst_runtime.executor.tasks import Interrupt, Outcome, Task
 from cloudburst_runtime.ids import Millis, TaskId
-from cloudburst_runtime.messages import Failure
+from cloudburst_runtime.messages import Failure, Overdue
 
 Effects = list[Any]
 
@@ -31,6 +31,16 @@ class Timed(Record, frozen=True):
     seconds: float
     since: Millis
     due: Millis
+
+    def overdue(self) -> Overdue:
+        """What clients are told if it is late, and cannot say so: nothing of what a race may do without."""
+        return Overdue([task.id for task in self.tasks if not _is_dispensable(task)], self.seconds)
+
+
+def _is_dispensable(task: Task) -> bool:
+    assert task.known is not None
+    races = task.known.races
+    return bool(races) and (task.is_race or (bool(task.targets) and races.issuperset(task.targets)))
 
 
 class Limits:

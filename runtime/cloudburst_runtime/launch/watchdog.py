@@ -23,6 +23,9 @@ So often, too, it is looked for runs that have begun unannounced."""
 GRACE_MS = 2_000.0
 """For user code to clean up."""
 
+NEEDED_GRACE_MS = 60_000.0
+"""Where another call would pay for it, and another attempt of that fare the same."""
+
 SLEEP_MS_MAX = 3_600_000.0
 """A limit may be longer than the system lets anybody wait."""
 
@@ -57,7 +60,8 @@ class Watchdog:
                 continue
             if (name, due) not in before and (word := dial.overdue(due)) is not None:
                 found.append(word)
-            ends_at = self._ends_at[name, due] = before.get((name, due), now + GRACE_MS)
+            grace_ms = NEEDED_GRACE_MS if dial.is_needed() else GRACE_MS
+            ends_at = self._ends_at[name, due] = before.get((name, due), now + grace_ms)
             if now < ends_at:
                 looks.append(ends_at)
             else:

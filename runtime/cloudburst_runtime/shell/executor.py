@@ -315,7 +315,9 @@ class ExecutorProcess:
 
     def _run_inline(self, tasks: list[Task]) -> None:
         loans = len(self._lending.loans)
+        self._slate.dial.stack(depth := len(self.core.runner.suspended))
         suspension.on_top(self.sandbox, partial(self._run_next, tasks))
+        self._slate.dial.stack(depth - 1)
         if self.sandbox.ballast.is_spent:
             self.sandbox.ballast.renew()
         self._lending.settle(but=loans)

@@ -27,7 +27,7 @@ WATCHED_MS = 1_000.0
 TASKS_MAX = 1_000
 """Of a larger batch, the others learn only that their executor was lost."""
 
-_DUE, _WATCHED_UNTIL, _END = range(3)
+_DUE, _WATCHED_UNTIL, _STACKED, _RACES, _END = range(5)
 _HEAD_BYTES = 8 * (_END + 1)
 _BYTES = 256 * TASKS_MAX
 
@@ -49,13 +49,24 @@ class Dial:
         head[_DUE] = 0.0
         if run is None:
             return
-        data = _pack(Overdue([task.id for task in run.tasks[:TASKS_MAX]], run.seconds))
+        word = run.overdue()
+        head[_RACES] = len(run.tasks) - len(word.tasks)
+        del word.tasks[TASKS_MAX:]
+        data = _pack(word)
         head[_END] = end = _HEAD_BYTES + len(data)
         self._memory[_HEAD_BYTES:end] = data
         head[_DUE] = run.due
         if (now := now_ms()) >= head[_WATCHED_UNTIL]:
             head[_WATCHED_UNTIL] = now + WATCHED_MS
             os.kill(self._supervisor, signal.SIGCHLD)  # which only wakes it
+
+    def stack(self, depth: int) -> None:
+        """So many runs are suspended below what runs (`executor.inlining`)."""
+        self._head[_STACKED] = depth
+
+    def is_needed(self) -> bool:
+        """Whether a call that is not late would end with this executor: one on its stack, or with a race."""
+        return bool(self._head[_STACKED] or self._head[_RACES])
 
     def read(self) -> tuple[Millis, Millis]:
         """Until when what runs may, or 0; and until when another run may begin unannounced."""

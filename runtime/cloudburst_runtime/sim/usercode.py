@@ -78,15 +78,15 @@ class UserCode:
         if function is None or function.timeout is None or self._over:
             return
         self._is_timed = True
-        self.world.after(1000 * function.timeout, self._overrun, function.timeout)
+        self.world.after(1000 * function.timeout, self._overrun)
         if self.process.core.limits.begin(self.tasks, function.timeout, self.world.now):
             self.process.take(Timer(limits.TIMER))
 
-    def _overrun(self, seconds: float) -> None:
+    def _overrun(self) -> None:
         if self.process.alive and not self._over:
             for task in self.tasks:
                 self.world.history.overran.setdefault(str(task.id.call), self.world.now)
-            word = Overdue([task.id for task in self.tasks], seconds)
+            word = next(run for run in self.process.core.limits.timed if run.tasks is self.tasks).overdue()
             self.world.after(self.process.pace.uniform(0, 2 * STEP_MS), self._bark, word)
 
     def _bark(self, word: Overdue) -> None:
