@@ -241,10 +241,10 @@ def bring(executor, first, plans):
     return executor.tell(Calls(header, numbers, [0] * len(plans), args, plans))
 
 
-def settled(took_ms, new_g=NEW_G):
+def settled(took_ms, new_g=NEW_G, timeout=None):
     """An executor with nothing to do, that has run each of these plans often enough, for so long."""
     executor = Executor()
-    executor.tell(Pin([FunctionSpec("g", 2, b"")], [new_g]), "node")
+    executor.tell(Pin([FunctionSpec("g", 2, b"", timeout=timeout)], [new_g]), "node")
     for number, plan in enumerate([*took_ms] * executor.core.config.together_after, 1_000):
         executor.calls(number, plan=plan)
         executor.ran(took_ms[plan])
@@ -278,8 +278,9 @@ def test_a_row_ends_before_a_function_that_is_not_known_to_be_short():
     assert rows == [[1, 2], [3], [4, 5]]
 
 
-def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance():
-    executor = settled({F: 0.01, NEW_G.number: 0.01}, replace(NEW_G, retries=0))
+@pytest.mark.parametrize(("retries", "timeout"), [(0, None), (1, 1.0)])
+def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance(retries, timeout):
+    executor = settled({F: 0.01, NEW_G.number: 0.01}, replace(NEW_G, retries=retries), timeout)
     bring(executor, 1, [F, NEW_G.number, NEW_G.number, F])
     assert executor.row() == [1, 2, 3]
 

@@ -376,9 +376,10 @@ class Runner:
 
 
 def _has_one_chance(task: Task) -> bool:
-    """Whether its call would fail, though it has run, should the next one in its row crash."""
+    """Whether its result would be lost, or late, should the next one in its row crash or stay in C."""
     assert task.known is not None
-    return not task.known.plan.retries
+    assert task.function is not None
+    return not task.known.plan.retries or task.function.timeout is not None
 
 
 def _spans(outcomes: list[Outcome]) -> list[Millis]:
