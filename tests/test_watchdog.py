@@ -21,7 +21,7 @@ from cloudburst_runtime.messages import Kill, Overdue
 from cloudburst_runtime.shell import stopwatch
 
 TASK, INNER = (
-    SimpleNamespace(id=TaskId("c1", number, 0, 0), known=SimpleNamespace(races=())) for number in (1, 2)
+    SimpleNamespace(id=TaskId("c1", number, 0, 0), is_race=False, feeds_only_races=False) for number in (1, 2)
 )
 
 
@@ -63,7 +63,7 @@ def test_clients_are_told_once_and_the_executor_is_ended_later(watched):
 @pytest.mark.parametrize("races", [False, True])
 def test_it_is_ended_much_later_if_another_call_would_pay_for_that(watched, races):
     watched.dial.stack(0 if races else 1)
-    racer = SimpleNamespace(known=SimpleNamespace(races={0}), is_race=True)
+    racer = SimpleNamespace(is_race=True)
     watched.start(0.0, 5.0, racer if races else TASK)
     assert watched.look(6_000.0) == ([Overdue([] if races else [TASK.id], 5.0)], 6_000 + NEEDED_GRACE_MS)
     assert watched.look(6_000 + NEEDED_GRACE_MS)[0] == [Kill("e1", OVERRAN)]

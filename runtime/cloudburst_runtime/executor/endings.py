@@ -308,9 +308,7 @@ class Endings:
 
     def fail(self, task: Task, failure: Failure, now: Millis) -> Effects:
         """A task failed: so does its call, unless what follows can do without this input."""
-        known = task.known
-        goes_on = known is not None and known.races.issuperset(task.targets)
-        return self._end(task, None, failure, task.targets if goes_on else (), now)
+        return self._end(task, None, failure, task.targets if task.feeds_only_races else (), now)
 
     # ------------------------------------------------------------ the end
 

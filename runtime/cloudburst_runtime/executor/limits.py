@@ -34,13 +34,8 @@ class Timed(Record, frozen=True):
 
     def overdue(self) -> Overdue:
         """What clients are told if it is late, and cannot say so: nothing of what a race may do without."""
-        return Overdue([task.id for task in self.tasks if not _is_dispensable(task)], self.seconds)
-
-
-def _is_dispensable(task: Task) -> bool:
-    assert task.known is not None
-    races = task.known.races
-    return bool(races) and (task.is_race or (bool(task.targets) and races.issuperset(task.targets)))
+        needed = [task.id for task in self.tasks if not (task.is_race or task.feeds_only_races)]
+        return Overdue(needed, self.seconds)
 
 
 class Limits:

@@ -225,6 +225,12 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return self.known.topology.succs[self.id.node]
 
     @property
+    def feeds_only_races(self) -> bool:
+        """Whether something is known to follow it, all of which may do without its value."""
+        races = None if self.known is None else self.known.races
+        return bool(races and self.targets and races.issuperset(self.targets))
+
+    @property
     def recipients(self) -> list[PeerName]:
         """Who gets its outcome: the executors of its `targets`, or its client."""
         targets = self.targets
