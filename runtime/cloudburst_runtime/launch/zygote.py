@@ -263,8 +263,7 @@ class Supervisor:
             return inf
         if not self.ceiling.wait_ms(now := now_ms()):
             for pid in self.ceiling.look([self.pids[name] for name in self.slates], now):
-                self.reasons[self.children[pid]] = OUT_OF_MEMORY
-                self._kill(pid)
+                self._kill_for(self.children[pid], OUT_OF_MEMORY)
         return self.ceiling.wait_ms(now)
 
     def _watch_time(self) -> float:
@@ -272,8 +271,7 @@ class Supervisor:
         now = now_ms()
         for word in self.watchdog.look({name: slate.dial for name, slate in self.slates.items()}, now):
             if isinstance(word, Kill):
-                self.reasons[word.name] = word.reason
-                self._kill(self.pids[word.name])
+                self._kill_for(word.name, word.reason)
             else:
                 self.hub.send(NODE, word)
         return self.watchdog.due - now
@@ -414,8 +412,7 @@ class Supervisor:
         os.kill(pid, signal.SIGSTOP)  # a child that was not reaped is there
         time.sleep(0.001)  # for the signal to reach another processor
         if self._running(message.name) == message.amid:
-            self.reasons[message.name] = message.reason
-            self._kill(pid)
+            self._kill_for(message.name, message.reason)
         else:
             os.kill(pid, signal.SIGCONT)
 
@@ -426,6 +423,9 @@ class Supervisor:
             if name not in self.pids:
                 return
             time.sleep(0.001)
+        self._kill_for(name, reason)
+
+    def _kill_for(self, name: str, reason: str) -> None:
         self.reasons[name] = reason
         self._kill(self.pids[name])
 
