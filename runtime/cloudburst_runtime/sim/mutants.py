@@ -104,6 +104,13 @@ class _Strict(ExecutorCore):
         return effects
 
 
+class _Backdating(ExecutorCore):
+    def start(self, now: Millis) -> Any:
+        begin = self.limits.begin
+        self.limits.begin = lambda tasks, seconds, now: begin(tasks, seconds, tasks[0].ready_at)  # type: ignore[method-assign]
+        return super().start(now)
+
+
 class _Openhanded(ExecutorCore):
     def start(self, now: Millis) -> Any:
         self.orders._is_in_arrears = lambda now: False
@@ -412,13 +419,6 @@ class _Alarmed(ClientCore):
     def _on_overdue(self, word: Overdue, now: Millis) -> Any:
         tasks = [task._replace(number=task.number + 1, node=0) for task in word.tasks]
         return self.recovery.on_overdue(replace(word, tasks=tasks), now)
-
-
-class _Backdating(ExecutorCore):
-    def start(self, now: Millis) -> Any:
-        begin = self.limits.begin
-        self.limits.begin = lambda tasks, seconds, now: begin(tasks, seconds, tasks[0].ready_at)  # type: ignore[method-assign]
-        return super().start(now)
 
 
 class _Misreading(ClientCore):
