@@ -55,7 +55,7 @@ from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.parts import as_it_is
-from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery
+from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery, unavailable
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
 from cloudburst_runtime.client.starts import make_one_task
@@ -192,6 +192,16 @@ class ClientCore:
             Produced: self._on_produced,
             Standstill: lambda message, now: [*self._on_exhausted(message, now), Stuck(message)],
             Exhausted: self._on_exhausted,
+        }
+        self._timers: dict[str, Callable[[Millis], Effects]] = {
+            "tick": self._on_tick,
+            TIMER: lambda now: self.dispatcher.waiting.take(),
+            windows.TIMER: self._let_in,
+            relief.TIMER: self.relief.look,
+            relief.RECLAIM_TIMER: self.relief.relieve,
+            silence.TIMER: self._on_silence,
+            deadlines.TIMER: self._on_deadline,
+            WIDEN_TIMER: lambda now: self.recovery.on_widen_timer(),
         }
 
     # ------------------------------------------------------------ the core's face
@@ -586,18 +596,7 @@ class ClientCore:
             return self.requests.handle(event, now)
         if event.peer != NODE:
             return self.recovery.on_disconnected(event.peer, now)
-        text = f"is gone ({event.reason}): start a new one with cb.up()"
-        if event.runs:
-            text = (
-                "has ended the connection to this client, as it does after a message that it cannot read: "
-                "cb.connect(client.address) makes a new one, or cb.up() if it is gone by now"
-            )
-        elif event.cut:
-            text = (
-                f"is gone or out of reach ({event.reason}): use cb.connect(…) to connect again if it still "
-                "runs, or cb.up() to start one here"
-            )
-        self.unavailable = Failure("RuntimeUnavailable", f"the runtime at {self._address} {text}")
+        self.unavailable = unavailable(event, self._address)
         effects: Effects = []
         for call in list(self.calls.values()):
             if call.number in self.calls:
@@ -656,26 +655,15 @@ class ClientCore:
         return [SetTimer("tick", now + self.config.resend_ms), self.relief.arm(now)]
 
     def _on_timer(self, event: Timer, now: Millis) -> Effects:
-        if event.key == "tick":
-            return self._on_tick(now)
-        if event.key == TIMER:
-            return self.dispatcher.waiting.take()
-        if event.key == windows.TIMER:
-            return self._let_in(now)
-        if event.key == relief.TIMER:
-            return self.relief.look(now)
-        if event.key == relief.RECLAIM_TIMER:
-            return self.relief.relieve(now)
-        if event.key == silence.TIMER:
-            effects = self.dispatcher.silence.on_timer(self.recovery.is_needed, now)
-            return [*effects, self.relief.arm(now)] if effects else effects
-        if event.key == deadlines.TIMER:
-            return self._on_deadline(now)
-        if event.key == WIDEN_TIMER:
-            return self.recovery.on_widen_timer()
+        if event.key in self._timers:
+            return self._timers[event.key](now)
         if event.key.startswith(LOST_TIMER):
             return self.recovery.on_lost_timer(event.key, now)
         return self.requests.handle(event, now)
+
+    def _on_silence(self, now: Millis) -> Effects:
+        effects = self.dispatcher.silence.on_timer(self.recovery.is_needed, now)
+        return [*effects, self.relief.arm(now)] if effects else effects
 
     def _on_deadline(self, now: Millis) -> Effects:
         effects: Effects = []

@@ -20,7 +20,7 @@ from cloudburst_runtime.client.leases import Leases, among
 from cloudburst_runtime.client.sequels import is_sequel
 from cloudburst_runtime.client.starts import again, aim, starts
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Send, SetTimer, Unreached
+from cloudburst_runtime.effects import PeerLost, Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
     AskCallsEnded,
@@ -68,6 +68,22 @@ LOST_TIMER = "lost:"
 WIDEN_TIMER = "widen"
 NARROW_MS = 1_000.0
 """How long calls keep to the executors that there are connections to, after no further one could be made."""
+
+
+def unavailable(event: PeerLost, address: str) -> Failure:
+    """What all calls and requests end with once the node is lost."""
+    text = f"is gone ({event.reason}): start a new one with cb.up()"
+    if event.runs:
+        text = (
+            "has ended the connection to this client, as it does after a message that it cannot read: "
+            "cb.connect(client.address) makes a new one, or cb.up() if it is gone by now"
+        )
+    elif event.cut:
+        text = (
+            f"is gone or out of reach ({event.reason}): use cb.connect(…) to connect again if it still "
+            "runs, or cb.up() to start one here"
+        )
+    return Failure("RuntimeUnavailable", f"the runtime at {address} {text}")
 
 
 def may_be_spared(call: OwnedCall) -> bool:
