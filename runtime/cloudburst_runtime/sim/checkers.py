@@ -60,7 +60,13 @@ def ends(history: History) -> list[str]:
             key = (event.session, event.op)
             counts[key] = counts.get(key, 0) + 1
     crashed = any(event.kind in ("crash", "lossy") for event in history.events)
+    excuses: dict[tuple[str, int], set[str]] = {}
     for operation in history.operations():
+        if operation.kind == "fail":  # the failure of a future is that of the calls that wait for it
+            passed_on = (excuses.get((operation.session, op), ()) for op in _futures(operation))
+            excuses[operation.session, operation.op] = {*_excuses(operation, history, crashed)}.union(
+                *passed_on
+            )
         count = counts.get((operation.session, operation.op), 0)
         if count != 1:
             violations.append(f"ends: {operation} ended {count} times")
@@ -68,7 +74,7 @@ def ends(history: History) -> list[str]:
             operation.kind == "fail" and operation.value[0] == "StorageFull" and _met_full(operation, history)
         ):
             continue
-        elif operation.kind == "fail" and operation.value[0] not in _excuses(operation, history, crashed):
+        elif operation.kind == "fail" and operation.value[0] not in excuses[operation.session, operation.op]:
             violations.append(f"ends: {operation} must not fail like that")
     return violations
 
@@ -97,8 +103,6 @@ def _excuses(operation: Operation, history: History, crashed: bool) -> list[str]
         excuses.append("ExecutorLost")
     if act.name == "raises":
         excuses.append("user")
-    for future in _futures(operation):
-        excuses += _excuses(future_of(history, operation, future), history, crashed)
     return excuses
 
 
@@ -108,13 +112,8 @@ def _may_be_late(call: Operation, history: History) -> bool:
 
 
 def _futures(operation: Operation) -> list[int]:
-    given = operation.act.value or {}
+    given = (operation.act.kind == "call" and operation.act.value) or {}
     return [arg.what for args in given.values() for arg in args if getattr(arg, "how", "") == "future"]
-
-
-def future_of(history: History, operation: Operation, op: int) -> Operation:
-    """The operation of the same session that a future stands for."""
-    return next(o for o in history.operations() if (o.session, o.op) == (operation.session, op))
 
 
 # ---------------------------------------------------------------- results
