@@ -39,6 +39,7 @@ from cloudburst_runtime.sim.run import (
     SIBLINGS,
     SILENT,
     SWAPS,
+    TOTALS,
     URGENT,
     VERSIONS,
     WEBS,
@@ -384,6 +385,11 @@ def test_functions_that_wait_for_their_calls_end_or_their_notebook_is_told(kind)
     assert bool(warned) == nested.KINDS[kind].may_stand
     inlined = sum(ran(seed, f"{NESTED}/{kind}").met["inlined"] for seed in range(NESTED_SEEDS))
     assert bool(inlined) == (kind == "inlined")
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_running_totals_come_out_though_their_inputs_are_held_back(seed):
+    check(seed, TOTALS)
 
 
 def test_calls_get_the_parts_that_they_ask_for_under_every_kind_of_fault():

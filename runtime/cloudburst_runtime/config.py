@@ -125,7 +125,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     window_min: int = 40
     """So many calls of one DAG may be under way in any case: two batches. Or two for each executor."""
     window_bytes_max: int = 256 << 20
-    """More may as long as their steps hand each other no more than this together."""
+    """More may as long as their steps hand each other no more than this together. And so much may pile up
+    before running totals (`client.gates`)."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
     row_queued_min: int = 4

@@ -13,10 +13,10 @@ revocation. When an executor is lost, its calls run again as another *attempt*, 
 ``retries`` allow; results of earlier attempts are ignored. A call unanswered for a while is probed, so that
 a lost message delays it and nothing more.
 
-This file routes events and ends calls; `leases` are what calls are placed with, `dependencies` and `windows`
-hold some back, `volleys` says which go together, `dispatch` sends them, `recovery` looks after those that are
-not answered, `keyed` ones end in the store, and `requests` are all else that is asked of the node and the
-store. Each call gets exactly one `Resolve`, or is in one `ResolveAll`.
+This file routes events and ends calls; `leases` are what calls are placed with, `dependencies`, `gates` and
+`windows` hold some back, `volleys` says which go together, `dispatch` sends them, `recovery` looks after
+those that are not answered, `keyed` ones end in the store, and `requests` are all else that is asked of the
+node and the store. Each call gets exactly one `Resolve`, or is in one `ResolveAll`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime.client import deadlines, relief, silence, volleys, windows
+from cloudburst_runtime.client import deadlines, gates, relief, silence, volleys, windows
 from cloudburst_runtime.client.awaiting import Awaiting
 from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
@@ -161,8 +161,10 @@ class ClientCore:
         self.relief = Relief(
             name, self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place
         )
-        self._dependencies = Dependencies(self.calls, self.load, passed_on, self._place_all, self._end)
-        self.blocked = self._dependencies.blocked
+        self._dependencies = Dependencies(
+            config.window_bytes_max, self.calls, self.load, passed_on, self._place_all, self._end
+        )
+        self.blocked, self.gates = self._dependencies.blocked, self._dependencies.gates
         self.keyed = Keyed(name, clock, self.requests, self.calls, self._end_stored)
         self._keys_asked = self.keyed.asked
         self._deadlines = deadlines.Deadlines(self.calls)
@@ -197,6 +199,7 @@ class ClientCore:
             "tick": self._on_tick,
             TIMER: lambda now: self.dispatcher.waiting.take(),
             windows.TIMER: self._let_in,
+            gates.TIMER: self.gates.go_on,
             relief.TIMER: self.relief.look,
             relief.RECLAIM_TIMER: self.relief.relieve,
             silence.TIMER: self._on_silence,
@@ -298,6 +301,7 @@ class ClientCore:
     def validate(self) -> None:
         """Assert what must hold between events."""
         self.leases.validate()
+        self.gates.validate()
         for number, call in self.calls.items():
             assert call.number == number
         self.dispatcher.validate(self.calls)
@@ -353,6 +357,8 @@ class ClientCore:
         return effects
 
     def _place(self, call: OwnedCall, now: Millis) -> Effects:
+        if call.number in self.gates.behind:
+            return self.gates.hold(call)
         key = self.leases.key_of(call, self.load)
         held = self.leases.held.get(key)
         if held is not None:
@@ -550,7 +556,7 @@ class ClientCore:
             self.dispatcher.release([message.executor], last - begin)
             effects += [ResolveAll(results[begin:last]), *self._on_result(results[last], now)]
             begin = last + 1
-        return effects + self._place_all(unblocked, now) if unblocked else effects
+        return effects + self._dependencies.go_on(unblocked, now) if unblocked else effects
 
     def _on_produced(self, message: Produced, now: Millis) -> Effects:
         """A task of a watched call is done; that is news even if the call is, too."""
@@ -566,9 +572,9 @@ class ClientCore:
 
     def _end(self, call: OwnedCall, result: Result, now: Millis) -> Effects:
         self.calls.pop(call.number, None)
-        self._dependencies.forget(call)
         self._keys_asked.discard(call.number)
         effects = [*self.dispatcher.give_up(call, now), Resolve(call.number, result)]
+        effects += self._dependencies.forget(call, now)
         if call.windowed and self.windows.ended(call, [], now):  # not at once: the next may be given up, too
             effects.append(SetTimer(windows.TIMER, now))
         return effects
@@ -677,6 +683,7 @@ class ClientCore:
         self._tick_armed = False
         self.windows.widen(now)
         effects = [*self.requests.overdue(now), *self.recovery.probes(now), *self._let_in(now)]
+        effects += self.gates.force(now)
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call

@@ -11,6 +11,7 @@ from typing import Any
 
 from cloudburst_runtime.client import sequels
 from cloudburst_runtime.client.calls import OwnedCall, failed, pass_on_past
+from cloudburst_runtime.client.gates import Gates
 from cloudburst_runtime.client.parts import Apart, Pick, as_it_is
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Inline, Result
@@ -24,6 +25,8 @@ class Dependencies:
 
     Parameters
     ----------
+    bytes_max
+        As in `Gates`.
     calls
         The client's unfinished calls, by number.
     load
@@ -37,10 +40,13 @@ class Dependencies:
     ----------
     blocked
         By the number of a call, those that wait for it, by theirs.
+    gates
+        Hold calls back whose results would pile up here.
     """
 
     def __init__(
         self,
+        bytes_max: int,
         calls: Mapping[int, OwnedCall],
         load: Mapping[PeerName, int],
         passed_on: Callable[[Value], Value],
@@ -48,6 +54,7 @@ class Dependencies:
         end: Callable[[OwnedCall, Result, Millis], Effects],
     ) -> None:
         self.blocked: dict[int, dict[int, OwnedCall]] = {}
+        self.gates = Gates(bytes_max, calls, self.blocked, load, lambda call, now: place_all([call], now))
         self._calls = calls
         self._load = load
         self._passed_on = passed_on
@@ -60,6 +67,7 @@ class Dependencies:
             return []
         for number in call.depends:
             self.blocked.setdefault(number, {})[call.number] = call
+        self.gates.note_blocked()
         effects: Effects = []
         boxes, call.arrived = call.arrived, None
         for box in boxes or ():
@@ -67,13 +75,17 @@ class Dependencies:
                 effects += self.unblock(box[0], now)
         return effects
 
-    def forget(self, call: OwnedCall) -> None:
+    def forget(self, call: OwnedCall, now: Millis) -> Effects:
         """A call has ended that still waited: those that go on, maybe for days, do not keep its arguments."""
         for number in call.depends:
             if (waiting := self.blocked.get(number)) is not None:
                 waiting.pop(call.number, None)
                 if not waiting:
                     del self.blocked[number]
+        if call.number not in self.gates.piled:
+            return []
+        self.gates.leave(call)
+        return self.gates.soon(now)
 
     def note(self, ended: OwnedCall, result: Result) -> None:
         """A call has come back: what follows from that for those that wait for it, besides its value."""
@@ -86,11 +98,14 @@ class Dependencies:
         """Give a result to the calls that have it as an argument; a failure becomes theirs."""
         if result.failure is not None:
             return self._fail(result, now)
-        unblocked = self._give(result)
-        return self._place_all(unblocked, now) if unblocked else []
+        return self.go_on(self._give(result), now)
+
+    def go_on(self, unblocked: list[OwnedCall], now: Millis) -> Effects:
+        """Place those that have their last argument, and those whose gates they were."""
+        return (self._place_all(unblocked, now) if unblocked else []) + self.gates.go_on(now)
 
     def give_all(self, ended: list[OwnedCall], results: list[Result]) -> list[OwnedCall]:
-        """Note and give the values of several calls; returns those that are to be placed now."""
+        """Note and give the values of several calls; returns those that are to `go_on`."""
         unblocked: list[OwnedCall] = []
         for call, result in zip(ended, results, strict=True):
             if call.number in self.blocked:
@@ -101,7 +116,9 @@ class Dependencies:
     def _give(self, result: Result) -> list[OwnedCall]:
         assert result.value is not None
         value, apart, unblocked = result.value, None, []
-        for call in self.blocked.pop(result.number, {}).values():
+        waiting, gates = self.blocked.pop(result.number, {}), self.gates
+        share = value.nbytes // len(waiting) if waiting else 0
+        for call in waiting.values():
             if call.number not in self._calls:
                 continue
             # what is recorded is not to depend on how many calls wait
@@ -113,7 +130,13 @@ class Dependencies:
                 else:
                     value = passed_on(value)
                     args.inline.append(Inline(slot, value, is_sequel))
-            if not call.depends and call.plan is not None:  # else its lease is on the way
+            if call.depends:
+                if share >= gates.bytes_min:
+                    gates.pile(call, share)
+                continue
+            if call.number in gates.piled:
+                gates.leave(call)
+            if call.plan is not None:  # else its lease is on the way
                 unblocked.append(call)
         return unblocked
 

@@ -165,12 +165,11 @@ class Relief:
         return moving[: (len(moving) + 1) // 2]
 
     def _reclaim(self, peer: PeerName, calls: list[OwnedCall], now: Millis) -> Effects:
-        """In pieces: who wakes is to know of the next calls before it has read of all."""
         if not calls:
             return []
         spell, due = self._spells[peer], now + RECLAIM_MS
         spell.reclaimed.update({(call.number, call.attempt): due for call in calls})
-        pieces = [_reclaim_of(calls[start : start + MANY]) for start in range(0, len(calls), MANY)]
+        pieces = reclaims_of(calls)
         self._serial += 1
         spell.serial = pieces[-1].serial = self._serial
         sends = [Send(peer, piece) for piece in pieces]
@@ -203,6 +202,11 @@ class Relief:
         new = [key for key in keys if key not in self._leases.placing]
         nobody = [OwnedCall(0, kind, target, {}) for kind, target, _, _ in new]
         return [effect for call in nobody for effect in self._place(call, now)]
+
+
+def reclaims_of(calls: list[OwnedCall]) -> list[Reclaim]:
+    """In pieces: an executor is to know of the next calls before it has read of all."""
+    return [_reclaim_of(calls[start : start + MANY]) for start in range(0, len(calls), MANY)]
 
 
 def _reclaim_of(calls: list[OwnedCall]) -> Reclaim:

@@ -1,4 +1,4 @@
-"""Which calls an executor gives back to a client that has taken it for silent (`client.relief`).
+"""Which calls an executor gives back to a client that asks for them (`client.relief`, `client.gates`).
 
 Law: only attempts of which nothing has begun here or gone elsewhere. This file chooses, and changes nothing.
 """

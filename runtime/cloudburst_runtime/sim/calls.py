@@ -62,6 +62,12 @@ def drive_webs(world: World) -> list[str]:
     return _drive(world, sessions.fill_webs)
 
 
+def drive_totals(world: World) -> list[str]:
+    """Run it with running totals. To be held back is no reason for a call to begin twice."""
+    wrong = _drive(world, sessions.fill_totals)
+    return wrong + (checkers.begun_once(world.begun) if world.faults.profile == "calm" else [])
+
+
 def drive_keyed(world: World) -> list[str]:
     """Run it with short DAGs that read keys by reference, and whose results are put."""
     return _drive(world, sessions.fill_keyed)

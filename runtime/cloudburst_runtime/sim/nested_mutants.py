@@ -1,4 +1,4 @@
-"""Cores with a planted defect each, in what they do for functions that wait for calls, and for parts.
+"""Cores with a planted defect each, in what they do for functions that wait for calls, and for futures.
 
 Law: as in `mutants`.
 """
@@ -79,6 +79,12 @@ class _Belated(ClientCore):
         return super()._on_submit(call, now)
 
 
+class _Patient(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.gates.force = self.gates.go_on  # type: ignore[method-assign]
+
+
 NESTED_MUTANTS: dict[str, Mutant] = {
     "pool-keeps-none": Mutant("callers get every executor", node=_Unreserved, scenario="nested/crowded"),
     "pool-keeps-one-layer": Mutant(
@@ -104,5 +110,8 @@ NESTED_MUTANTS: dict[str, Mutant] = {
     ),
     "part-of-failed": Mutant(
         "a call waits for one that has failed already", client=_Belated, scenario="parts"
+    ),
+    "gates-unforced": Mutant(
+        "a feeder waits for a link that waits for it", client=_Patient, scenario="totals"
     ),
 }

@@ -128,10 +128,13 @@ ALONE = "alone"
 PARTS = "parts"
 """The scenario of calls that get one item each of what others give."""
 
+TOTALS = "totals"
+"""The scenario of running totals, whose inputs are held back."""
+
 NESTED = "nested"
 """How the names of those begin in which functions wait for calls of their own."""
 
-IN_COMPANY = (MANY, WEBS, PARTS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
+IN_COMPANY = (MANY, WEBS, PARTS, TOTALS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
 """Those in which calls travel together."""
 
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
@@ -141,6 +144,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     MANY: calls.drive_many,
     WEBS: calls.drive_webs,
     PARTS: shuffles.drive,
+    TOTALS: calls.drive_totals,
     KEYED: calls.drive_keyed,
     BACKLOGS: calls.drive_backlogs,
     SIBLINGS: calls.drive_siblings,
@@ -214,7 +218,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
     if scenario in BEGUN_ONCE:
         plan = faults.plan(seed, "calm")
     if scenario in (SILENT, *BEGUN_ONCE) or (
-        scenario.startswith((NESTED, PARTS, URGENT, SIBLINGS, LOADS)) and seed % 3 == 2
+        scenario.startswith((NESTED, PARTS, TOTALS, URGENT, SIBLINGS, LOADS)) and seed % 3 == 2
     ):
         plan = faults.silencing(seed, plan)
     if scenario == BEHIND:
@@ -242,6 +246,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)
+    if scenario == TOTALS:
+        config = replace(config, window_min=0, window_bytes_max=0)
     if scenario == SWAPS:
         config = replace(config, function_versions_max=2)
     if scenario.startswith(NESTED):

@@ -23,6 +23,7 @@ from cloudburst_runtime.sim.workload import (
 LATE_TIMEOUT_S = 6.0
 VOLLEYS = 12
 WEBS = 6
+TOTALS = 2
 
 
 def fill(session: Session) -> None:
@@ -144,6 +145,32 @@ def _web(session: Session) -> None:
             session.register("left")
     if random.random() < 0.3:
         session.cancel_after(random.uniform(0.0, 10.0), random.choice(ops))
+
+
+def fill_totals(session: Session) -> None:
+    """Give a session running totals, one after the other."""
+    session.to_do += [partial(_total, session), session.wait] * TOTALS
+
+
+def _total(session: Session) -> None:
+    """One or two over the same inputs. Some are cancelled, and some begin with a key that the last puts."""
+    random, key = session.random, f"out/{session.unique()}"
+    rows = [[session.unique()] for _ in range(random.randint(20, 36))]
+    is_dag, is_knotted = (
+        random.random() < 0.2,
+        random.random() < 0.2 and session.world.faults.profile == "calm",
+    )
+    ops = session.call_all("chain" if is_dag else "plain", rows, is_dag)
+    if random.random() < 0.3:
+        ops = [session.call("left", {None: [Given("future", op)]}) for op in ops]
+    ops.append(session.call("plain", {None: [session.unique()]}, output_key=key))
+    links = []
+    for order in random.choice(([ops], [ops], [ops, ops], [ops, ops[::-1]])):
+        links.append(session.call("right", {None: [Given("ref", key) if is_knotted else session.unique()]}))
+        for op in order:
+            links.append(session.call("join", {None: [Given("future", links[-1]), Given("future", op)]}))
+    if random.random() < 0.3:
+        session.cancel_after(random.uniform(0.0, 30.0), random.choice(ops[:-1] + links))
 
 
 def _fed(session: Session) -> None:
