@@ -60,3 +60,11 @@ def test_other_modules_are_not_looked_at_and_cloudpickle_stays_as_it_is(monkeypa
 def test_one_whose_import_is_forbidden_is_left_out(monkeypatch):
     monkeypatch.setitem(sys.modules, "xml.optional", None)
     assert decode(encode(lambda wanted: wanted and xml.optional))(False) is False
+
+
+def test_one_with_a_class_of_its_own_goes_by_its_name(monkeypatch):
+    odd = type("WithProperties", (types.ModuleType,), {})("xml.odd")
+    monkeypatch.setitem(sys.modules, "xml.odd", odd)
+    monkeypatch.setattr(xml, "odd", odd, raising=False)
+    assert decode(encode(lambda: xml.odd))() is odd
+    assert decode(encode(lambda: odd))() is odd

@@ -125,6 +125,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if reduced is NotImplemented:
             if isinstance(obj, BaseException):
                 return _as_raised(obj)
+            if isinstance(obj, types.ModuleType) and _is_imported(obj):  # as `torch.backends.cudnn`
+                return cloudpickle.cloudpickle.subimport, (obj.__name__,)
             if isinstance(obj, enum.Enum) and not (
                 travels_by_name(type(obj)) or type(obj) in copyreg.dispatch_table
             ):
@@ -236,6 +238,11 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
                     found[module.__name__] = module
                     paths.append(inner)
     return list(found.values())
+
+
+def _is_imported(module: types.ModuleType) -> bool:
+    """Whether one that cloudpickle refuses, for it has a class of its own, is to be had by its name."""
+    return type(module) is not types.ModuleType and sys.modules.get(module.__name__) is module
 
 
 def _as_raised(error: BaseException) -> Any:
