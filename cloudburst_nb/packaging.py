@@ -68,9 +68,10 @@ __all__ = [
 ]
 
 GENERATORS = {
-    "random.Random": "random.Random",
-    "numpy.random._generator.Generator": "np.random.default_rng",
-    "numpy.random.mtrand.RandomState": "np.random.RandomState",
+    "random.Random": "random.Random(), or random.Random(seed)",
+    "numpy.random._generator.Generator": "np.random.default_rng(), or np.random.default_rng(seed)",
+    "numpy.random.mtrand.RandomState": "np.random.RandomState(), or np.random.RandomState(seed)",
+    "torch._C.Generator": "torch.Generator().manual_seed(seed)",
 }
 """Types of generators of random numbers, and what makes one."""
 
@@ -398,7 +399,7 @@ def _report_generators(label: str, captured: list[Captured]) -> None:
         if (own := GENERATORS.get(kind)) is not None:
             text = (
                 f"{label} captures `{name}`, of which each executor gets a copy, so calls will draw the same "
-                f"random numbers: make one in the function, {own}(), or {own}(seed) with a seed for each call"
+                f"random numbers: make one in the function, {own} with a seed for each call"
             )
             warnings.warn(text, CapturedGenerator, stacklevel=_frames_of_ours())
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import random
 import sys
 import types
@@ -9,19 +10,16 @@ import types
 import numpy as np
 import pytest
 
-from cloudburst_runtime.executor.seeding import Seeds, derive
+from cloudburst_runtime.executor.seeding import Seeds, aside, derive, kept
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import Header
 
 
 @pytest.fixture(autouse=True)
-def generators_as_they_were(monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setattr(np.random, "default_rng", np.random.default_rng)
-    state, numpy_state = random.getstate(), np.random.get_state()
-    yield
-    random.setstate(state)
-    np.random.set_state(numpy_state)
+def generators_as_they_were():
+    with kept():
+        yield
 
 
 def task(client: str = "c1", number: int = 1, attempt: int = 0, node: int = 0) -> Task:
@@ -80,3 +78,43 @@ def test_a_numpy_that_another_thread_is_importing_is_not_seeded_yet(monkeypatch:
     monkeypatch.setitem(sys.modules, "numpy", types.ModuleType("numpy"))
     Seeds(7).for_task(task())
     assert random.random() == expected
+
+
+TORCH = """
+from random import Random
+
+class Generator(Random):
+    manual_seed, get_state, set_state = Random.seed, Random.getstate, Random.setstate
+
+default_generator = Generator()
+"""
+
+
+@pytest.fixture
+def draw(tmp_path, monkeypatch):
+    """Imports what stands in for PyTorch, and draws a number. `test_tensors.py` has the real one."""
+    (tmp_path / "torch.py").write_text(TORCH)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.delitem(sys.modules, "torch", raising=False)
+    yield lambda: importlib.import_module("torch").default_generator.random()
+    del sys.modules["torch"]
+
+
+def test_pytorch_draws_the_same_if_it_is_only_imported_amid_the_call(draw) -> None:
+    numbers = []
+    for number in (1, 1, 2):
+        Seeds(7).for_task(task(number=number))
+        numbers.append(draw())
+    assert numbers[0] == numbers[1] != numbers[2]
+
+
+def test_a_call_amid_another_takes_none_of_its_numbers_even_if_it_imports_pytorch(draw) -> None:
+    Seeds(7).for_task(task())
+    inner, outer = [], []
+    for _ in range(2):
+        with aside():
+            inner.append(draw())
+        outer.append(draw())
+    Seeds(7).for_task(task())
+    assert outer == [draw(), draw()]
+    assert len({*inner, *outer}) == 4

@@ -11,7 +11,6 @@ from __future__ import annotations
 import contextlib
 import importlib
 import math
-import random
 import warnings
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
@@ -28,9 +27,9 @@ from cloudburst_nb.records.librarian import Librarian, Strayed
 from cloudburst_nb.records.record import Record
 from cloudburst_runtime import inplace
 from cloudburst_runtime.editions import Edition
+from cloudburst_runtime.executor import seeding
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.sandbox import Sandbox
-from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.executor.workers import REDUCTION, by_value
 from cloudburst_runtime.ids import TaskId
@@ -263,7 +262,7 @@ class Replay:
         found = self._sandboxes.get(place)
         if found is None:
             runtime = self.record.runtime_of(call)
-            seeds = None if runtime is None or runtime.seed is None else Seeds(runtime.seed)
+            seeds = None if runtime is None or runtime.seed is None else seeding.Seeds(runtime.seed)
             streams: Any = _Silent() if self.streams is None else self.streams
             found = self._sandboxes[place] = _Sandbox(Librarian(self.record), streams, seeds)
             found.wrap = self.wrap
@@ -340,17 +339,8 @@ def undisturbed() -> Iterator[None]:
     """
     with contextlib.suppress(ImportError):
         importlib.import_module("numpy.random")
-    numpy = imported("numpy", "random")
-    state = random.getstate()
-    kept = None if numpy is None else (numpy.random.get_state(), numpy.random.default_rng)
-    try:
-        with _own_figures(), _own_workers():
-            yield
-    finally:
-        random.setstate(state)
-        if kept is not None:
-            numpy.random.set_state(kept[0])
-            numpy.random.default_rng = kept[1]
+    with seeding.kept(), _own_figures(), _own_workers():
+        yield
 
 
 @contextlib.contextmanager

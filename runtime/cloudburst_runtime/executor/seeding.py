@@ -1,13 +1,15 @@
 """Random numbers that follow from the call and not from where, when or beside what it runs.
 
-Law: with a seed N, what ``random`` and ``numpy.random`` give a call depends on N, on which call of its
-client it is, and on its function's place in the DAG, and on nothing else: not on the executor, on the
+Law: with a seed N, what ``random``, ``numpy.random`` and PyTorch give a call depends on N, on which call of
+its client it is, and on its function's place in the DAG, and on nothing else: not on the executor, on the
 attempt, or on the calls before it. A class is built with numbers that depend on N and on the class alone,
 since which call finds it unbuilt is a matter of placement. Of a batch, its first call decides. For a
-notebook that is run headless with a seed, this process is sown once, before the first cell.
+notebook that is run headless with a seed, this process is sown once, before the first cell. Without a seed,
+no two executors draw the same.
 
 Not covered: generators that take their seed from the operating system by another way (``secrets``,
-``uuid.uuid4``, ``numpy.random.RandomState()``), and user code that draws from several threads at once.
+``uuid.uuid4``, ``numpy.random.RandomState()``), those of GPUs, and user code that draws from several threads
+at once.
 """
 
 from __future__ import annotations
@@ -16,9 +18,11 @@ import contextlib
 import importlib
 import os
 import random
+import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from cloudburst_runtime.executor.hooks import AfterImport
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.imported import imported
 
@@ -68,24 +72,63 @@ class Seeds:
 
     def _sow(self, seed: int) -> None:
         random.seed(seed)
+        _TORCH.sow(seed)
         numpy = imported("numpy", "random")
         if numpy is not None:
             numpy.random.seed(seed % NUMPY_SEED_MAX)
             _take_over(numpy.random, random.Random(seed))
 
 
+def afresh() -> None:
+    """Seed the generators that there are by chance: a forked process has those of what was preloaded."""
+    random.seed(int.from_bytes(os.urandom(16)))
+    if (module := imported("numpy.random", "seed")) is not None:
+        module.seed([random.getrandbits(32) for _ in range(4)])
+    _TORCH.sow(None)
+
+
+@contextlib.contextmanager
+def kept() -> Iterator[None]:
+    """Afterwards the generators go on from where they are now."""
+    with contextlib.ExitStack() as afterwards:
+        afterwards.callback(random.setstate, random.getstate())
+        if (module := imported("numpy.random", "get_state")) is not None:
+            afterwards.callback(module.set_state, module.get_state(legacy=False))
+            afterwards.callback(setattr, module, "default_rng", module.default_rng)
+            if type(module.default_rng) is _DefaultRng:
+                afterwards.callback(_take_over, module, module.default_rng.own)
+        if (torch := imported("torch", "default_generator")) is not None:
+            afterwards.callback(torch.default_generator.set_state, torch.default_generator.get_state())
+        else:
+            afterwards.callback(_TORCH.sow, _TORCH.seed)
+        yield
+
+
 @contextlib.contextmanager
 def aside() -> Iterator[None]:
     """For another call amid the one that runs: it draws other numbers, and that one goes on with its own."""
-    with contextlib.ExitStack() as afterwards:
-        afterwards.callback(random.setstate, random.getstate())
-        random.seed(int.from_bytes(os.urandom(16)))
-        if (module := imported("numpy.random", "get_state")) is not None:
-            afterwards.callback(module.set_state, module.get_state(legacy=False))
-            module.seed(random.getrandbits(32))
-            if type(module.default_rng) is _DefaultRng:
-                afterwards.callback(_take_over, module, module.default_rng.own)
+    with kept():
+        afresh()
         yield
+
+
+class _Torch:
+    """PyTorch's generator. The import takes seconds, and so is left to whoever needs it, even amid a call."""
+
+    def __init__(self) -> None:
+        self.seed: int | None = None
+        self._finder = AfterImport("torch", lambda torch: self.sow(self.seed))
+
+    def sow(self, seed: int | None) -> None:
+        """Now, or as soon as it is there; None: by chance."""
+        self.seed = seed
+        if (torch := imported("torch", "default_generator")) is not None:
+            torch.default_generator.manual_seed(int.from_bytes(os.urandom(8)) if seed is None else seed)
+        elif seed is not None and self._finder not in sys.meta_path:
+            sys.meta_path.insert(0, self._finder)
+
+
+_TORCH = _Torch()
 
 
 def _take_over(module: Any, own: random.Random) -> None:

@@ -11,32 +11,19 @@ from __future__ import annotations
 import io
 import pickle
 from collections.abc import Callable
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
-from importlib.util import spec_from_file_location
-from types import ModuleType
 from typing import Any
 
 from cloudburst_runtime.by_value import Pickler
+from cloudburst_runtime.executor.hooks import AfterImport
 
 REDUCTION = "multiprocessing.reduction"
 
 
-class Finder:
-    """Has that module changed as soon as somebody imports it: an entry of ``sys.meta_path``."""
-
-    @staticmethod
-    def find_spec(name: str, path: Any = None, target: object = None) -> ModuleSpec | None:
-        """What the import system asks of each module."""
-        found = PathFinder.find_spec(name, path) if name == REDUCTION else None
-        if found is None or found.origin is None:
-            return None
-        return spec_from_file_location(name, found.origin, loader=_Changed(name, found.origin))
+def _change(reduction: Any) -> None:
+    reduction.ForkingPickler.dumps = classmethod(by_value(reduction.ForkingPickler))
 
 
-class _Changed(SourceFileLoader):
-    def exec_module(self, module: ModuleType) -> None:
-        super().exec_module(module)
-        module.ForkingPickler.dumps = classmethod(by_value(module.ForkingPickler))
+FINDER = AfterImport(REDUCTION, _change)
 
 
 def by_value(forking: Any) -> Callable[..., memoryview]:

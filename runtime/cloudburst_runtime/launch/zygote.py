@@ -153,7 +153,7 @@ class Supervisor:
     def _start(self) -> None:
         """Ready only once there is a node: that is who clears up, should this process be killed."""
         config = self.config
-        sys.meta_path[:0] = (figures.StandIn, workers.Finder)  # theirs may be among what is to be imported
+        sys.meta_path[:0] = (figures.StandIn, workers.FINDER)  # theirs may be among what is to be imported
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
         self._start_node()

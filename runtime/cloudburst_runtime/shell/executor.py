@@ -33,7 +33,7 @@ from cloudburst_runtime.executor.progress import Throttle
 from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.sandbox import Sandbox
-from cloudburst_runtime.executor.seeding import Seeds
+from cloudburst_runtime.executor.seeding import Seeds, afresh
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import (
     BeginMeasure,
@@ -145,6 +145,7 @@ class ExecutorProcess:
         )
         inplace.home, inplace.executor = directory, name
         self.streams = Streams(config.printed_bytes_max)
+        afresh()
         seeds = None if config.seed is None else Seeds(config.seed)
         served = (self.core, self._perform, self._pump, self._freshen)
         library, witnessing = UserLibrary(*served), WitnessLibrary(*served)
