@@ -10,7 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime import reducers, tensors
+from cloudburst_runtime import mutators, reducers, tensors
+from cloudburst_runtime.executor import seeding
 from cloudburst_runtime.streams import LONG_BYTES_MIN
 from cloudburst_runtime.values import decode, decode_own, encode, encode_by_value
 
@@ -159,3 +160,29 @@ def test_one_element_of_a_column_can_be_sent() -> None:
 
 def test_what_is_expanded_is_not_written_out() -> None:
     assert encode(torch.ones(9).expand(99_999, 9)).nbytes < 2_000
+
+
+def test_a_small_one_may_still_grow_at_both_ends() -> None:
+    tensor = torch.ones(3)
+    for each in (decode(encode(tensor).frozen()), decode_own(encode(tensor)), tensor):
+        assert each.resize_(9)[:3].tolist() == [1, 1, 1]
+
+
+def test_a_large_one_is_mapped_privately_and_not_copied() -> None:
+    assert mutators.mark_of(encode(torch.ones(1 << 20)).data) == mutators.MAY_WRITE
+
+
+def test_a_function_may_name_back_ends_and_operators() -> None:
+    def doubled(x):
+        return torch.ops.aten.mul(x, 2).item(), torch.backends.cudnn.benchmark
+
+    assert decode(encode(doubled))(torch.ones(1)) == (2, False)
+
+
+def test_a_seed_holds() -> None:
+    def drawn(seed):
+        with seeding.kept():
+            seeding.Seeds(seed).for_notebook()
+            return torch.rand(2).tolist()
+
+    assert drawn(1) == drawn(1) != drawn(2)

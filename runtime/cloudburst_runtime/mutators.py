@@ -5,7 +5,8 @@ its pickle, where no unpickler looks. No library is imported for it.
 
 SciPy sorts the indices of a sparse matrix in place, be it for a sum; a model of statsmodels cannot even be
 unpickled over views. Others do not look whether an array is read-only, and would change what a cache holds,
-or crash on shared memory: ``partial_fit``, gensim's ``train``, ``lu_solve`` with its pivots.
+or crash on shared memory: ``partial_fit``, gensim's ``train``, ``lu_solve`` with its pivots. PyTorch knows of
+no read-only tensor.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ COPIED_BYTES = {b"": SHARED_BYTES_MIN - 1, MAY_WRITE: 1 << 22, WILL_WRITE: math.
 MAPPED_BYTES_MIN = 1 << 19
 """Less is sooner copied."""
 
-_OF_DATA = "numpy pandas pyarrow polars xarray torch dateutil pytz pydantic msgspec typing_extensions"
+_OF_DATA = "numpy pandas pyarrow polars xarray dateutil pytz pydantic msgspec typing_extensions"
 _OURS = "cloudburst_nb cloudburst_runtime cloudpickle"
 _CONTENT_WITH_VIEWS = sys.stdlib_module_names.union(_OF_DATA.split(), _OURS.split())
 _HEEDLESS = frozenset(("sklearn.linear_model._stochastic_gradient", "gensim.models.word2vec"))

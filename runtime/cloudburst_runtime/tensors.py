@@ -5,6 +5,9 @@ Law: PyTorch is never imported before somebody has a tensor. What is made shares
 By itself a tensor is pickled as the file that ``torch.save`` would write, with all of the memory that it is
 a view of: several copies on the way, and one row of a table of embeddings takes the whole table along. What
 is out of the ordinary (on a device, sparse, expanded, with attributes of its own) goes that way still.
+
+Memory that PyTorch has lent or borrowed can never grow again. So small tensors, such as the buffers that some
+modules resize, are copied at both ends.
 """
 
 from __future__ import annotations
@@ -17,6 +20,8 @@ from .imported import imported
 
 Sizes = tuple[int, ...]
 
+SMALL_BYTES = 1 << 16
+
 
 def reducer(kind: type) -> Callable[[Any], Any] | None:
     """As `reducers.reducer`, of a class of PyTorch's."""
@@ -28,7 +33,7 @@ def _reduced(tensor: Any) -> Any:
     if torch is None or not _is_plain(tensor, torch):
         return tensor.__reduce_ex__(5)
     dense = tensor.detach()
-    if not dense.is_contiguous() and not _is_dense(dense):
+    if dense.nbytes < SMALL_BYTES or not (dense.is_contiguous() or _is_dense(dense)):
         dense = dense.clone()  # its axes keep their order
     elements = pickle.PickleBuffer(dense.as_strided([dense.numel()], [1]).view(torch.uint8).numpy())
     return made, (elements, tensor.dtype, tuple(tensor.shape), tensor.requires_grad, dense.stride())
@@ -44,7 +49,7 @@ def made(elements: Any, kind: Any, shape: Sizes, requires_grad: bool, strides: S
         elements = numpy.array(memoryview(elements))
     flat = torch.frombuffer(elements, dtype=kind)
     tensor = flat.as_strided(shape, strides) if strides else flat.reshape(shape)  # as once stored
-    tensor = tensor.detach()  # a view refuses `detach_`
+    tensor = tensor.clone() if tensor.nbytes < SMALL_BYTES else tensor.detach()  # a view refuses `detach_`
     return tensor.requires_grad_() if requires_grad else tensor
 
 
