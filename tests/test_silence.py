@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from cloudburst_runtime.client.calls import CancelCall, OwnedCall, SendNow, Submit, SubmitAll
+from cloudburst_runtime.client.calls import CancelAll, CancelCall, OwnedCall, SendNow, Submit, SubmitAll
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.relief import LOOK_MS, RECLAIM_MS, RECLAIM_TIMER
 from cloudburst_runtime.client.relief import TIMER as RELIEF_TIMER
@@ -245,6 +245,19 @@ def test_so_are_those_that_waited_there_before_the_cancel(client: Client) -> Non
     assert unwanted(client.tell(Timer(TIMER), PATIENCE_MS)) == []  # it runs the first
     client.tell(CancelCall(1), PATIENCE_MS)
     assert unwanted(client.tell(Timer(TIMER), 2 * PATIENCE_MS)) == [["e1"]]
+
+
+@pytest.mark.parametrize(("numbers", "ended"), [([1, 3], [["e1"]]), ([3, 1, 3, 9], [["e1"]]), ([2, 3], [])])
+def test_of_calls_that_are_cancelled_together_it_may_run_the_first(
+    client: Client, numbers: list[int], ended: list[list[str]]
+) -> None:
+    client.executors = ["e1"]
+    assert [client.call("again") for _ in range(3)] == [["e1"]] * 3
+    effects = client.tell(CancelAll(numbers))
+    assert [type(effect).__name__ for effect in effects] == ["Send", "Send", "SetTimer", "Resolve", "Resolve"]
+    assert client.core.load == {"e1": 1}
+    client.silent.add("e1")
+    assert unwanted(client.tell(Timer(TIMER), PATIENCE_MS)) == ended
 
 
 def test_whoever_was_told_to_stop_is_avoided_until_it_is_known_but_not_ended(client: Client) -> None:

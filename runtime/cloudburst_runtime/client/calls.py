@@ -383,6 +383,12 @@ class CancelCall(Record, frozen=True):
     number: int
 
 
+class CancelAll(Record, frozen=True):
+    """The same of several: executors hear of all at once, and so do not begin one after another."""
+
+    numbers: list[int]
+
+
 class KeepResult(Record, frozen=True):
     """This call is to end with its value in the store (`keyed`)."""
 

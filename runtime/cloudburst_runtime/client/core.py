@@ -30,6 +30,7 @@ from cloudburst_runtime.client.blocks import DUE_MAX, Block
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
+    CancelAll,
     CancelCall,
     Forget,
     Held,
@@ -280,6 +281,8 @@ class ClientCore:
             return self.dispatcher.waiting.take()
         if kind is CancelCall:
             return self._on_cancel(event.number, now)
+        if kind is CancelAll:
+            return self._on_cancel_all(event.numbers, now)
         if kind is KeepResult:
             self._keys_asked.add(event.number)
             return []
@@ -596,6 +599,10 @@ class ClientCore:
         self.leases.leave(call)
         failure = Failure("CallCancelled", f"the call of {call.target!r} was cancelled")
         return self._resolve(call, failure, now)
+
+    def _on_cancel_all(self, numbers: list[int], now: Millis) -> Effects:
+        effects = self.dispatcher.give_up_all(filter(None, map(self.calls.get, numbers)), now)
+        return effects + [effect for number in numbers for effect in self._on_cancel(number, now)]
 
     def _on_peer_lost(self, event: PeerLost, now: Millis) -> Effects:
         if is_store(event.peer):

@@ -7,7 +7,7 @@ to send, and when to give an attempt up, is decided elsewhere.
 from __future__ import annotations
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from operator import attrgetter
 from typing import Any
@@ -426,6 +426,22 @@ class Dispatcher:
         effects = cancels(header, call.involved)
         call.header = None
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
+
+    def give_up_all(self, calls: Iterable[OwnedCall], now: Millis) -> Effects:
+        """The same of several; an executor may be at the first that it was sent."""
+        effects: Effects = []
+        turns: defaultdict[PeerName, list[int]] = defaultdict(list)
+        for call in calls:
+            if (header := call.header) is not None:
+                for peer in header.schedule:
+                    turns[peer].append(call.turn)
+                self.release_light(call)
+                effects += cancels(header, call.involved)
+                call.header = None
+        for peer, some in turns.items():
+            self.release([peer], len(some), has_run=False)
+            effects += self.silence.cancelled([peer], min(some), now)
+        return effects
 
     def validate(self, calls: Mapping[int, OwnedCall]) -> None:
         """Assert what must hold between events."""

@@ -26,6 +26,7 @@ from cloudburst_runtime.client import dispatch
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
+    CancelAll,
     CancelCall,
     Dispatched,
     Forget,
@@ -400,7 +401,7 @@ class ClientShell:
         if self._company.calls:
             self._submit_company()
         if not self.closed_because:
-            self.loop.post_together([CancelCall(number) for number in numbers if number in self._sinks])
+            self.loop.post(CancelAll(numbers))
 
     def keep_result(self, number: int, sink: Sink) -> bool:
         """Have a call end with its value in the store (`KeepResult`); False if it is too late for that."""

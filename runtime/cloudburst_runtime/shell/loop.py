@@ -167,19 +167,6 @@ class Loop:
                 self._catch_up()
         self.settle()
 
-    def post_together(self, events: Iterable[Any]) -> None:
-        """Post several events; what they lead to is done once the core has heard of all, messages first."""
-        if self.amid():
-            self.post_all(events)
-            return
-        with self.lock:
-            now = now_ms()
-            effects = [effect for event in events for effect in self.core.handle(event, now)]
-            self.perform(sorted(effects, key=lambda effect: type(effect) is not Send))
-            if self._posted:
-                self._catch_up()
-        self.settle()
-
     def known(self, look: Callable[[], Any], peer: PeerName) -> Any:
         """What ``look`` finds in the core, if all that has come from a peer is handled; else None."""
         with self.lock:

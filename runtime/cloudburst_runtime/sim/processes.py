@@ -16,6 +16,7 @@ from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.client.calls import (
     Answered,
     Ask,
+    CancelAll,
     CancelCall,
     Dispatched,
     KeepResult,
@@ -256,8 +257,8 @@ class ClientProcess(Process):
         self.take(SubmitAll(calls))
 
     def cancel(self, number: int) -> None:
-        """Give a call up."""
-        self.take(CancelCall(number))
+        """Give a call up, in either way."""
+        self.take(CancelCall(number) if number % 2 else CancelAll([number]))
 
     def ask(self, make: Callable[[int], Message], then: Callable[[Any], None]) -> None:
         """Send a request to the scheduler."""
