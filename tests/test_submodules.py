@@ -68,3 +68,9 @@ def test_one_with_a_class_of_its_own_goes_by_its_name(monkeypatch):
     monkeypatch.setattr(xml, "odd", odd, raising=False)
     assert decode(encode(lambda: xml.odd))() is odd
     assert decode(encode(lambda: odd))() is odd
+
+
+def test_unless_that_says_how_it_is_pickled(monkeypatch):
+    odd = type("Settings", (types.ModuleType,), {"__reduce__": lambda self: (int, (3,))})("odd")
+    monkeypatch.setitem(sys.modules, "odd", odd)
+    assert decode(encode(lambda: odd))() == 3

@@ -242,7 +242,11 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
 
 def _is_imported(module: types.ModuleType) -> bool:
     """Whether one that cloudpickle refuses, for it has a class of its own, is to be had by its name."""
-    return type(module) is not types.ModuleType and sys.modules.get(module.__name__) is module
+    cls = type(module)
+    says = cls in Pickler.dispatch_table or any(
+        getattr(cls, name) is not getattr(object, name) for name in ("__reduce__", "__reduce_ex__")
+    )
+    return not says and sys.modules.get(module.__name__) is module
 
 
 def _as_raised(error: BaseException) -> Any:
