@@ -14,7 +14,7 @@ A content is a tree of None, bool, int, float, str and tagged lists, which msgpa
 ``["scalar", dtype, value]``       a NumPy scalar
 ``["bytes", data]``                and where ``data`` is long, ``["blob", digest, length]`` for it
 ``["object", type, [[label, …]]]`` what ``__reduce_ex__`` says it is made of; attributes under their names;
-                                   of a figure of matplotlib what it shows
+                                   of a figure of matplotlib what it shows, of a tensor its elements
 ``["name", qualified name]``       a class, module or function that is imported
 ``["code", name, digest, […]]``    a function that is not: its code, its defaults, its closure
 ``["int", hex]`` ``["float", nan]`` ``["text", data]``  what msgpack has no form for
@@ -36,6 +36,7 @@ import msgspec
 
 from cloudburst_nb import figures
 from cloudburst_nb.capturing import by_reference
+from cloudburst_runtime import tensors
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.values import type_name
 
@@ -168,6 +169,8 @@ class Walk:
             return ["name", _name(value)]
         if isinstance(value, types.FunctionType):
             return ["name", _name(value)] if by_reference(value) else self._function(value)
+        if (parts := tensors.described(value)) is not None:
+            return self._with_parts(value, parts)
         return self._artist(value) if figures.is_artist(value) else self._object(_unnamed(value))
 
     def _artist(self, value: Any) -> Tree:
@@ -176,9 +179,10 @@ class Walk:
             shown = figures.data_of(value)
         except Exception:  # it has what `figures` does not know
             shown = None
-        if shown is None:
-            return self._opaque(value)
-        return ["object", type_name(value), [[f".{name}", self.tree(part)] for name, part in shown.items()]]
+        return self._opaque(value) if shown is None else self._with_parts(value, shown)
+
+    def _with_parts(self, value: Any, parts: dict[str, Any]) -> Tree:
+        return ["object", type_name(value), [[f".{name}", self.tree(part)] for name, part in parts.items()]]
 
     def _array(self, value: Any) -> Tree:
         shape = list(value.shape)

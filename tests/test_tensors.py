@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_nb.content import content_of
 from cloudburst_runtime import mutators, reducers, tensors
 from cloudburst_runtime.executor import seeding
 from cloudburst_runtime.streams import LONG_BYTES_MIN
@@ -168,7 +169,7 @@ def test_a_small_one_may_still_grow_at_both_ends() -> None:
         assert each.resize_(9)[:3].tolist() == [1, 1, 1]
 
 
-def test_a_large_one_is_mapped_privately_and_not_copied() -> None:
+def test_a_large_one_is_marked_so_that_readers_map_it_privately() -> None:
     assert mutators.mark_of(encode(torch.ones(1 << 20)).data) == mutators.MAY_WRITE
 
 
@@ -186,3 +187,11 @@ def test_a_seed_holds() -> None:
             return torch.rand(2).tolist()
 
     assert drawn(1) == drawn(1) != drawn(2)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("shape", [(), (3, 2)])
+def test_equal_ones_have_equal_contents(kind: str, shape: tuple[int, ...]) -> None:
+    made = [torch.full(shape, number).to(getattr(torch, kind)) for number in (1, 1, 0)]
+    one, same, other = (content_of(torch.nn.Parameter(each, False)).digest for each in made)
+    assert one == same != other

@@ -53,6 +53,22 @@ def made(elements: Any, kind: Any, shape: Sizes, requires_grad: bool, strides: S
     return tensor.requires_grad_() if requires_grad else tensor
 
 
+def described(value: Any) -> dict[str, Any] | None:
+    """What a plain tensor consists of, its elements as an array; None of all else.
+
+    PyTorch's own pickle has the address of its memory in it, and so is never the same twice.
+    """
+    torch = imported("torch", "frombuffer")
+    if torch is None or type(value) is not torch.Tensor or not _is_plain(value, torch):
+        return None
+    own = value.detach().clone(memory_format=torch.contiguous_format)
+    try:
+        elements = own.numpy()
+    except TypeError:  # NumPy has no such type, as bfloat16
+        elements = own.view(getattr(torch, f"int{8 * own.element_size()}")).numpy()
+    return {"dtype": str(value.dtype), "requires_grad": value.requires_grad, "data": elements}
+
+
 def _is_dense(tensor: Any) -> bool:
     """Whether it is in one piece in some order of its axes."""
     return bool(tensor.permute(sorted(range(tensor.ndim), key=tensor.stride, reverse=True)).is_contiguous())
