@@ -1,5 +1,7 @@
 """What feeds a running total is held back, so that its results do not pile up."""
 
+from functools import partial
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -7,12 +9,14 @@ from hypothesis import strategies as st
 from cloudburst_runtime.client import gates
 from cloudburst_runtime.client.calls import CancelCall
 from cloudburst_runtime.client.core import ClientCore
+from cloudburst_runtime.client.inlining import Missed
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import SetTimer, Timer
+from cloudburst_runtime.effects import Received, SetTimer, Timer
 from cloudburst_runtime.ids import HybridClock
-from cloudburst_runtime.messages import Args, Call, Cancel, Reclaim, Reclaimed
+from cloudburst_runtime.messages import Args, Call, Cancel, Reclaim, Reclaimed, Result
 from cloudburst_runtime.values import encode
-from tests.client_bench import Bench, messages
+from tests.client_bench import PLANS, Bench, messages
+from tests.test_growth import bytecodes
 
 SIZE, FIT = 10_000, 16
 
@@ -42,6 +46,10 @@ class Scene(Bench):
             self.take(Timer(gates.TIMER))
         return effects
 
+    def tick(self, seconds=1.0):
+        self.now += seconds * 1000
+        return self.take(Timer(gates.WATCH_TIMER))
+
     def call(self, *after, **options):
         self.count += 1
         args = Args(encode(((None,) * len(after), {})))
@@ -68,7 +76,7 @@ class Scene(Bench):
 
     @property
     def is_over(self):
-        return not (self.core.calls or self.core.gates.piled or self.core.gates.behind)
+        return not (self.core.calls or self.core.gates.behind)
 
 
 @pytest.fixture
@@ -112,6 +120,37 @@ def test_of_two_totals_the_slower_one_holds_the_inputs_back(scene):
     assert len(set(scene.ran) & set(feeders)) <= FIT + 2
     scene.run()
     assert scene.is_over
+
+
+def test_what_branches_off_each_link_is_not_taken_for_the_chain(scene):
+    link = None
+    for feeder in scene.calls():
+        scene.call(scene.call(link := scene.total([feeder], link)))
+    scene.run()
+    assert scene.peak <= FIT + 3
+
+
+@pytest.mark.parametrize("hurry", [{"urgent": True}, {"timeout": 9.0}])
+@pytest.mark.parametrize("is_held", [False, True])
+def test_an_input_that_another_call_needs_in_a_hurry_is_let_go(scene, hurry, is_held):
+    scene.total(feeders := [*scene.calls()])
+    if is_held:
+        scene.run(but=scene.links)
+    other = scene.call(feeders[-1], **hurry)
+    scene.run(but=scene.links)
+    assert scene.ran[-2:] == [feeders[-1], other]
+    scene.run()
+    assert scene.is_over
+
+
+def test_a_chain_that_keeps_up_with_huge_inputs_is_not_followed_to_its_end():
+    costs = []
+    for count in (20, 200):
+        scene = Scene()
+        scene.total(feeders := [*scene.calls(count)])
+        result = Received("e1", Result(feeders[1], 0, encode(bytes(2 * FIT * SIZE)), []))
+        costs.append(bytecodes(partial(scene.core.handle, result, 0.0)))
+    assert costs[1] <= costs[0]
 
 
 def tree(scene):
@@ -167,6 +206,30 @@ def test_while_a_total_stands_still_ever_more_inputs_are_made(scene):
         made.append(len(scene.ran))
     assert made[:4] == [4, 8, 16, 32]
     assert scene.core.calls.keys() == scene.links
+
+
+def test_behind_a_slow_input_the_others_are_soon_made(scene):
+    scene.total(feeders := [*scene.calls()])
+    scene.run(but=[feeders[30]])
+    assert feeders[50] not in scene.ran
+    for _ in range(5):
+        scene.tick(gates.WATCH_MS / 1000)
+    assert feeders[-1] in scene.sent
+
+
+def test_a_function_that_waits_for_an_input_gets_it(scene):
+    scene.total(feeders := [*scene.calls()])
+    scene.run(but=scene.links)
+    scene.take(Missed([scene.core.calls[feeders[-1]]]))
+    assert scene.sent.keys() - scene.links == {feeders[-1]}
+
+
+def test_the_calls_of_an_instance_stay_in_their_order(scene, monkeypatch):
+    monkeypatch.setattr(PLANS["f"], "stateful", True)
+    scene.total(feeders := [*scene.calls()])
+    last = scene.call()
+    scene.run(but=scene.links)
+    assert scene.ran[1:] == [*feeders, last]
 
 
 def test_links_that_are_all_slow_are_waited_for(scene):

@@ -392,6 +392,11 @@ def test_running_totals_come_out_though_their_inputs_are_held_back(seed):
     check(seed, TOTALS)
 
 
+def test_inputs_are_held_back_there():
+    calm = run(0, profile="calm", scenario=TOTALS)
+    assert sum(result.attempt for result in calm.world.results) > 20
+
+
 def test_calls_get_the_parts_that_they_ask_for_under_every_kind_of_fault():
     for seed in range(PARTS_SEEDS):
         check(seed, PARTS)

@@ -201,6 +201,7 @@ class ClientCore:
             TIMER: lambda now: self.dispatcher.waiting.take(),
             windows.TIMER: self._let_in,
             gates.TIMER: self.gates.go_on,
+            gates.WATCH_TIMER: self.gates.force,
             relief.TIMER: self.relief.look,
             relief.RECLAIM_TIMER: self.relief.relieve,
             silence.TIMER: self._on_silence,
@@ -415,9 +416,10 @@ class ClientCore:
         return []
 
     def _on_missed(self, calls: list[OwnedCall], now: Millis) -> Effects:
-        """Summon them. And let the first one through its window: suspended functions may have filled that."""
+        """Summon them. And let the first one through its gate, or a window that suspended functions fill."""
         is_let_in = calls and calls[0].windowed and self.windows.let_pass(calls[0])
-        return [*(self._let_in(now) if is_let_in else ()), *summons(calls, self.leases.within)]
+        effects = self._let_in(now) if is_let_in else self.gates.let_pass(calls[:1], now)
+        return effects + summons(calls, self.leases.within)
 
     # ------------------------------------------------------------ leases
 
@@ -690,7 +692,6 @@ class ClientCore:
         self._tick_armed = False
         self.windows.widen(now)
         effects = [*self.requests.overdue(now), *self.recovery.probes(now), *self._let_in(now)]
-        effects += self.gates.force(now)
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)
         elif any(self.dispatcher.silence.doubted.values()):  # nobody else would look before the next call

@@ -67,8 +67,7 @@ class Dependencies:
             return []
         for number in call.depends:
             self.blocked.setdefault(number, {})[call.number] = call
-        self.gates.note_blocked()
-        effects: Effects = []
+        effects = self.gates.add(call, now)
         boxes, call.arrived = call.arrived, None
         for box in boxes or ():
             if box:
@@ -82,8 +81,6 @@ class Dependencies:
                 waiting.pop(call.number, None)
                 if not waiting:
                     del self.blocked[number]
-        if call.number not in self.gates.piled:
-            return []
         self.gates.leave(call)
         return self.gates.soon(now)
 
@@ -134,8 +131,7 @@ class Dependencies:
                 if share >= gates.bytes_min:
                     gates.pile(call, share)
                 continue
-            if call.number in gates.piled:
-                gates.leave(call)
+            gates.leave(call)
             if call.plan is not None:  # else its lease is on the way
                 unblocked.append(call)
         return unblocked

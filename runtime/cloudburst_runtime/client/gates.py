@@ -5,17 +5,19 @@ Law: a call is held back only once results have piled up before the chain that i
 Of ``total = add(total, make(i))`` all ``make`` are sent at once and run side by side, but the *links* of the
 chain, each ``add``, one after the other. So what the *feeders* give piles up. Then those that have not begun
 are reclaimed, and each waits here for its *gate*: the link some places before its own. That opens when it has
-its arguments. All other calls pass.
+its arguments. Calls that do not need it pass.
 
-A link may wait for a later feeder in a way that nobody knows of here, as by a key. So while no gate of a
-chain opens, ever more are forced.
+Gates are for links that lag. While a chain waits for a feeder instead, ever more are forced, so that slow
+feeders run side by side. So they are, much later, while a link does not end: it may wait for a later feeder
+in a way that nobody knows of here, as by a key.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import islice
+from functools import partial
+from itertools import islice, takewhile
 from typing import Any
 
 from cloudburst_runtime.client.calls import OwnedCall
@@ -26,28 +28,48 @@ from cloudburst_runtime.ids import Millis, PeerName
 Effects = list[Any]
 
 TIMER = "gates"
+WATCH_TIMER = "chains"
+WATCH_MS = 100.0
 
 PATIENCE_MS = 4_000.0
-"""So long a chain may stand still, or three times as long as it did before its last step."""
+"""So long a link may take, or three times as long as the one before it."""
 
 AHEAD_MIN = 4
 """So many links are fed ahead of their turn in any case, or two for each executor."""
 
-FEEDERS_MAX = 16
-"""More calls behind one link are work of their own, perhaps another chain, and go on beside it."""
+CALLS_MAX = 16
+"""More calls before one link, or after one feeder, are work of their own, and go on beside the chain."""
+
+RESULTS_MAX = 4096
+"""Results of which more fit into what may pile up are not counted: their calls are best left in rows."""
 
 
 @dataclass(slots=True, eq=False)
 class _Chain:
-    """The gates that are shut, in their order, with the feeders behind each; and when how many are forced."""
+    """Its links that wait, in their order, each with the feeders whose gate it is.
 
+    ``ahead``: how many are fed ahead of their turn. ``current``: the link before the first of them.
+    """
+
+    ahead: int
+    current: int
     moved_at: Millis
     stalls_at: Millis
     has_moved: bool = False
-    forces: int = AHEAD_MIN
-    shut: dict[int, list[int]] = field(default_factory=dict)
-    last: list[int] = field(default_factory=list)
-    """The links after these: the gates of any that are added."""
+    forced: int = 0
+    links: dict[int, list[int]] = field(default_factory=dict)
+
+    def to_force(self, is_starved: bool, now: Millis) -> int:
+        """How many gates to open out of turn: twice as many each time, until its links run again."""
+        if self.has_moved:
+            self.stalls_at = now + max(PATIENCE_MS, 3 * (now - self.moved_at))
+            self.has_moved, self.moved_at = False, now
+            self.forced = self.forced if is_starved else 0
+        if not is_starved and now < self.stalls_at:
+            return 0
+        self.stalls_at = max(self.stalls_at, now + PATIENCE_MS)
+        self.forced = min(2 * self.forced or AHEAD_MIN, len(self.links))
+        return self.forced
 
 
 class Gates:
@@ -66,10 +88,8 @@ class Gates:
     ----------
     bytes_min
         Smaller results are not worth `pile`.
-    piled
-        Of calls that wait for more, how many bytes they have; None if their feeders have gates.
     behind
-        Of feeders, behind how many gates each is.
+        Of feeders, the gates that each is behind.
     """
 
     def __init__(
@@ -80,9 +100,10 @@ class Gates:
         load: Mapping[PeerName, int],
         place: Callable[[OwnedCall, Millis], Effects],
     ) -> None:
-        self.bytes_min = bytes_max >> 12
-        self.piled: dict[int, int | None] = {}
-        self.behind: dict[int, int] = {}
+        self.bytes_min = bytes_max // RESULTS_MAX
+        self.behind: dict[int, set[int]] = {}
+        self._piled: dict[int, int] = {}
+        """How many bytes calls have that wait for more, and are of no chain with gates."""
         self._bytes_max = self._looks_above = bytes_max
         self._bytes = 0
         self._calls = calls
@@ -92,17 +113,24 @@ class Gates:
         self._chain_of: dict[int, _Chain] = {}
         self._chains: dict[_Chain, None] = {}
         self._held: set[int] = set()
+        self._watches = False
         self._due: list[int] = []
-        self._may_have_grown = False
+        self._grown: dict[_Chain, None] = {}
 
-    def note_blocked(self) -> None:
-        """Another call waits for results."""
-        self._may_have_grown = bool(self._chains)
+    def add(self, call: OwnedCall, now: Millis) -> Effects:
+        """A call waits for results. It may be a further link; and what it needs in a hurry is let go."""
+        for number in call.depends:
+            if (chain := self._chain_of.get(number)) is not None:
+                self._grown[chain] = None
+        if not _is_hurried(call):
+            return []
+        needed = self._with_ancestors(call, lambda each, found: each.number not in self._chain_of)
+        return self.let_pass(needed, now)
 
     def pile(self, call: OwnedCall, nbytes: int) -> None:
         """A call was given so much, and still waits."""
-        if (before := self.piled.get(call.number, 0)) is not None:
-            self.piled[call.number] = before + nbytes
+        if call.number not in self._chain_of:
+            self._piled[call.number] = self._piled.get(call.number, 0) + nbytes
             self._bytes += nbytes
 
     def hold(self, call: OwnedCall) -> Effects:
@@ -111,13 +139,15 @@ class Gates:
         return []
 
     def leave(self, call: OwnedCall) -> None:
-        """A call of `piled` waits no more: it has its arguments, or has ended."""
-        self._take_off(call.number)
-        if (chain := self._chain_of.pop(call.number, None)) is not None:
-            chain.has_moved = True
-            self._let_go(chain.shut.pop(call.number))
-            if not chain.shut:
+        """A call waits for no results any more: it has them, or has ended."""
+        if call.number in self._piled:
+            self._take_off(call.number)
+        elif (chain := self._chain_of.pop(call.number, None)) is not None:
+            chain.has_moved, chain.current = True, call.number
+            self._open(call.number, chain.links.pop(call.number))
+            if not chain.links:
                 del self._chains[chain]
+                self._grown.pop(chain, None)
 
     def soon(self, now: Millis) -> Effects:
         """`go_on` in a moment: the feeders of a link that was given up may be given up next."""
@@ -125,132 +155,166 @@ class Gates:
 
     def go_on(self, now: Millis) -> Effects:
         """Place the feeders whose gates have opened; shut gates where much has piled up."""
-        effects = _reclaim(self._extend()) if self._may_have_grown else []
+        effects = [each for chain in [*self._grown] for each in self._extend(chain)] if self._grown else []
         if self._bytes > self._looks_above:
-            effects += _reclaim(self._look(now))
+            effects += self._look(now)
         if self._due:
             due, self._due = self._due, []
             for number in due:
                 if number in self._calls:
                     effects += self._place(self._calls[number], now)
+        if self.behind and not self._watches:
+            self._watches = True
+            effects.append(SetTimer(WATCH_TIMER, now + WATCH_MS))
         return effects
 
     def force(self, now: Millis) -> Effects:
-        """Now and then: open gates of the chains that stand still."""
+        """`WATCH_TIMER`: open gates of the chains that stand still."""
         for chain in self._chains:
-            if chain.has_moved:
-                chain.stalls_at = now + max(PATIENCE_MS, 3 * (now - chain.moved_at))
-                chain.has_moved, chain.moved_at, chain.forces = False, now, AHEAD_MIN
-            elif chain.stalls_at <= now:
-                for feeders in islice(filter(None, chain.shut.values()), chain.forces):
-                    self._let_go(feeders)
-                chain.stalls_at, chain.forces = now + PATIENCE_MS, min(2 * chain.forces, len(chain.shut))
+            link = self._calls.get(chain.current)
+            count = chain.to_force(link is None or bool(link.depends), now)
+            for gate in islice(filter(chain.links.get, chain.links), count):
+                self._open(gate, chain.links[gate])
+        self._watches = False
         return self.go_on(now)
+
+    def let_pass(self, calls: list[OwnedCall], now: Millis) -> Effects:
+        """These are needed at once, whatever gates they are behind."""
+        for call in calls:
+            if call.number in self.behind:
+                self._free(call.number)
+        return self.soon(now)
 
     def validate(self) -> None:
         """Assert what must hold between events."""
-        assert all(self._calls[number].depends for number in self.piled)
-        assert self._bytes == sum(filter(None, self.piled.values()))
-        assert self._chain_of.keys() <= self.piled.keys()
+        assert all(self._calls[number].depends for number in (*self._piled, *self._chain_of))
+        assert self._bytes == sum(self._piled.values())
         assert self._held <= self.behind.keys()
-        assert sum(self.behind.values()) == sum(len(f) for chain in self._chains for f in chain.shut.values())
+        for number, gates in self.behind.items():
+            assert all(number in self._chain_of[gate].links[gate] for gate in gates)
 
     def _take_off(self, number: int) -> None:
-        self._bytes -= self.piled.pop(number, 0) or 0
+        self._bytes -= self._piled.pop(number, 0)
         self._looks_above = min(self._looks_above, self._much_more())
 
     def _much_more(self) -> int:
         """A look goes through all that is piled, so one in vain is not soon repeated."""
         return max(self._bytes_max, self._bytes * 5 // 4)
 
-    def _let_go(self, feeders: list[int]) -> None:
+    def _open(self, gate: int, feeders: list[int]) -> None:
         for number in feeders:
-            if left := self.behind.pop(number) - 1:
-                self.behind[number] = left
-            elif number in self._held:
-                self._held.remove(number)
-                self._due.append(number)
+            if number in self.behind:
+                self.behind[number].discard(gate)
+                if not self.behind[number]:
+                    self._free(number)
         feeders.clear()
+
+    def _free(self, feeder: int) -> None:
+        del self.behind[feeder]
+        if feeder in self._held:
+            self._held.remove(feeder)
+            self._due.append(feeder)
 
     # ------------------------------------------------------------ gates are shut
 
-    def _look(self, now: Millis) -> Iterator[OwnedCall]:
-        """Give gates to the chains that lag; yields as `_shut` does."""
+    def _look(self, now: Millis) -> Effects:
+        """Give gates to the chains that lag. Others are followed only as far as something is piled."""
+        effects: Effects = []
         seen: set[int] = set()
-        for first in sorted(number for number, nbytes in self.piled.items() if nbytes):
-            if first not in seen:
-                links = [self._calls[first], *self._links_after(self._calls[first], seen)]
-                if (ahead := self._ahead(links)) < len(links):
-                    yield from self._shut(_Chain(now, now + PATIENCE_MS), links, ahead)
+        piled = sorted(self._piled)
+        for first in (self._calls[number] for number in piled if number not in seen):
+            near = takewhile(lambda link: link.number <= piled[-1], self._links_after(first, seen))
+            if first.number in self._piled and (ahead := self._ahead([first, *near])):
+                links = [first, *self._links_after(first, set())]
+                effects += self._shut(_Chain(ahead, self._before(links), now, now + PATIENCE_MS), links)
         self._looks_above = self._much_more()
+        return effects
 
-    def _extend(self) -> Iterator[OwnedCall]:
-        """The same for the links that were added to these. One or two may be a side branch."""
-        self._may_have_grown = False
-        for chain in self._chains:
-            end = self._calls.get(chain.last[-1])
-            if end is not None and len(more := [*self._links_after(end, set())]) >= AHEAD_MIN:
-                yield from self._shut(
-                    chain, [*map(self._calls.__getitem__, chain.last), *more], len(chain.last)
-                )
+    def _before(self, links: list[OwnedCall]) -> int:
+        """The number of a call like these that the first waits for; 0: it waits for feeders alone."""
+        targets = {link.target for link in links}
+        return next((n for n in links[0].depends if n in self._calls and self._calls[n].target in targets), 0)
+
+    def _extend(self, chain: _Chain) -> Effects:
+        """The same for the links that were added. One or two may be a side branch, or more may follow."""
+        more = [*self._links_after(self._calls[next(reversed(chain.links))], set())]
+        if 0 < len(more) < AHEAD_MIN:
+            return []
+        del self._grown[chain]
+        last = [self._calls[number] for number in islice(reversed(chain.links), chain.ahead)]
+        return self._shut(chain, last[::-1] + more) if more else []
 
     def _links_after(self, link: OwnedCall, seen: set[int]) -> Iterator[OwnedCall]:
-        """Up to another chain. Of several that wait for a link, the next is one that others wait for."""
+        """Up to another chain. Of several calls that wait for a link, the next is the one that leads on."""
         while waiting := self._blocked.get(link.number):
-            alike = [call for call in waiting.values() if call.target == link.target]
-            link = max(alike or waiting.values(), key=lambda call: call.number in self._blocked)
-            if link.number in seen or self.piled.get(link.number, 0) is None:
+            link = self._calls[max(waiting, key=self._depth) if len(waiting) > 1 else next(iter(waiting))]
+            if link.number in seen or link.number in self._chain_of:
                 return
             seen.add(link.number)
             yield link
 
+    def _depth(self, number: int) -> int:
+        """How many calls follow this one, each on the one before; not counted further than a branch goes."""
+        level = [number]
+        for depth in range(AHEAD_MIN):
+            level = [*islice((n for each in level for n in self._blocked.get(each, ())), CALLS_MAX)]
+            if not level:
+                return depth
+        return AHEAD_MIN
+
     def _ahead(self, links: list[OwnedCall]) -> int:
-        """How many of these may be fed ahead of their turn."""
+        """How many of these may be fed ahead of their turn; 0: no more have been."""
         count, nbytes = max(AHEAD_MIN, 2 * len(self._load)), self._bytes_max // 4
         for ahead, link in enumerate(links, 1):
-            if piled := self.piled.get(link.number):
-                count, nbytes = count - 1, nbytes - piled
+            if link.number in self._piled:
+                count, nbytes = count - 1, nbytes - self._piled[link.number]
                 if count <= 0 and nbytes <= 0:
                     return ahead
-        return len(links)
+        return 0
 
-    def _shut(self, chain: _Chain, links: list[OwnedCall], ahead: int) -> Iterator[OwnedCall]:
-        """Yields the feeders that had no gate before."""
+    def _shut(self, chain: _Chain, links: list[OwnedCall]) -> Effects:
         self._chains[chain] = None
-        chain.last = [link.number for link in links[-ahead:]]
         for link in links:
             self._take_off(link.number)
-            self.piled[link.number] = None
-        for gate, before, link in zip(links, links[ahead - 1 :], links[ahead:], strict=False):
-            feeders = self._feeders(link, before, gate)
-            self._chain_of[gate.number] = chain
-            chain.shut[gate.number] = [feeder.number for feeder in feeders]
-            yield from [feeder for feeder in feeders if feeder.number not in self.behind]
-            self.behind.update({each.number: self.behind.get(each.number, 0) + 1 for each in feeders})
+            self._chain_of[link.number] = chain
+            chain.links.setdefault(link.number, [])
+        new, stride = [], chain.ahead // AHEAD_MIN  # small feeders go many at a time
+        for at, link in enumerate(links[chain.ahead :]):
+            gate = links[at - at % stride]
+            for feeder in filter(_may_wait, self._with_ancestors(link, partial(self._may_follow, gate))):
+                new += [] if feeder.number in self.behind else [feeder]
+                chain.links[gate.number].append(feeder.number)
+                self.behind.setdefault(feeder.number, set()).add(gate.number)
+        return _reclaim(new)
 
-    def _feeders(self, link: OwnedCall, before: OwnedCall, gate: OwnedCall) -> list[OwnedCall]:
-        """The calls that all begins with which a link needs besides the one before it, and its gate does not.
-
-        A call can wait only for earlier ones: so the gate needs nothing that only later ones wait for.
-        """
-        found, calls = {link.number}, [link]
-        for call in calls:  # it grows meanwhile
-            for number in call.depends:
-                each, waiting = self._calls.get(number), self._blocked[number]
-                if each is None or each is before or number in found or len(waiting) > FEEDERS_MAX:
-                    continue
-                is_spare = each is not gate and all(
-                    other > gate.number or other in found for other in waiting
-                )
-                if is_spare and each.deadline is None and not each.urgent:
+    def _with_ancestors(
+        self, call: OwnedCall, takes: Callable[[OwnedCall, set[int]], bool]
+    ) -> list[OwnedCall]:
+        """A call, those of the calls that it waits for which are taken, and so on; none if they are many."""
+        found, calls = {call.number}, [call]
+        for each in calls:  # it grows meanwhile
+            for number in each.depends:
+                if number in self._calls and number not in found and takes(self._calls[number], found):
                     found.add(number)
-                    calls.append(each)
-            if len(calls) > FEEDERS_MAX + 1:
+                    calls.append(self._calls[number])
+            if len(calls) > CALLS_MAX + 1:
                 return []
-        return [call for call in calls if _may_wait(call)]
+        return calls
+
+    def _may_follow(self, gate: OwnedCall, call: OwnedCall, followers: set[int]) -> bool:
+        """Whether a gate can do without a call: it waits for no follower, nor for what was made after it."""
+        waiting = self._blocked[call.number]
+        if call.number in self._chain_of or len(waiting) > CALLS_MAX:
+            return False
+        is_later = all(number > gate.number or number in followers for number in waiting)
+        return is_later and not any(map(_is_hurried, (call, *waiting.values())))
 
 
-def _reclaim(feeders: Iterator[OwnedCall]) -> Effects:
+def _is_hurried(call: OwnedCall) -> bool:
+    return call.urgent or call.deadline is not None
+
+
+def _reclaim(feeders: list[OwnedCall]) -> Effects:
     by_place: dict[PeerName, list[OwnedCall]] = {}
     for feeder in feeders:
         if feeder.header is not None:
@@ -259,7 +323,9 @@ def _reclaim(feeders: Iterator[OwnedCall]) -> Effects:
 
 
 def _may_wait(call: OwnedCall) -> bool:
-    """Not one that uses a result up, nor a DAG under way: it has a place in a window, and may have begun."""
-    if call.depends or call.passes:
+    """Not one that uses a result up; nor of an instance, whose later calls would pass it; nor a DAG under
+    way, which has a place in a window, and may have begun."""
+    plan = call.plan if call.held is None else call.held.lease.plan
+    if call.depends or call.passes or plan is None or plan.stateful:
         return False
     return call.header is None or (len(call.header.schedule) == 1 and not call.windowed)

@@ -99,6 +99,7 @@ class Plan(Wire):
 
     ``fusible``: its functions may run as one task, for none waits for another, and they have no time-outs
     of their own (`scheduler.dag.fused`). ``colocatable``: they might, but that its branches use the store.
+    ``stateful``: one of them is a class, whose instances see in which order calls come.
     """
 
     number: int
@@ -109,6 +110,7 @@ class Plan(Wire):
     retries: int = 1
     fusible: bool = False
     colocatable: bool = False
+    stateful: bool = False
 
     def overran(self, node: int, seconds: float) -> Failure:
         """What a node's function fails with that has run for longer than this."""

@@ -95,7 +95,9 @@ def fused(plan: Plan) -> Plan:
     (-7, 'pipe', [-7])
     """
     number = -plan.number
-    return Plan(number, plan.target, [DagNode(plan.target)], [number], [], plan.retries)
+    return Plan(
+        number, plan.target, [DagNode(plan.target)], [number], [], plan.retries, stateful=plan.stateful
+    )
 
 
 def uses_store(function: FunctionSpec) -> bool:

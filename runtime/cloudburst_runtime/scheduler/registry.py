@@ -356,6 +356,7 @@ class Registry:
         plan = Plan(self._number, target, nodes, versions, edges)
         topology = Topology.of(plan)
         plan.retries = min(self.latest(node.function).retries for node in nodes)
+        plan.stateful = any(self.latest(node.function).kind == "class" for node in nodes)
         if len(nodes) > 1 and all(map(self._is_fusible, nodes)):
             plan.fusible = self._take_turns(plan, topology)
             plan.colocatable = not plan.fusible

@@ -9,6 +9,7 @@ from typing import Any
 
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.client.core import ClientCore
+from cloudburst_runtime.client.gates import WATCH_TIMER
 from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.effects import Told
 from cloudburst_runtime.executor.core import ExecutorCore
@@ -82,7 +83,7 @@ class _Belated(ClientCore):
 class _Patient(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self.gates.force = self.gates.go_on  # type: ignore[method-assign]
+        self._timers[WATCH_TIMER] = self.gates.go_on
 
 
 NESTED_MUTANTS: dict[str, Mutant] = {

@@ -100,7 +100,7 @@ def _client(client: ClientProcess) -> dict[str, object]:
     return {
         "calls": list(core.calls),
         "calls that wait for others": core.blocked,
-        "gates": core.gates.piled or core.gates.behind,
+        "gates": core.gates.behind,
         "windows": core.windows.open,
         "placements under way": core.leases.placing,
         "requests": list(core.requests.unanswered.open),
