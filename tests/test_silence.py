@@ -260,6 +260,18 @@ def test_of_calls_that_are_cancelled_together_it_may_run_the_first(
     assert unwanted(client.tell(Timer(TIMER), PATIENCE_MS)) == ended
 
 
+def test_so_it_may_of_those_whose_time_is_up_together(client: Client) -> None:
+    client.executors = ["e1"]
+    for timeout in (1.0, None, 1.0):
+        call = client.made("again")
+        call.timeout = timeout
+        client.tell(Submit(call))
+    client.tell(Timer("deadline"), 1_000.0)
+    assert [*client.core.calls] == [2]
+    client.silent.add("e1")
+    assert unwanted(client.tell(Timer(TIMER), 1_000.0 + PATIENCE_MS)) == [["e1"]]
+
+
 def test_whoever_was_told_to_stop_is_avoided_until_it_is_known_but_not_ended(client: Client) -> None:
     assert client.call() == ["e1"]
     client.unknown.add("e1")

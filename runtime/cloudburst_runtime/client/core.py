@@ -681,10 +681,12 @@ class ClientCore:
         return [*effects, self.relief.arm(now)] if effects else effects
 
     def _on_deadline(self, now: Millis) -> Effects:
-        effects: Effects = []
-        for call in self._deadlines.late(now):
-            self.leases.leave(call)
-            effects += self._resolve(call, deadlines.too_late(call), now)
+        late = [*self._deadlines.late(now)]
+        effects = self.dispatcher.give_up_all(late, now)
+        for call in late:
+            if call.number in self.calls:  # else it has waited for one of the others
+                self.leases.leave(call)
+                effects += self._resolve(call, deadlines.too_late(call), now)
         return effects + self._deadlines.arm()
 
     def _on_tick(self, now: Millis) -> Effects:

@@ -40,7 +40,7 @@ class Deadlines:
         return [SetTimer(TIMER, self._due)]
 
     def late(self, now: Millis) -> Iterator[OwnedCall]:
-        """The timer has gone off: the calls whose time is over. To end one may end others."""
+        """The timer has gone off: the calls whose time is over."""
         while self._heap and (self._heap[0][0] <= now or self._heap[0][1] not in self._calls):
             _, number = heapq.heappop(self._heap)
             if number in self._calls:

@@ -422,9 +422,7 @@ class Dispatcher:
         if header is None:
             return []
         self.release(header.schedule, has_run=False)
-        self.release_light(call)
-        effects = cancels(header, call.involved)
-        call.header = None
+        effects = self._call_off(call, header)
         return effects + (self.silence.cancelled(header.schedule, call.turn, now) if begun else [])
 
     def give_up_all(self, calls: Iterable[OwnedCall], now: Millis) -> Effects:
@@ -435,12 +433,16 @@ class Dispatcher:
             if (header := call.header) is not None:
                 for peer in header.schedule:
                     turns[peer].append(call.turn)
-                self.release_light(call)
-                effects += cancels(header, call.involved)
-                call.header = None
+                effects += self._call_off(call, header)
         for peer, some in turns.items():
             self.release([peer], len(some), has_run=False)
             effects += self.silence.cancelled([peer], min(some), now)
+        return effects
+
+    def _call_off(self, call: OwnedCall, header: Header) -> Effects:
+        self.release_light(call)
+        effects = cancels(header, call.involved)
+        call.header = None
         return effects
 
     def validate(self, calls: Mapping[int, OwnedCall]) -> None:
