@@ -169,8 +169,6 @@ class Walk:
             return ["name", _name(value)]
         if isinstance(value, types.FunctionType):
             return ["name", _name(value)] if by_reference(value) else self._function(value)
-        if (parts := tensors.described(value)) is not None:
-            return self._with_parts(value, parts)
         return self._artist(value) if figures.is_artist(value) else self._object(_unnamed(value))
 
     def _artist(self, value: Any) -> Tree:
@@ -208,6 +206,8 @@ class Walk:
 
     def _object(self, value: Any) -> Tree:
         try:
+            if (parts := tensors.described(value)) is not None:
+                return self._with_parts(value, parts)
             reduce = copyreg.dispatch_table.get(type(value))  # of unions, of regular expressions
             made = value.__reduce_ex__(4) if reduce is None else reduce(value)
             if isinstance(made, str):

@@ -195,3 +195,9 @@ def test_equal_ones_have_equal_contents(kind: str, shape: tuple[int, ...]) -> No
     made = [torch.full(shape, number).to(getattr(torch, kind)) for number in (1, 1, 0)]
     one, same, other = (content_of(torch.nn.Parameter(each, False)).digest for each in made)
     assert one == same != other
+
+
+def test_one_that_cannot_be_looked_into_is_opaque() -> None:
+    escaped = []
+    torch.vmap(lambda row: escaped.append(row) or row)(torch.ones(2, 2))
+    assert content_of(escaped[0]).tree[0] == "opaque"
