@@ -37,6 +37,12 @@ PATIENCE_MS = 4_000.0
 AHEAD_MIN = 4
 """So many links are fed ahead of their turn in any case, or two for each executor."""
 
+BRANCH_MAX = 3
+"""So many calls in a row after a link may be a side branch; more are the chain."""
+
+FORCED_MIN = 4
+"""So many gates are forced at first."""
+
 CALLS_MAX = 16
 """More calls before one link, or after one feeder, are work of their own, and go on beside the chain."""
 
@@ -68,7 +74,7 @@ class _Chain:
         if not is_starved and now < self.stalls_at:
             return 0
         self.stalls_at = max(self.stalls_at, now + PATIENCE_MS)
-        self.forced = min(2 * self.forced or AHEAD_MIN, len(self.links))
+        self.forced = min(2 * self.forced or FORCED_MIN, len(self.links))
         return self.forced
 
 
@@ -236,9 +242,9 @@ class Gates:
         return next((n for n in links[0].depends if n in self._calls and self._calls[n].target in targets), 0)
 
     def _extend(self, chain: _Chain) -> Effects:
-        """The same for the links that were added. One or two may be a side branch, or more may follow."""
+        """The same for the links that were added. A few may be a side branch, or more may follow."""
         more = [*self._links_after(self._calls[next(reversed(chain.links))], set())]
-        if 0 < len(more) < AHEAD_MIN:
+        if 0 < len(more) <= BRANCH_MAX:
             return []
         del self._grown[chain]
         last = [self._calls[number] for number in islice(reversed(chain.links), chain.ahead)]
@@ -256,11 +262,11 @@ class Gates:
     def _depth(self, number: int) -> int:
         """How many calls follow this one, each on the one before; not counted further than a branch goes."""
         level = [number]
-        for depth in range(AHEAD_MIN):
+        for depth in range(BRANCH_MAX + 1):
             level = [*islice((n for each in level for n in self._blocked.get(each, ())), CALLS_MAX)]
             if not level:
                 return depth
-        return AHEAD_MIN
+        return BRANCH_MAX + 1
 
     def _ahead(self, links: list[OwnedCall]) -> int:
         """How many of these may be fed ahead of their turn; 0: no more have been."""
