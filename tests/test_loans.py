@@ -1,8 +1,8 @@
-"""Who is lent large arguments, and who gets copies."""
+"""Who is lent large values, and who gets copies."""
 
 import pytest
 
-from cloudburst_runtime.executor.loans import LENT_BYTES_MIN, Borrowers
+from cloudburst_runtime.executor.loans import COPIES_MAX, LENT_BYTES_MIN, Borrowers, Writers
 
 LARGE = 16 * LENT_BYTES_MIN
 
@@ -23,3 +23,12 @@ def test_so_does_who_has_kept_an_array():
     borrowers = Borrowers()
     borrowers.note_kept("f")
     assert [borrowers.may_borrow(name, LARGE) for name in "fg"] == [False, True]
+
+
+@pytest.mark.parametrize(("written", "copies"), [(LARGE // 2, 0), (LARGE // 2 + 1, COPIES_MAX)])
+def test_who_has_changed_most_of_a_stored_value_gets_copies_of_such_for_a_while(written, copies):
+    writers = Writers()
+    writers.note_returned("f", LARGE, written)
+    assert not writers.takes_copy("g", LARGE)
+    assert not writers.takes_copy("f", 2 * LARGE)
+    assert [writers.takes_copy("f", LARGE + 1) for _ in range(copies + 2)] == [True] * copies + [False] * 2

@@ -1,9 +1,10 @@
-"""A function reads large arguments where they lie, and they are its own all the same."""
+"""A function reads large values where they lie, and they are its own all the same."""
 
 import os
 
 import numpy as np
 import pytest
+from scipy.optimize import OptimizeResult
 
 import cloudburst_nb as cb
 from cloudburst_runtime.executor.loans import LENT_BYTES_MIN
@@ -119,3 +120,38 @@ def test_arguments_take_no_descriptors_and_leave_no_mappings(one, numbers):
     after = counts().get(LIMIT)
     assert descriptors < after[0] + 10
     assert after[1] == mappings - 50
+
+
+@pytest.fixture
+def stored(one):
+    one.put("fit", OptimizeResult(x=np.arange(float(COUNT))))
+    return cb.ref("fit")
+
+
+def stepped(fit, count=COUNT):
+    fit.x[:count] += 1
+    return is_mapped(fit.x), fit.x.sum() - count
+
+
+@pytest.mark.parametrize(("count", "mapped"), [(COUNT, False), (COUNT // 8, True)])
+def test_who_changes_most_of_a_stored_object_of_a_library_gets_copies(one, stored, count, mapped):
+    step = one.function(stepped, name=f"step{count}")
+    assert [step(stored, count).get(LIMIT) for _ in range(3)] == [(True, TOTAL)] + [(mapped, TOTAL)] * 2
+
+
+def test_that_is_learned_within_one_call(one, stored):
+    steps = one.function(lambda cloudburst: [stepped(cloudburst.get("fit")) for _ in range(3)], name="steps")
+    assert steps().get(LIMIT) == [(True, TOTAL), (False, TOTAL), (False, TOTAL)]
+
+
+def test_stored_objects_that_are_kept_stay_shared_and_whole(one, stored):
+    @one.function
+    class Keeps:
+        def __init__(self):
+            self.fits = []
+
+        def run(self, cloudburst):
+            self.fits += [cloudburst.get("fit") for _ in range(6)]
+            return {(is_mapped(fit.x), fit.x.sum()) for fit in self.fits}
+
+    assert [Keeps().get(LIMIT) for _ in range(3)] == [{(True, TOTAL)}] * 3

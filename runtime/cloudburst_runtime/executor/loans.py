@@ -1,4 +1,4 @@
-"""Which functions are lent the memory in which their large arguments lie, and which get copies.
+"""Which functions are lent the memory in which large arguments and stored values lie, and which get copies.
 
 Law: names and numbers of bytes only; the mappings are for `shell.lending`.
 
@@ -19,6 +19,12 @@ LENT_BYTES_MIN = HUGE_BYTES
 WRITTEN_SHARE_MAX = 1 / 16
 """If more of a value is written to, a copy would have been quicker."""
 
+STORED_SHARE_MAX = 1 / 2
+"""The same of a stored value. It is more, for a model may fill the memory once, but not twice."""
+
+COPIES_MAX = 31
+"""After so many of a stored value it is lent again: who has trained a model may only ask it by now."""
+
 
 class Borrowers:
     """What one executor knows of them."""
@@ -38,3 +44,22 @@ class Borrowers:
         """Nothing is left of a loan."""
         if written_bytes > WRITTEN_SHARE_MAX * lent_bytes:
             self._copied_for[function] = None
+
+
+class Writers:
+    """Who changes what it reads of the store. Values go by their magnitude: keys may be new each time, and
+    who changes a small one may only read a large one."""
+
+    def __init__(self) -> None:
+        self._copies: dict[tuple[str, int], int] = BoundedDict(FUNCTIONS_MAX)
+
+    def takes_copy(self, function: str, nbytes: int) -> bool:
+        """Count a read; whether it is to be a copy."""
+        if left := self._copies.get(key := (function, nbytes.bit_length()), 0):
+            self._copies[key] = left - 1
+        return left > 0
+
+    def note_returned(self, function: str, nbytes: int, written_bytes: int) -> None:
+        """Nothing is left of what it has read."""
+        if written_bytes > STORED_SHARE_MAX * nbytes:
+            self._copies[function, nbytes.bit_length()] = COPIES_MAX

@@ -165,6 +165,11 @@ class Sandbox:
             return all(each.cancelled for each in self.tasks)
         return task.cancelled
 
+    def running(self) -> str | None:
+        """The name of the function that this thread runs, if it runs any."""
+        function = self.tasks[0].function if threading.get_ident() == self.thread and self.tasks else None
+        return None if function is None else function.name
+
     def run(self, tasks: list[Task]) -> list[Outcome]:
         """Run one task, or a batch of one function's, and say what came of it."""
         return self._run_batch(tasks) if tasks[0].batching else [self.run_one(tasks[0])]

@@ -70,7 +70,7 @@ from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.imports import ImportClock
 from cloudburst_runtime.shell.leaving import Leaving
-from cloudburst_runtime.shell.lending import Lending
+from cloudburst_runtime.shell.lending import Lending, StoredLending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.names import LOG_NAME
@@ -161,6 +161,8 @@ class ExecutorProcess:
             self.core.cache.derived,
             self._lending.lend,
         )
+        self._stored = StoredLending(self.sandbox.running)
+        HOLDING.lend = self._stored.lend
         inplace.library = self.sandbox.library_in_place
         self._imports = ImportClock()
         self.core.load.loading.needs.took_ms = self._imports.took_ms
@@ -249,7 +251,8 @@ class ExecutorProcess:
         gc.collect()
         gc.freeze()
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
-        loans, news, chore = self._lending.loans, self._slate.news, self._rest_briefly
+        loans, stored = self._lending.loans, self._stored.loans
+        news, chore = self._slate.news, self._rest_briefly
         client = followed = ""
         heap.keep()
         if self.core.config.executor_memory_bytes:
@@ -265,8 +268,9 @@ class ExecutorProcess:
             sandbox.tasks = []  # their values may be large, and the next call hours away
             if sandbox.ballast.is_spent:
                 sandbox.ballast.renew()
-            if loans:
+            if loans or stored:
                 self._lending.settle()
+                self._stored.settle()
             if HOLDING.ended:
                 HOLDING.settle()
             if client != followed:  # of clients that take turns, none is to wait for another's processor

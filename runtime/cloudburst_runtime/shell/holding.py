@@ -168,6 +168,12 @@ def map_privately(shared: Shared) -> tuple[mmap.mmap, list[memoryview]] | None:
     return mapping, [memoryview(numpy.frombuffer(mapping, "B", length, begin + at)) for at, length in places]
 
 
+def private_views(shared: Shared) -> list[memoryview] | None:
+    """The buffers of `map_privately`; the mapping ends with them."""
+    made = map_privately(shared)
+    return made and made[1]
+
+
 class _End(weakref.ref[Hold]):
     """Watches a hold; what is queued when it has ended."""
 
@@ -188,6 +194,8 @@ class Holding:
         """Told of the segments, by arena, that this process holds no longer."""
         self.on_open: Callable[[], None] = lambda: None
         """Called when an arena is first looked into."""
+        self.lend: Callable[[Shared], list[memoryview] | None] = private_views
+        """Makes what `private` gives."""
         self.bell: threads.Queue[Any] = threads.Queue()
         """Gets something when a hold has ended: whoever waits for it wakes up, without any code of ours; and
         when its segment was let go of."""
@@ -220,8 +228,7 @@ class Holding:
 
     def private(self, shared: Shared) -> list[memoryview] | None:
         """As `Shared.private`."""
-        made = map_privately(shared) if backing.may_be_private() else None
-        return made and made[1]
+        return self.lend(shared) if backing.may_be_private() else None
 
     def settle(self) -> None:
         """Give up the locks of the holds that have ended."""

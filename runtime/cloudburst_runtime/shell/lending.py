@@ -1,4 +1,4 @@
-"""Large arguments without a copy: a function gets a private mapping of the memory in which they lie.
+"""Large values without a copy: a function gets a private mapping of the memory in which they lie.
 
 Law: user code cannot tell that from a copy. It may write to its arrays and keep them; nobody else sees what
 it writes, and nothing that others do changes them, for they keep the hold on their segment.
@@ -11,19 +11,25 @@ array, and for as long as the row of its call goes on.
 
 from __future__ import annotations
 
+import contextlib
 import mmap
+from collections import deque
+from collections.abc import Callable
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.executor.loans import Borrowers
+from cloudburst_runtime.executor.loans import Borrowers, Writers
 from cloudburst_runtime.segments import HUGE_BYTES
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.shell import backing, memory
-from cloudburst_runtime.shell.holding import map_privately
+from cloudburst_runtime.shell.holding import map_privately, private_views
 from cloudburst_runtime.values import Value
+
+WATCHED_MAX = 4
+"""Of so many reads the mappings are kept to see what became of them; those before end with their arrays."""
 
 
 class Lending:
-    """That of one executor.
+    """That of arguments, in one executor.
 
     Attributes
     ----------
@@ -64,11 +70,65 @@ class Lending:
             self._end(*self.loans.pop())
 
     def _end(self, function: str, mapping: mmap.mmap) -> None:
-        """End a mapping, unless an array is left of it. What was written, this process has less then."""
-        size, before = len(mapping) - HUGE_BYTES, memory.private()
-        try:
-            mapping.close()
-        except BufferError:
+        size = len(mapping) - HUGE_BYTES
+        if (written := _close(mapping)) is None:
             self._borrowers.note_kept(function)
         else:
-            self._borrowers.note_returned(function, size, before - memory.private())
+            self._borrowers.note_returned(function, size, written)
+
+
+class StoredLending:
+    """That of stored values which libraries may write to (`mutators`), in one executor.
+
+    Parameters
+    ----------
+    reader
+        The name of the function that runs; None in any other thread than that which calls `settle`.
+
+    Attributes
+    ----------
+    loans
+        The latest mappings, each behind the name of its function and the size of its value.
+    """
+
+    def __init__(self, reader: Callable[[], str | None]) -> None:
+        self.loans: deque[tuple[str, int, mmap.mmap]] = deque(maxlen=WATCHED_MAX)
+        self._reader = reader
+        self._writers = Writers()
+
+    def lend(self, shared: Shared) -> list[memoryview] | None:
+        """As `Shared.private`."""
+        if (function := self._reader()) is None:
+            return private_views(shared)
+        self._end_unused()
+        if self._writers.takes_copy(function, shared.nbytes):
+            with contextlib.suppress(MemoryError):
+                return Value(b"", shared=shared).copied(writable=True).buffers
+        if (made := map_privately(shared)) is None:
+            return None
+        mapping, views = made
+        self.loans.append((function, shared.nbytes, mapping))
+        return views
+
+    def settle(self) -> None:
+        """A call is over. Who keeps a model gets no copy for that: executors are to share it."""
+        self._end_unused()
+        self.loans.clear()
+
+    def _end_unused(self) -> None:
+        for _ in range(len(self.loans)):
+            function, nbytes, mapping = loan = self.loans.popleft()
+            if (written := _close(mapping)) is None:
+                self.loans.append(loan)
+            else:
+                self._writers.note_returned(function, nbytes, written)
+
+
+def _close(mapping: mmap.mmap) -> int | None:
+    """How many bytes were written to it, for this process has so many less now; None if an array is left."""
+    before = memory.private()
+    try:
+        mapping.close()
+    except BufferError:
+        return None
+    return before - memory.private()
