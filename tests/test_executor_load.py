@@ -36,6 +36,7 @@ from tests.executor_bench import (
     one,
     referring,
 )
+from tests.test_many_waiting import costs_the_same
 
 
 @pytest.fixture
@@ -309,3 +310,16 @@ def test_a_retired_executor_leaves_when_it_has_nothing_left_to_do(bench):
     assert bench.tell("node", Retire()) == []
     assert bench.ran()[-1] == Leave()
     assert Bench().tell("node", Retire()) == [Leave()]
+
+
+def test_a_report_takes_no_more_steps_for_a_long_queue_of_one_function_than_for_a_short_one():
+    def report(count):
+        bench = Bench()
+        bench.core.validate = lambda: None
+        for number in range(1, count):
+            bench.call(number)
+        bench.now += 200
+        bench.take(Ran(bench.core.running, [Outcome(encode(1), None, 0.0, bench.now)]))
+        return lambda: one(bench.take(Measured(1.0)), Load)
+
+    assert costs_the_same(report)

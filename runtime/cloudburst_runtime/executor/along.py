@@ -43,9 +43,9 @@ def chosen(task: Task, is_light: IsLight) -> list[int]:
 
 
 def names_of(tasks: Iterable[Task], is_light: IsLight) -> list[str]:
-    """The names of what would go with queued tasks; of the calls of one DAG the last one tells."""
+    """The names of what would go with queued tasks."""
     names: dict[str, None] = {}
-    for source in {(task.header.plan, task.id.node): task for task in tasks if task.opens}.values():
+    for source in (task for task in tasks if task.opens):
         assert source.known is not None
         names.update((source.known.plan.nodes[node].function, None) for node in chosen(source, is_light))
     return list(names)

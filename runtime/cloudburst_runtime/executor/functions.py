@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from operator import attrgetter
 
 from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.messages import FunctionSpec
 
-Versions = Counter[tuple[str, int]]
-"""By name and version of a function, how many tasks run it."""
+_kind = attrgetter("header.plan", "id.node")
 
 
 def name_of(task: Task) -> str:
@@ -39,30 +39,32 @@ def versions_of(task: Task) -> list[tuple[str, int]]:
     return [(each.name, each.version) for each in functions_of(task)]
 
 
-def counted(tasks: list[Task]) -> Versions:
-    """The functions of many tasks, most of which are alike."""
-    kinds = [id(task.function) for task in tasks]
-    one_of_each = dict(zip(kinds, tasks, strict=True))
-    counts: Versions = Counter()
-    for kind, count in Counter(kinds).items():
-        counts.update(dict.fromkeys(versions_of(one_of_each[kind]), count))
-    return counts
-
-
-def by_name(versions: Versions) -> Counter[str]:
-    """The same, whatever the versions.
-
-    Examples
-    --------
-    >>> by_name(Counter({("f", 1): 2, ("g", 1): 1, ("f", 2): 3}))
-    Counter({'f': 5, 'g': 1})
-    """
-    counts: Counter[str] = Counter()
-    for (name, _), count in versions.items():
-        counts[name] += count
-    return counts
+def one_of_each(tasks: list[Task]) -> list[Task]:
+    """The last of those that are the same node of the same plan: of many tasks, most are alike."""
+    return [*dict(zip(map(_kind, tasks), tasks, strict=True)).values()]
 
 
 def function_names(tasks: Iterable[Task]) -> list[str]:
     """The functions that some tasks run, each once."""
-    return list(dict.fromkeys(name for task in tasks for name, _ in versions_of(task)))
+    return list(dict.fromkeys(each.name for task in tasks for each in functions_of(task)))
+
+
+class Ahead:
+    """The next tasks of a queue, gone through once for all that a report says: there are ten in a second.
+
+    Attributes
+    ----------
+    tasks, kinds
+        All of them, and `one_of_each`.
+    counts
+        By the name of a function, how many of them run it.
+    """
+
+    def __init__(self, tasks: Iterable[Task]) -> None:
+        self.tasks = list(tasks)
+        kinds = list(map(_kind, self.tasks))
+        self.kinds = [*dict(zip(kinds, self.tasks, strict=True)).values()]
+        self.counts: Counter[str] = Counter()
+        for task, count in zip(self.kinds, Counter(kinds).values(), strict=True):
+            for name in function_names([task]):
+                self.counts[name] += count

@@ -15,14 +15,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.functions import (
-    Versions,
-    by_name,
-    counted,
-    function_names,
-    name_of,
-    name_of_first,
-)
+from cloudburst_runtime.executor.functions import Ahead, function_names, name_of, name_of_first, one_of_each
 from cloudburst_runtime.executor.loading import Loading
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import Rounds, Tallied, Tally
@@ -163,10 +156,10 @@ class LoadWatch:
         Whether new ones are worth it is told when that has been measured.
         """
         is_over = now - runner.since < self._config.pressure_after_ms
-        if is_over or self._is_done_sooner(runner, now):
+        if is_over or self._is_done_sooner(runner, ahead := _ahead(runner), now):
             return []
         self._is_held_up = True
-        return [Send(NODE, self._press(runner, _waiting(runner)))]
+        return [Send(NODE, self._press(runner, ahead, ahead.counts))]
 
     def on_measure(self, now: Millis) -> Effects:
         """Tasks may soon have waited for long: what counts is what is used meanwhile, not what was before.
@@ -236,38 +229,40 @@ class LoadWatch:
 
     def _report_round(self, runner: Runner, now: Millis) -> Effects:
         """One more is asked for at a time: how many the next round has is not known."""
-        if name_of_first(runner.running) not in self.rounds.blocked or self._is_done_sooner(runner, now):
+        is_blocked = name_of_first(runner.running) in self.rounds.blocked
+        if not is_blocked or self._is_done_sooner(runner, ahead := _ahead(runner), now):
             return []
-        load = self._press(runner, _waiting(runner))
+        load = self._press(runner, ahead, ahead.counts)
         load.worth, load.places = 1, self.rounds.places
         load.cleared = list(self.loading.needs.of_tasks(runner.running))
         return [Send(NODE, load)]
 
-    def _press(self, runner: Runner, functions: Versions) -> Load:
+    def _press(self, runner: Runner, ahead: Ahead, counts: Counter[str]) -> Load:
         """What waits, of these functions, is about to be reported; that is worth no new executor yet."""
         self._pressed = True
-        counts = by_name(functions)
-        load = Load(len(runner.queue), name_of_first(runner.running), list(counts), along=self._along(runner))
+        load = Load(len(runner.queue), name_of_first(runner.running), list(counts))
+        load.along = along.names_of(ahead.kinds, self._is_light)
         load.counts = list(counts.values()) if len(counts) > 1 else []
-        load.load_ms = self.loading.until_helped(list(islice(runner.queue, AHEAD_MAX)))
-        load.needs = self.needs_of_queue(runner)
+        load.load_ms = self.loading.until_helped(ahead.kinds)
+        load.needs = self.loading.needs.of_tasks(ahead.kinds)
         return load
 
     def _report(self, event: Measured, cleared: list[str], runner: Runner, now: Millis) -> Effects:
-        functions = _waiting(runner)
-        if event.calling and set(event.called).isdisjoint(by_name(functions)):
-            functions = _waiting(runner, None)  # its calls may be the last ones
+        ahead = _ahead(runner)
+        counts = ahead.counts
+        if event.calling and set(event.called).isdisjoint(counts):
+            counts = Ahead(runner.queue).counts  # its calls may be the last ones
         is_overdue = now - runner.since >= max(self._config.pressure_after_ms, 2 * runner.mean_run_ms)
-        if not (event.calling or (event.looking and is_overdue)) and self._is_done_sooner(runner, now):
+        if not (event.calling or (event.looking and is_overdue)) and self._is_done_sooner(runner, ahead, now):
             return self._calm(runner, now)
         was_held_up, self._is_held_up = self._is_held_up, False
-        load = self._press(runner, functions)
+        load = self._press(runner, ahead, counts)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
         load.called, load.cleared = list(event.called), cleared
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
-        load.runs, load.served = self._runs(runner), self._served(load.functions, runner, now)
+        load.runs, load.served = self._runs(runner, ahead), self._served(load.functions, ahead, now)
         load.worth = self._worth(runner, load.runs, now)
         if load.runs > MANY and now < self._drains_until:
             load.computing = True
@@ -282,13 +277,14 @@ class LoadWatch:
         self._pace(load, now)
         return [Send(NODE, load)]
 
-    def _served(self, names: list[str], runner: Runner, now: Millis) -> list[str]:
+    def _served(self, names: list[str], ahead: Ahead, now: Millis) -> list[str]:
         """Those of these that have run lately, or have only just come to wait, as in a graph of calls."""
-        since = now - self._config.pressure_after_ms
-        ahead = list(islice(runner.queue, AHEAD_MAX))
-        new = set(function_names(ahead)).difference(function_names(t for t in ahead if t.ready_at <= since))
-        lately = now - self._config.computing_growth_ms
-        return [name for name in names if name in new or self.ran_at.get(name, lately) > lately]
+        since, lately = now - self._config.pressure_after_ms, now - self._config.computing_growth_ms
+        served = {name for name in names if self.ran_at.get(name, lately) > lately}
+        if not served.issuperset(ahead.counts):
+            old = one_of_each([task for task in ahead.tasks if task.ready_at <= since])
+            served |= ahead.counts.keys() - function_names(old)
+        return [name for name in names if name in served]
 
     def _pace(self, load: Load, now: Millis) -> None:
         """The longer the node has done nothing about reports like this one, the later is the next.
@@ -309,27 +305,24 @@ class LoadWatch:
         was_late, self._alike, self._pause_ms = self._pause_ms, (), 0.0
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms)] if was_late else []
 
-    def _along(self, runner: Runner) -> list[str]:
-        return along.names_of(islice(runner.queue, AHEAD_MAX), self._is_light)
-
     def note_shed(self, places: list[PeerName], now: Millis) -> Effects:
         """Tasks go to these executors. A large share is given only to who has run the last one quickly."""
         if max(Counter(places).values(), default=0) >= MANY:
             self._drains_until = now + self._config.drain_ms
         return self._look_soon(now)
 
-    def _is_done_sooner(self, runner: Runner, now: Millis) -> bool:
+    def _is_done_sooner(self, runner: Runner, ahead: Ahead, now: Millis) -> bool:
         """Whether nothing waits but what is better done here than after another executor has loaded it."""
-        ahead = list(islice(runner.queue, AHEAD_MAX))
         done_ms = now - runner.since + len(runner.queue) * runner.mean_run_ms
-        return not ahead or done_ms < self.loading.until_helped(ahead)
+        return not ahead.tasks or done_ms < self.loading.until_helped(ahead.kinds)
 
-    def _runs(self, runner: Runner) -> int:
+    def _runs(self, runner: Runner, ahead: Ahead) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""
-        ahead = list(islice(runner.queue, AHEAD_MAX))
-        batched = Counter(name_of(task) for task in ahead if task.is_batchable)
+        if not any(task.batching for task in ahead.kinds):
+            return len(runner.queue)
+        batched = Counter(name_of(task) for task in ahead.tasks if task.is_batchable)
         saved = sum(count - math.ceil(count / runner.moved_batch_max) for count in batched.values())
-        return len(runner.queue) - saved * len(runner.queue) // len(ahead)
+        return len(runner.queue) - saved * len(runner.queue) // len(ahead.tasks)
 
     def _worth(self, runner: Runner, runs: int, now: Millis) -> int:
         """How many more executors what waits here is worth: of short calls, one runs many."""
@@ -414,6 +407,5 @@ class LoadWatch:
         return [] if self._tasks else [Leave()]
 
 
-def _waiting(runner: Runner, among: int | None = AHEAD_MAX) -> Versions:
-    """The functions of the next tasks in the queue."""
-    return counted(list(islice(runner.queue, among)))
+def _ahead(runner: Runner) -> Ahead:
+    return Ahead(islice(runner.queue, AHEAD_MAX))

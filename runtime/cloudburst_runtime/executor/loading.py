@@ -15,7 +15,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.along import IsLight
 from cloudburst_runtime.executor.bounded import BoundedDict
-from cloudburst_runtime.executor.functions import counted, functions_of, name_of, versions_of
+from cloudburst_runtime.executor.functions import functions_of, name_of, one_of_each, versions_of
 from cloudburst_runtime.executor.needs import Needs
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
 from cloudburst_runtime.executor.rounds import HELD_SHARE, Tallied, Tally
@@ -157,7 +157,8 @@ class Loading:
 
     def slow_among(self, tasks: list[Task]) -> dict[str, int]:
         """The versions of those of their functions that have taken long."""
-        return dict(filter(self.load_ms.__contains__, counted(tasks))) if self.load_ms else {}
+        kinds = one_of_each(tasks) if self.load_ms else []
+        return dict(each for task in kinds for each in versions_of(task) if each in self.load_ms)
 
     def latest(self) -> dict[str, int]:
         """The same of the last few that have."""
@@ -169,8 +170,8 @@ class Loading:
 
     def until_helped(self, tasks: list[Task]) -> Millis:
         """How long another executor would have to load before it is of help with any of these."""
-        kinds = {(task.header.plan, task.id.node): task for task in tasks} if self.load_ms else {}
-        return min(map(self._until_helped, kinds.values()), default=0.0)
+        kinds = one_of_each(tasks) if self.load_ms else []
+        return min(map(self._until_helped, kinds), default=0.0)
 
     def _until_helped(self, task: Task) -> Millis:
         """It is no help to take over a quick step of a DAG, or one that is shorter than a model's in it."""

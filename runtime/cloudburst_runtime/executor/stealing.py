@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor.functions import function_names
+from cloudburst_runtime.executor.functions import function_names, one_of_each
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import Task
@@ -114,7 +114,7 @@ class Stealing:
     def _backlog(self, runner: Runner, now: Millis) -> Backlog:
         tasks = self._movable(runner, now)
         clients, slow = sorted({task.id.client for task in tasks}), self._load.loading.slow_among(tasks)
-        return Backlog(runner.queue.count, function_names(tasks), clients, slow)
+        return Backlog(runner.queue.count, function_names(one_of_each(tasks)), clients, slow)
 
     def _tell(self, backlog: Backlog, now: Millis) -> Effects:
         self._told, self.is_asked = backlog, True
