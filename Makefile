@@ -76,7 +76,7 @@ test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's nee
 OF_PYTHON := $(patsubst %,tests/test_%.py,annotated beside bytecode capturing defining definitions enums expressions \
   packaging record_contents remote_tracebacks sameness sandbox start_up structs submodules values) \
   tests/processes/test_failures.py::test_nobody_is_warned_of_the_threads_beside_a_fork \
-  tests/processes/test_recordings.py::test_processes_that_a_function_starts_take_what_the_notebook_defined_also_in_a_replay
+  tests/processes/test_replays.py::test_processes_that_a_function_starts_take_what_the_notebook_defined_also_in_a_replay
 
 test-python: $(VENV)/.test  ## the tests that depend most on the version: make test-python PYTHON=python3.15 VENV=.venv-3.15
 	$(BIN)/python -m pytest -n 2 --dist loadfile $(OF_PYTHON)
