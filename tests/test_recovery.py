@@ -250,6 +250,16 @@ def test_of_calls_that_take_long_a_lost_executor_had_begun_one(bench):
     assert [number for number, call in bench.core.calls.items() if call.retried] == [2]
 
 
+@pytest.mark.parametrize(("run_ms", "begun"), [(2.0, [2, 3, 4]), (50.0, [2])])
+def test_of_very_many_it_may_have_begun_a_chunk(bench, run_ms, begun):
+    bench.running(1)
+    for number in range(2, 100):
+        bench.submit(number)
+    bench.tell("e1", Result(1, 0, encode("v"), [Step(0, "e1", 0.0, 0.0, run_ms)]))
+    lose(bench)
+    assert [number for number, call in bench.core.calls.items() if call.retried] == begun
+
+
 def test_calls_that_wait_outlive_any_number_of_executors(bench):
     """Of 10,000 calls every hundredth of which ended its process, 1,600 others were lost with them."""
     bench.running(1)

@@ -370,6 +370,7 @@ def test_the_versions_of_keys_go_from_store_to_store():
 def test_what_travels_together_is_right_under_every_kind_of_fault(first):
     for seed in range(first, first + 8):
         check(seed, MANY)
+    assert any(ran(seed, MANY).met["chunks"] for seed in range(first, first + 8))
 
 
 @pytest.mark.parametrize("seed", range(WEBS_SEEDS))

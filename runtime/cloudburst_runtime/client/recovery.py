@@ -125,6 +125,15 @@ def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
     return {call.number: None for call in handed[1:]}
 
 
+def _row_max(had: list[OwnedCall], config: Config) -> int:
+    """How many of an executor's calls may have run as one row, or chunk (`executor.chunks`)."""
+    if any(map(_may_be_short, had)):
+        return config.row_max
+    steps = (call.held.last[0] for call in had if call.held is not None)
+    is_chunked = any(step.ended - step.started < config.chunk_ms for step in steps)
+    return max(1, min(config.row_max, len(had) // config.chunks_min)) if is_chunked else 1
+
+
 def _may_be_short(call: OwnedCall) -> bool:
     """Whether a call may run in a row, as far as it is known how long others of the function took."""
     return call.held is None or not call.held.last or call.held.short > 0
@@ -143,7 +152,7 @@ class Recovery:
     name
         The client's name.
     config
-        For ``resend_ms``, how long a call may stay unanswered until it is probed, and ``row_max``.
+        For ``resend_ms``, how long a call may stay unanswered until it is probed, and what makes a row.
     calls
         The client's calls, by number.
     leases, dispatcher
@@ -164,7 +173,7 @@ class Recovery:
     ) -> None:
         self._name = name
         self._resend_ms = config.resend_ms
-        self._row_max = config.row_max
+        self._config = config
         self._calls = calls
         self._leases = leases
         self._dispatcher = dispatcher
@@ -228,7 +237,7 @@ class Recovery:
         running = {task.number for task in word.running or () if task.client == self._name}
         if caught := {call.number: None for call in had if call.number in running}:
             return caught, {}
-        begun = may_have_begun(had, self._row_max if any(map(_may_be_short, had)) else 1)
+        begun = may_have_begun(had, _row_max(had, self._config))
         if word.running:
             return begun, begun
         doubtful = probably_waited(had)

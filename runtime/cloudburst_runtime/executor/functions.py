@@ -39,6 +39,13 @@ def versions_of(task: Task) -> list[tuple[str, int]]:
     return [(each.name, each.version) for each in functions_of(task)]
 
 
+def has_one_chance(task: Task) -> bool:
+    """Whether its result would be lost, or late, should the next one in its row crash or stay in C."""
+    assert task.known is not None
+    assert task.function is not None
+    return not task.known.plan.retries or task.function.timeout is not None
+
+
 def one_of_each(tasks: list[Task]) -> list[Task]:
     """The last of those that are the same node of the same plan: of many tasks, most are alike."""
     return [*dict(zip(map(_kind, tasks), tasks, strict=True)).values()]

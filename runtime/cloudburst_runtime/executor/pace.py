@@ -106,6 +106,11 @@ class ShortRuns:
             count, spent_ms = count / 2, spent_ms / 2
         sums[:] = count, spent_ms
 
+    def clear(self) -> None:
+        """Begin anew."""
+        self._sums.clear()
+        self.each_ms.clear()
+
     def _forget(self, plans: list[int]) -> None:
         for plan in plans:
             self.each_ms.pop(plan, None)

@@ -78,6 +78,10 @@ class Queue:
     def has_preferred(self) -> bool:
         return any(lanes[URGENT] or lanes[PREFERRED] for lanes in self._all())
 
+    def is_in_order_for(self, client: PeerName) -> bool:
+        """Whether all are this client's, and none has passed another."""
+        return client == self._client and not (self._later or any(self._lanes[:FRESH]))
+
     @property
     def waiting_since(self) -> Millis:
         """When the one became ready that would be next, if neither sequels nor clients passed anybody."""

@@ -9,6 +9,7 @@ as many as should take no longer than results may wait. For one that turns out t
 which the shell fires even while user code runs: then the row ends with that one, and the others wait again.
 
 So it is with quick steps of one call that feed the same one (`Known.joins`), which needs them all anyway.
+In a long queue rows are longer (`chunks`).
 """
 
 from __future__ import annotations
@@ -21,7 +22,8 @@ from typing import Any, NamedTuple
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
-from cloudburst_runtime.executor.functions import function_names
+from cloudburst_runtime.executor.chunks import Chunks
+from cloudburst_runtime.executor.functions import function_names, has_one_chance
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import QUICK_MS, Pace, ShortRuns
@@ -84,6 +86,8 @@ class Runner:
         Which functions are quick.
     versions
         Of each function that has run, the version that did so last.
+    chunk_for
+        The client whose chunk runs, if one does that is not to end yet.
     """
 
     def __init__(self, name: PeerName, config: Config, load: LoadWatch, stealing: Stealing) -> None:
@@ -94,6 +98,8 @@ class Runner:
         self._row_queued_min = config.row_queued_min
         self._row_ms = config.row_ms
         self._short = ShortRuns(config.short_run_ms, config.together_after)
+        self._chunks = Chunks(config, self._row_max)
+        self.chunk_for: PeerName = ""
         self._load = load
         self._stealing = stealing
         self.queue = Queue()
@@ -146,7 +152,11 @@ class Runner:
         return effects + self._waits(now) if self.queue.count else effects
 
     def _waits(self, now: Millis) -> Effects:
-        return self._load.waits(self.since, now) + self._stealing.waits(self, now)
+        effects = self._load.waits(self.since, now) + self._stealing.waits(self, now)
+        if self.chunk_for and not self.queue.is_in_order_for(self.chunk_for):
+            self.chunk_for = ""
+            effects.append(SetTimer(TIMER, now))
+        return effects
 
     def is_quick(self, task: Task) -> bool:
         """Whether it is to be expected that a task is over in a moment."""
@@ -159,12 +169,13 @@ class Runner:
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.begin_run(now)
         self.since = now
+        if rest := self._chunks.after(task, self.queue):
+            self.chunk_for, self._is_mixed = task.id.client, False
+            return self._begin_row([task, *rest], now + self._chunks.late_ms) + self._stealing.waits(
+                self, now
+            )
         if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
-            self.queue.drop(len(row) - 1)
-            for member in row:
-                member.state = "running"
-            self.running = row
-            return [SetTimer(TIMER, now + REMINDER_MS), Execute(row)]
+            return self._begin_row(row, now + REMINDER_MS)
         companions = self.queue.take(self.batch_max - 1, task.batches_with) if task.is_batchable else ()
         effects = [Execute(self._begin([task, *companions]))]
         if not self.queue.count:
@@ -172,6 +183,13 @@ class Runner:
         if task.is_sequel:
             effects.insert(0, news(task, self._name))
         return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
+
+    def _begin_row(self, row: list[Task], due: Millis) -> Effects:
+        self.queue.drop(len(row) - 1)
+        for member in row:
+            member.state = "running"
+        self.running = row
+        return [SetTimer(TIMER, due), Execute(row)]
 
     def _begin(self, batch: list[Task]) -> list[Task]:
         for member in batch:
@@ -222,7 +240,7 @@ class Runner:
         left_ms = self._row_ms + ROUNDING_MS - each_ms
         for task in islice(self.queue, self._row_max - 1):
             if task.header.plan != plan:
-                if is_guarded or _has_one_chance(row[-1]):
+                if is_guarded or has_one_chance(row[-1]):
                     break
                 plan, self._is_mixed = task.header.plan, True
                 each_ms = self._short.each_ms.get(plan, inf)
@@ -259,7 +277,7 @@ class Runner:
     def ended(self, tasks: list[Task], outcomes: list[Outcome], now: Millis) -> None:
         """What ran has ended; of a row, perhaps only some."""
         count, task, first = len(tasks), tasks[0], outcomes[0]
-        self.running = self.running[count:]
+        self.running, self.chunk_for = self.running[count:], ""
         if self.running and not task.plain:  # the time since is that of the sibling that runs on
             now = outcomes[-1].ended
         took_ms, self.since = now - self.since, now
@@ -299,6 +317,8 @@ class Runner:
             self.versions[function.name] = function.version
         if task.plain:
             self._short.note(task.header.plan, busy_ms, runs)
+            if self.queue.count:
+                self._chunks.note(task, busy_ms, runs, self.queue)
 
     def on_timer(self, now: Millis) -> Effects:
         """A row takes longer than was to be expected; it may not even have begun, so look again."""
@@ -373,13 +393,6 @@ class Runner:
             assert task.state == "running", task
         if self.queue:
             assert self.running, "tasks wait, and nothing runs"
-
-
-def _has_one_chance(task: Task) -> bool:
-    """Whether its result would be lost, or late, should the next one in its row crash or stay in C."""
-    assert task.known is not None
-    assert task.function is not None
-    return not task.known.plan.retries or task.function.timeout is not None
 
 
 def _spans(outcomes: list[Outcome]) -> list[Millis]:

@@ -1,7 +1,8 @@
 """Work stealing, an executor's side: it says what waits behind slow runs, and when it has nothing to do.
 
 Law: this only chooses tasks to hand over, so nothing is repeated: an offer that is lost leaves them
-where they are. While quick calls run nobody is told anything: to hand one over takes longer than to run it.
+where they are. While quick calls run nobody is told anything, for a theft takes longer than they do; unless
+they are so many as to run in `chunks`.
 
 Calls are dealt out before it is known how long each takes. Who is done first takes half of what another has
 left (D. Hendler and N. Shavit, "Non-blocking steal-half work queues", PODC 2002); `scheduler.stealing` brings
@@ -68,6 +69,7 @@ class Stealing:
     ) -> None:
         self._is_on = config.policy == "locality" and config.executors_max > 1
         self._after_ms = config.steal_after_ms
+        self._short_ms = config.short_run_ms
         self._tasks = tasks
         self._load = load
         self._peers = peers
@@ -125,14 +127,19 @@ class Stealing:
         running = runner.running
         if not running:
             return False
+        if self._is_long_chunk(runner):
+            return True
         return not runner.is_quick(running[0]) or (len(running) == 1 and now >= runner.since + self._after_ms)
+
+    def _is_long_chunk(self, runner: Runner) -> bool:
+        """Whether a chunk runs of calls that are not short: so many of these are worth moving, if quick."""
+        return bool(runner.chunk_for) and runner.mean_run_ms >= self._short_ms
 
     def _movable(self, runner: Runner, now: Millis) -> list[Task]:
         """Those of the next tasks that would be done sooner elsewhere: not what makes a batch, nor a great
         many where runs are mostly quick. Nor a MULTIEXEC task that has tried here: its mail comes here."""
-        if not self._is_slow(runner, now) or (
-            runner.queue.count > STOLEN_MAX and runner.mean_run_ms < QUICK_MS
-        ):
+        are_quick = runner.mean_run_ms < QUICK_MS and not self._is_long_chunk(runner)
+        if not self._is_slow(runner, now) or (runner.queue.count > STOLEN_MAX and are_quick):
             return []
         return [
             task

@@ -368,6 +368,8 @@ class ExecutorProcess:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""
         row = self._row = Row(tasks)
         run, done, outcomes = self.sandbox.run_one, row.done, []
+        if self.core.runner.chunk_for:
+            self._sentry.begin()
         for task in row:
             outcome = run(task, True)
             if inplace.answers != self._calling.heard:

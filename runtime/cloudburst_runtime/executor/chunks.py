@@ -1,0 +1,76 @@
+"""Longer rows, also of longer calls, while very many wait: *chunks*.
+
+Law: a chunk is a small share of the queue, so a result is late by little of the time that the last one waits
+anyway (C. Polychronopoulos and D. Kuck, "Guided self-scheduling", IEEE Trans. Computers 1987). Whatever would
+pass its calls in the queue ends it.
+
+After a millisecond of user code the processor's caches have forgotten ours, and the client is asleep: to end
+such a call by itself costs several times what a whole tiny one does.
+
+A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that takes the user
+library: it would write twice.
+"""
+
+from __future__ import annotations
+
+from itertools import islice, takewhile
+
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.executor.functions import functions_of, has_one_chance
+from cloudburst_runtime.executor.pace import ShortRuns
+from cloudburst_runtime.executor.queue import Queue
+from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.ids import Millis
+
+
+class Chunks:
+    """Those of one executor.
+
+    Attributes
+    ----------
+    late_ms
+        When one has taken longer than was to be expected.
+    """
+
+    def __init__(self, config: Config, row_max: int) -> None:
+        self._config = config
+        self._row_max = row_max
+        self._queued_min = 2 * config.chunks_min
+        self._runs = ShortRuns(config.chunk_ms / 2, config.together_after)
+        self.late_ms = 1.5 * config.chunk_ms
+
+    def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
+        """Plain calls like this one have run. That says nothing of the next long queue."""
+        if queue.count >= self._queued_min:
+            self._runs.note(task.header.plan, busy_ms, runs)
+        elif self._runs.each_ms:
+            self._runs.clear()
+
+    def after(self, first: Task, queue: Queue) -> list[Task]:
+        """The next tasks that make one with this one; none if an ordinary row is about as long."""
+        config, plan = self._config, first.header.plan
+        each_ms = self._runs.each_ms.get(plan)
+        if not (each_ms and first.plain) or queue.count < self._queued_min:
+            return []
+        most = min(self._row_max, queue.count // config.chunks_min, int(config.chunk_ms / each_ms))
+        if each_ms < config.short_run_ms and most * each_ms <= 2 * config.row_ms:
+            return []
+        if not (queue.is_in_order_for(first.id.client) and _may_lead(first)):
+            return []
+
+        def fits(task: Task) -> bool:
+            return task.header.plan == plan and task.plain and not task.header.one_chance
+
+        return list(takewhile(fits, islice(queue, most - 1)))
+
+
+def _may_lead(task: Task) -> bool:
+    if (
+        task.batching
+        or task.is_sequel
+        or task.header.urgent
+        or task.header.one_chance
+        or has_one_chance(task)
+    ):
+        return False
+    return not any(function.library or function.library_init for function in functions_of(task))

@@ -1,0 +1,107 @@
+"""Longer rows in a long queue, by events and effects."""
+
+import pytest
+from msgspec.structs import replace
+
+from cloudburst_runtime.effects import SetTimer, Timer
+from cloudburst_runtime.executor import runner, stealing
+from cloudburst_runtime.executor.tasks import TakeBack, TakenBack
+from cloudburst_runtime.messages import Args, Backlog, Call, Handover, Header, Steal
+from cloudburst_runtime.values import encode
+from tests import together_bench
+from tests.together_bench import FUNCTIONS, PLANS, Executor, F, G, sent, shapes
+
+
+def queued(count=1_000, **config):
+    executor = Executor(**config)
+    executor.calls(*range(1, count + 1))
+    return executor
+
+
+def learned(executor, run_ms=2.0):
+    for _ in range(executor.core.config.together_after):
+        executor.ran(run_ms)
+    return executor
+
+
+def call(executor, number, client="c1", plan=F, **options):
+    header = Header(client, number, 0, plan, ["e1"], **options)
+    return executor.tell(Call(header, 0, Args(encode(((), {})))), client)
+
+
+@pytest.mark.parametrize(
+    ("count", "run_ms", "length"),
+    [(1_000, 2.0, 10), (200, 2.0, 5), (73, 2.0, 2), (72, 2.0, 1), (1_000, 10.0, 1), (3_000, 0.125, 64)],
+)
+def test_a_chunk_is_short_in_time_and_beside_its_queue(count, run_ms, length):
+    assert learned(queued(count), run_ms).row() == [*range(9, 9 + length)]
+
+
+def test_its_results_leave_together():
+    assert shapes(learned(queued()).ran(2.0)) == [("c1", "Returns", [*range(9, 19)])]
+
+
+def test_tiny_calls_keep_their_rows():
+    executor = learned(queued(), 0.01)
+    assert (len(executor.row()), executor.core.runner.chunk_for) == (64, "")
+
+
+@pytest.mark.parametrize("config", [{"chunk_ms": 0.0}, {"row_max": 1}, {"trace": True}])
+def test_they_can_be_done_without(config):
+    assert learned(queued(**config)).row() == [9]
+
+
+@pytest.mark.parametrize("option", [{"library": True}, {"library_init": True}, {"timeout": 9.0}])
+def test_a_function_with_the_library_or_a_time_out_has_none(monkeypatch, option):
+    monkeypatch.setattr(together_bench, "FUNCTIONS", [replace(each, **option) for each in FUNCTIONS])
+    assert learned(queued()).row() == [9]
+
+
+def test_nor_has_one_without_retries(monkeypatch):
+    monkeypatch.setitem(PLANS, F, replace(PLANS[F], retries=0))
+    assert learned(queued()).row() == [9]
+
+
+@pytest.mark.parametrize("unlike", [{"plan": G}, {"one_chance": True}, {"output_key": "k"}])
+def test_a_call_that_is_unlike_the_others_runs_alone(unlike):
+    executor = queued(11)
+    call(executor, 12, **unlike)
+    executor.calls(*range(13, 1_000))
+    assert learned(executor).row() == [9, 10, 11]
+    executor.ran(2.0)
+    assert executor.row() == [12]
+
+
+@pytest.mark.parametrize("passing", [{"client": "c2"}, {"urgent": True}])
+def test_a_call_that_passes_the_queue_ends_it(passing):
+    executor = learned(queued())
+    at_once = SetTimer(runner.TIMER, executor.now)
+    assert at_once not in call(executor, 1_001)
+    assert at_once in call(executor, 1_002, **passing)
+    assert TakeBack() in executor.take(Timer(runner.TIMER))
+    executor.take(TakenBack([], [], executor.core.running[1:]))
+    executor.ran(2.0)
+    assert executor.row() == [1_002]
+    executor.ran(2.0)
+    assert executor.row() == [*range(10, 20)]
+
+
+def test_clients_that_take_turns_have_none():
+    executor = queued()
+    executor.calls(*range(1, 1_000), client="c2")
+    assert len(learned(executor).row()) == 1
+
+
+def test_the_next_long_queue_is_judged_anew():
+    executor = learned(queued(100))
+    while executor.row():
+        executor.ran(2.0)
+    executor.calls(*range(101, 1_000))
+    assert executor.row() == [101]
+
+
+@pytest.mark.parametrize(("run_ms", "is_stolen"), [(0.125, False), (0.5, True)])
+def test_quick_calls_are_stolen_from_behind_one_unless_they_are_short(run_ms, is_stolen):
+    executor = learned(learned(queued(2_000), run_ms), run_ms)
+    assert bool(sent(executor.take(Timer(stealing.TIMER)), Backlog)) == is_stolen
+    assert bool(sent(executor.tell(Steal("e2", ["f"], ["c1"]), "node"), Handover)) == is_stolen
