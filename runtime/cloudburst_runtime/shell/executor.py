@@ -76,6 +76,7 @@ from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
+from cloudburst_runtime.shell.respite import Respite
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
@@ -176,7 +177,8 @@ class ExecutorProcess:
         self._rests_at: Millis | None = None
         self._garbage = heap.Garbage()
         self._is_signalled = False
-        """Whether user code was to be interrupted, and the handler has not run since."""
+        """Whether user code was to be interrupted, and has not been yet."""
+        self._respite = Respite(self._raise_once)
         self._throttle = Throttle()
         self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
@@ -617,15 +619,25 @@ class ExecutorProcess:
         if self.core.runner.suspended:
             self.loop.afterwards.append(self._calling.abandon_suspended)
         if self.sandbox.in_user_code:
+            self._respite.renew()
             self._is_signalled = True
             signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
 
     def _signal_again(self) -> None:
         """A signal wakes nobody who has let go of the interpreter, and is only about to sleep."""
-        if self.sandbox.in_user_code and all(task.cancelled for task in self.sandbox.tasks):
+        if self._runs_unwanted():
             signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
 
     def _on_interrupt(self, number: int, frame: Any) -> None:
+        if self._is_signalled and self._runs_unwanted() and self._respite.is_granted(frame, now_ms()):
+            self._slate.dial.grant_respite()
+        else:
+            self._raise_once()
+
+    def _runs_unwanted(self) -> bool:
+        return self.sandbox.in_user_code and all(task.cancelled for task in self.sandbox.tasks)
+
+    def _raise_once(self) -> None:
         is_first, self._is_signalled = self._is_signalled, False  # who cleans up is not interrupted again
         if is_first and self.sandbox.in_user_code:
             self.sandbox.raise_if_cancelled()

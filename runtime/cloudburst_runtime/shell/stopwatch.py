@@ -27,7 +27,7 @@ WATCHED_MS = 1_000.0
 TASKS_MAX = 1_000
 """Of a larger batch, the others learn only that their executor was lost."""
 
-_DUE, _WATCHED_UNTIL, _STACKED, _RACES, _END = range(5)
+_DUE, _WATCHED_UNTIL, _STACKED, _RACES, _RESPITE, _END = range(6)
 _HEAD_BYTES = 8 * (_END + 1)
 _BYTES = 256 * TASKS_MAX
 
@@ -46,7 +46,7 @@ class Dial:
     def show(self, run: Timed | None) -> None:
         """This is the first to be late; None: nothing runs that has a limit."""
         head = self._head
-        head[_DUE] = 0.0
+        head[_DUE] = head[_RESPITE] = 0.0
         if run is None:
             return
         word = run.overdue()
@@ -63,6 +63,14 @@ class Dial:
     def stack(self, depth: int) -> None:
         """So many runs are suspended below what runs (`executor.inlining`)."""
         self._head[_STACKED] = depth
+
+    def grant_respite(self) -> None:
+        """What runs may end its import (`respite`)."""
+        self._head[_RESPITE] = True
+
+    def has_respite(self) -> bool:
+        """Whether that was so."""
+        return bool(self._head[_RESPITE])
 
     def is_needed(self) -> bool:
         """Whether a call that is not late would end with this executor: one on its stack, or with a race."""
