@@ -31,7 +31,7 @@ from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.executor import figures, workers
 from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, TaskId, is_store
-from cloudburst_runtime.launch import sharing
+from cloudburst_runtime.launch import openmp, sharing
 from cloudburst_runtime.launch.ceiling import Ceiling
 from cloudburst_runtime.launch.children import (
     OUT_OF_MEMORY,
@@ -162,6 +162,7 @@ class Supervisor:
         self._report_ready()
         if config.preload:
             _preload(config.preload)
+            openmp.pause()
         gc.enable()
 
     def _start_node(self) -> None:
