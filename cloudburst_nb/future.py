@@ -61,7 +61,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         Seconds: ``queued`` (waiting in executors), ``transfer`` (on the way there and back), ``run`` (in
         user code), ``total``, and ``return``, what of the transfer was the way back (unknown to a client on
         another host). If it took long to load the function there, such as for the ``__init__`` of a class,
-        ``load`` is what of ``queued`` went into that. For a DAG also ``nodes``, the same per function. Empty
+        ``load`` is what of ``queued`` went into that; imports of more than a second count there, also those
+        in the function's own code. For a DAG also ``nodes``, the same per function. Empty
         until it is done. In a runtime that is up with ``trace=True`` a call has ``stages`` besides, in
         their order; those of a DAG are added up along its critical path.
     stdout, stderr : str

@@ -4,8 +4,9 @@ import pytest
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor.loading import with_imports
 from cloudburst_runtime.executor.needs import Needs
-from cloudburst_runtime.executor.tasks import Measure, Measured, StillRunning
+from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, StillRunning
 from cloudburst_runtime.messages import Cleared, FunctionSpec, Handover, Load, Pin, Shed
 from cloudburst_runtime.shell import imports
 from tests.executor_bench import SINGLE, Bench, messages, one, plan
@@ -148,6 +149,24 @@ def test_the_clock_counts_from_one_new_module_to_the_next_within_a_burst(monkeyp
     for name, now["ms"] in sought:
         clock.find_spec(name)
     assert [*map(clock.took_ms, "abcd")] == pytest.approx([15, 15, 1, None])
+    assert clock.total_ms == pytest.approx(16)
+
+
+@pytest.mark.parametrize(
+    ("before", "imports_ms", "after"),
+    [
+        ((0, 3_000, 20), 2_000, (2_000, 1_000, 20)),
+        ((0, 0, 3_000), 2_000, (2_000, 0, 1_000)),
+        ((2_500, 0, 3_000), 2_000, (2_500, 0, 3_000)),
+        ((500, 0, 3_000), 2_000, (2_000, 0, 1_500)),
+        ((0, 0, 3_000), 900, (0, 0, 3_000)),
+    ],
+)
+def test_long_imports_for_arguments_or_in_a_body_are_of_the_load(before, imports_ms, after):
+    def outcome(load_ms, decode_ms, run_ms):
+        return Outcome(None, None, 9_000 - run_ms, 9_000, decode_ms=decode_ms, load_ms=load_ms)
+
+    assert with_imports(outcome(*before), imports_ms) == outcome(*after)
 
 
 @pytest.mark.parametrize(("now", "share", "cleared"), [(3e3, 0.0, []), (6e3, 1.0, []), (6e3, 0.0, ["fit"])])

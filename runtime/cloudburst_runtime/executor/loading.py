@@ -11,6 +11,8 @@ from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.executor.along import IsLight
@@ -32,6 +34,23 @@ AHEAD_MAX = 64
 """So many tasks that wait are looked at for how many copies they are worth."""
 TOLD_MAX = 16
 """Of so many slow functions a thief says that it has them."""
+IMPORTS_MS_MIN = 1_000.0
+"""Shorter imports within a call are left to `needs`."""
+
+
+def with_imports(outcome: Outcome, imports_ms: Millis) -> Outcome:
+    """The outcome of a call that has imported for so long. Another executor would, too: so that was part of
+    its load, though it was for a model among its arguments, or in its own code."""
+    if outcome.steps is not None or (imports_ms := imports_ms - outcome.load_ms) < IMPORTS_MS_MIN:
+        return outcome
+    decoding_ms = min(imports_ms, outcome.decode_ms)
+    running_ms = min(imports_ms - decoding_ms, outcome.ended - outcome.started)
+    return replace(
+        outcome,
+        load_ms=outcome.load_ms + decoding_ms + running_ms,
+        decode_ms=outcome.decode_ms - decoding_ms,
+        started=outcome.started + running_ms,
+    )
 
 
 class Loading:

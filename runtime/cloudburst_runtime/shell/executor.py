@@ -28,6 +28,7 @@ from cloudburst_runtime.executor import arrears, fusion, runner, stealing, suspe
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
+from cloudburst_runtime.executor.loading import with_imports
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.progress import Throttle
 from cloudburst_runtime.executor.rounds import Tallied, Tally
@@ -303,8 +304,11 @@ class ExecutorProcess:
             return
         else:
             self._sentry.begin()
+            before_ms = self._imports.total_ms
             outcomes = self._run_taken_over(tasks) if task.hops else self.sandbox.run(tasks)
             self._sentry.end()  # before the result leaves: on one processor the next call would wake it
+            if imports_ms := self._imports.total_ms - before_ms:
+                outcomes = [with_imports(outcome, imports_ms) for outcome in outcomes]
         if self._board.own and not self.core.runner.suspended:
             self._board.wipe()
         if inplace.answers != self._calling.heard:

@@ -29,10 +29,13 @@ class ImportClock:
     ----------
     last_at
         When a new module was last looked for.
+    total_ms
+        What all bursts have computed.
     """
 
     def __init__(self) -> None:
         self.last_at: Millis = -math.inf
+        self.total_ms = 0.0
         self._sought: set[str] = set()
         """A loop may try again and again for one that is not installed."""
         self._took_ms: dict[str, Millis] = {}
@@ -50,6 +53,7 @@ class ImportClock:
             self._burst, self._burst_ms = set(), 0.0
         elif used_ms - self._used_ms <= GAP_MS_MAX:
             self._burst_ms += used_ms - self._used_ms
+            self.total_ms += min(used_ms - self._used_ms, now - self.last_at)
         self._burst.add(name.partition(".")[0])
         self.last_at, self._used_ms = now, used_ms
 
