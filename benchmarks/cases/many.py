@@ -18,6 +18,7 @@ OURS_ALONE = (
     ("map over {:,} elements in a session at dsc", "mapped_in_session", "element"),
     ("{:,} calls of a session that refer to one new set", "sharing_in_session", "call"),
 )
+EVEN = ((2_000, 0.0003), (1_000, 0.002))
 UNEVEN = {
     "one call of 40 ms and twenty of 2 ms": (0.04, *[0.002] * 20),
     "sixteen calls, every other one of 10 ms": (0.01, 0.0) * 8,
@@ -63,5 +64,22 @@ def uneven(effort: Effort) -> list[Case]:
     return [
         Case("Sharing the load", name, "uneven", seconds, limit=("half_of_it", (sum(seconds),)))
         for name, seconds in UNEVEN.items()
+        if not effort.quick
+    ]
+
+
+@cases_of
+def even(effort: Effort) -> list[Case]:
+    """Calls that are neither tiny nor long: between two, the caches of a processor grow cold."""
+    return [
+        Case(
+            "Sharing the load",
+            f"{count:,} like calls of {seconds * 1e3:g} ms",
+            "even",
+            (count, seconds),
+            limit=("half_of_it", (count * seconds,)),
+            rounds=effort.rounds_min,
+        )
+        for count, seconds in EVEN
         if not effort.quick
     ]

@@ -124,6 +124,12 @@ cluster.stop_cluster_sync()
         view = self.client.load_balanced_view()
         return timed(lambda: list(view.map_sync(work.compute, seconds)), expect=list(seconds))
 
+    def even(self, count: int, seconds: float) -> Probe:
+        view, each = self.client.load_balanced_view(), [seconds] * count
+        return timed(
+            lambda: list(view.map_sync(work.compute, each, chunksize=max(1, count // 8))), expect=each
+        )
+
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         view = self.client.load_balanced_view()
         return programs.refilling_futures(partial(view.apply_async, work.compute), in_flight, seconds)

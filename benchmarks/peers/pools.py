@@ -69,6 +69,10 @@ class Pool(Contender):
     def uneven(self, *seconds: float) -> Probe:
         return timed(lambda: list(self.pool.map(work.compute, seconds)), expect=list(seconds))
 
+    def even(self, count: int, seconds: float) -> Probe:
+        each, chunk = [seconds] * count, max(1, count // (self.workers * CHUNKS_PER_WORKER))
+        return timed(lambda: list(self.pool.map(work.compute, each, chunksize=chunk)), expect=each)
+
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         return programs.refilling_futures(partial(self.pool.submit, work.compute), in_flight, seconds)
 
