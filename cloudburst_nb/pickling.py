@@ -202,7 +202,7 @@ def unsendable(path: str, kind: str, through: str = "") -> str:
     """What is said of a variable that cannot travel."""
     return (
         f"`{path}`{through}, of type {kind}, which cannot be sent to another process: "
-        f"create it inside the function"
+        "create it inside the function, or once for all calls in the `__init__` of a class"
     )
 
 

@@ -175,7 +175,7 @@ def test_a_captured_variable_that_cannot_travel_is_named() -> None:
     names = cell("def f(): return lock", lock=threading.Lock())
     assert refused(names["f"]) == (
         "function 'f' captures `lock`, of type _thread.lock, which cannot be sent to another process: "
-        "create it inside the function"
+        "create it inside the function, or once for all calls in the `__init__` of a class"
     )
 
 
