@@ -15,7 +15,7 @@ import signal
 import sys
 import traceback
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from io import FileIO
 from typing import Any, NoReturn, TypeVar
@@ -374,9 +374,7 @@ class ExecutorProcess:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""
         row = self._row = Row(tasks)
         run, done, outcomes = self.sandbox.run_one, row.done, []
-        if self.core.runner.chunk_for:
-            self._sentry.begin()
-        for task in row:
+        for task in self._reading_between(row, tasks[0]) if self.core.runner.chunk_for else row:
             outcome = run(task, True)
             if inplace.answers != self._calling.heard:
                 self._calling.hear()
@@ -389,6 +387,15 @@ class ExecutorProcess:
             self.loop.post(ran)
         self._sentry.end()
         self._count(tasks, outcomes)
+
+    def _reading_between(self, chunk: Row, first: Task) -> Iterator[Task]:
+        """As between calls that run by themselves: the sentry has to wait for a processor."""
+        if not self.core.runner.is_quick(first):
+            self._sentry.begin()
+        for task in chunk:
+            yield task
+            if now_ms() > self.loop.read_at + LOOK_MS:
+                self.loop.glance()
 
     def _share(self, value: Value, task: Task) -> Value | None:
         """What a task gives in shared memory, if it is large and those who get it can look there."""

@@ -1,0 +1,49 @@
+"""Maps whose calls run in chunks, with a crash, with a call that waits, and with others that pass them."""
+
+import os
+import time
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_runtime.errors import ExecutorLost
+from tests.processes.watching import PATIENCE, eventually
+
+pytestmark = pytest.mark.processes
+
+COUNT, ODD = 600, 203
+
+
+def mapped(odd):
+    def work(number):
+        time.sleep(0.001)
+        print(number)
+        return odd() if number == ODD else number
+
+    cb.up(executors=(1, 1))
+    return cb.function(work).map(range(COUNT))
+
+
+def test_a_call_that_ends_its_executor_fails_alone(alone):
+    futures = mapped(lambda: os._exit(1))
+    with pytest.raises(ExecutorLost):
+        futures[ODD].get(PATIENCE)
+    others = [number for number in range(COUNT) if number != ODD]
+    assert [futures[number].get(PATIENCE) for number in others] == others
+
+
+def test_one_that_takes_long_keeps_no_result_back_and_is_cancelled_alone(alone, tmp_path):
+    futures = mapped(lambda: (tmp_path / "begun").touch() or time.sleep(3600))
+    assert cb.gather(futures[:ODD], timeout=PATIENCE) == [*range(ODD)]
+    eventually((tmp_path / "begun").exists)
+    futures[ODD].cancel()
+    assert cb.gather(futures[ODD + 1 :], timeout=PATIENCE) == [*range(ODD + 1, COUNT)]
+
+
+def test_urgent_calls_between_them_mix_nothing_up(alone):
+    futures, twice = mapped(lambda: ODD), cb.function(lambda x: 2 * x, name="twice")
+    for number in range(0, COUNT, 25):
+        futures[number].get(PATIENCE)
+        assert twice(number, urgent=True).get(PATIENCE) == 2 * number
+    assert cb.gather(futures, timeout=PATIENCE) == [*range(COUNT)]
+    assert [future.stdout for future in futures] == [f"{number}\n" for number in range(COUNT)]
