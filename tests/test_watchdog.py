@@ -19,7 +19,6 @@ from cloudburst_runtime.launch.watchdog import (
 )
 from cloudburst_runtime.messages import Kill, Overdue
 from cloudburst_runtime.shell import stopwatch
-from cloudburst_runtime.shell.respite import RESPITE_MS
 
 TASK, INNER = (
     SimpleNamespace(id=TaskId("c1", number, 0, 0), is_race=False, feeds_only_races=False) for number in (1, 2)
@@ -55,11 +54,13 @@ def watched(monkeypatch):
 def test_an_import_may_end_first_and_that_is_nothing_to_the_next_run(watched):
     watched.start(0.0, 1.0)
     watched.look(2_000.0)
-    watched.dial.grant_respite()
-    assert watched.look(2_000.0 + GRACE_MS) == ([], end := 2_000.0 + GRACE_MS + RESPITE_MS)
-    assert watched.look(end)[0] == [Kill("e1", OVERRAN)]
+    watched.dial.show_respite(30_000.0)
+    assert watched.look(9_000.0) == ([], 9_000.0 + GRACE_MS)
+    watched.dial.show_respite(10_000.0)
+    assert watched.look(11_000.0) == ([], 10_000.0 + GRACE_MS)
+    assert watched.look(10_000.0 + GRACE_MS)[0] == [Kill("e1", OVERRAN)]
     watched.stop()
-    assert not watched.dial.has_respite()
+    assert not watched.dial.respite_until()
 
 
 def test_clients_are_told_once_and_the_executor_is_ended_later(watched):

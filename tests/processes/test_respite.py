@@ -8,6 +8,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime.errors import CallCancelled, CallTimeout
+from cloudburst_runtime.launch.watchdog import GRACE_MS
 from cloudburst_runtime.shell import respite
 from tests.processes.watching import PATIENCE, eventually
 
@@ -46,8 +47,10 @@ def state():
     return os.getpid(), sys.gettrace()
 
 
-@pytest.mark.parametrize("timeout", [None, 1.0])
+@pytest.mark.parametrize("timeout", [None, 3.0])
 def test_the_import_ends_and_nothing_runs_after_it(folder, timeout):
+    if timeout:  # for longer than a late function may go on otherwise
+        (folder / "brittle.py").write_text(BRITTLE + f"time.sleep({GRACE_MS / 1000 + 0.5})")
     look = cb.function(state)
     before = look().get(PATIENCE)
     future = cb.function(uses, timeout=timeout)(folder, "first")

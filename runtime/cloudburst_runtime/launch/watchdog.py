@@ -14,7 +14,6 @@ from math import inf
 
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Kill, Overdue
-from cloudburst_runtime.shell.respite import RESPITE_MS
 from cloudburst_runtime.shell.stopwatch import Dial
 
 LEAD_MS = 200.0
@@ -63,8 +62,8 @@ class Watchdog:
                 found.append(word)
             grace_ms = NEEDED_GRACE_MS if dial.is_needed() else GRACE_MS
             ends_at = self._ends_at[name, due] = before.get((name, due), now + grace_ms)
-            if dial.has_respite():
-                ends_at += RESPITE_MS
+            if until := dial.respite_until():  # which may be brought forward unannounced
+                ends_at = max(ends_at, min(until, now) + GRACE_MS)
             if now < ends_at:
                 looks.append(ends_at)
             else:

@@ -179,7 +179,7 @@ class ExecutorProcess:
         self._garbage = heap.Garbage()
         self._is_signalled = False
         """Whether user code was to be interrupted, and has not been yet."""
-        self._respite = Respite(self._raise_once)
+        self._respite = Respite(self._raise_once, slate.dial.show_respite)
         self._throttle = Throttle()
         self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
@@ -640,9 +640,7 @@ class ExecutorProcess:
             signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
 
     def _on_interrupt(self, number: int, frame: Any) -> None:
-        if self._is_signalled and self._runs_unwanted() and self._respite.is_granted(frame, now_ms()):
-            self._slate.dial.grant_respite()
-        else:
+        if not (self._is_signalled and self._runs_unwanted() and self._respite.grant(frame)):
             self._raise_once()
 
     def _runs_unwanted(self) -> bool:

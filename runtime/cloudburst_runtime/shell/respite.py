@@ -1,4 +1,4 @@
-"""User code that is to be interrupted amid an import is so when that has ended.
+"""An interruption that comes amid an import is put off until the import has ended.
 
 Law: an import is for later calls, too. Cut short, that of a large library leaves modules behind that are half
 made, and extensions that cannot be set up twice: every later call that needs it would fail, or crash.
@@ -16,15 +16,17 @@ from typing import Any
 
 from cloudburst_runtime.executor.sandbox import OWN_FILES
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.shell.clock import now_ms
 
 RESPITE_MS = 30_000.0
 """An import that goes on for so long is taken to hang."""
 
 
 class Respite:
-    """That of the thread of user code; ``interrupt`` raises there."""
+    """That of the thread of user code; ``interrupt`` raises there, and ``show`` is told when it ends."""
 
-    def __init__(self, interrupt: Callable[[], None]) -> None:
+    def __init__(self, interrupt: Callable[[], None], show: Callable[[Millis], None]) -> None:
+        self._show = show
         self._interrupt = interrupt
         self._until: Millis | None = None
 
@@ -32,12 +34,14 @@ class Respite:
         """Other user code is to be interrupted."""
         self._until = None
 
-    def is_granted(self, frame: FrameType | None, now: Millis) -> bool:
-        """A signal has come in this frame: whether it is to go on."""
+    def grant(self, frame: FrameType | None) -> bool:
+        """A signal has come in this frame: if that is amid an import, let it go on, and say so."""
+        now = now_ms()
         if self._until is None:
             self._until = now + RESPITE_MS
         if now >= self._until or (importing := _outermost_import(frame)) is None:
             return False
+        self._show(self._until)
         if sys.gettrace() is None:
             importing.f_trace = self._watch
             sys.settrace(lambda *_: None)
@@ -48,6 +52,7 @@ class Respite:
             try:
                 self._interrupt()
             finally:
+                self._show(now_ms())
                 sys.settrace(None)
         return self._watch
 

@@ -64,13 +64,13 @@ class Dial:
         """So many runs are suspended below what runs (`executor.inlining`)."""
         self._head[_STACKED] = depth
 
-    def grant_respite(self) -> None:
-        """What runs may end its import (`respite`)."""
-        self._head[_RESPITE] = True
+    def show_respite(self, until: Millis) -> None:
+        """What runs may go on with its import until then, or has (`respite`)."""
+        self._head[_RESPITE] = until
 
-    def has_respite(self) -> bool:
-        """Whether that was so."""
-        return bool(self._head[_RESPITE])
+    def respite_until(self) -> Millis:
+        """That time, or 0."""
+        return self._head[_RESPITE]
 
     def is_needed(self) -> bool:
         """Whether a call that is not late would end with this executor: one on its stack, or with a race."""
