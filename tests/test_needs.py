@@ -6,9 +6,10 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.loading import with_imports
 from cloudburst_runtime.executor.needs import Needs
-from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, StillRunning
+from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, Ran, StillRunning
 from cloudburst_runtime.messages import Cleared, FunctionSpec, Handover, Load, Pin, Shed
 from cloudburst_runtime.shell import imports
+from cloudburst_runtime.values import encode
 from tests.executor_bench import SINGLE, Bench, messages, one, plan
 
 FIT, SCORE, FETCH_SCORE, FIT_SCORE = range(10, 14)
@@ -175,3 +176,11 @@ def test_instances_that_wait_for_each_other_while_they_are_built(bench, now, sha
     bench.call(2, FIT)
     bench.now = now
     assert one(bench.take(Measured(share, loading=True, loaded_ago_ms=0.0)), Load)[1].cleared == cleared
+
+
+def test_a_late_import_does_not_make_a_load_shorter(bench):
+    for number, load_ms in enumerate((30_000.0, 1_200.0), 1):
+        bench.call(number, FIT)
+        bench.now += load_ms
+        bench.take(Ran(bench.core.running, [Outcome(encode(1), None, bench.now, bench.now, load_ms=load_ms)]))
+    assert [*bench.core.load.loading.load_ms.values()] == [30_000.0]

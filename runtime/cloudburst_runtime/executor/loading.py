@@ -40,7 +40,8 @@ IMPORTS_MS_MIN = 1_000.0
 
 def with_imports(outcome: Outcome, imports_ms: Millis) -> Outcome:
     """The outcome of a call that has imported for so long. Another executor would, too: so that was part of
-    its load, though it was for a model among its arguments, or in its own code."""
+    its load, though it was for a model among its arguments, or in its own code. As much as may have been
+    amid the load is counted already."""
     if outcome.steps is not None or (imports_ms := imports_ms - outcome.load_ms) < IMPORTS_MS_MIN:
         return outcome
     decoding_ms = min(imports_ms, outcome.decode_ms)
@@ -90,8 +91,8 @@ class Loading:
         """What is asked for once it is known whether those runs have computed."""
 
     def loaded(self, task: Task, load_ms: Millis) -> None:
-        """A function that takes long to load has been loaded."""
-        self.load_ms.update(dict.fromkeys(versions_of(task), load_ms))
+        """A function that takes long to load has been loaded; a later call may import a little more."""
+        self.load_ms.update({key: max(load_ms, self.load_ms.get(key, 0.0)) for key in versions_of(task)})
 
     def copied(self, functions: list[tuple[str, int]], load_ms: Millis) -> None:
         """The same of these, for no call."""

@@ -325,10 +325,11 @@ class ExecutorProcess:
         self._count(tasks, outcomes)
 
     def _run_inline(self, tasks: list[Task]) -> None:
-        loans = len(self._lending.loans)
+        loans, imported_ms = len(self._lending.loans), self._imports.total_ms
         self._slate.dial.stack(depth := len(self.core.runner.suspended))
         suspension.on_top(self.sandbox, partial(self._run_next, tasks))
         self._slate.dial.stack(depth - 1)
+        self._imports.total_ms = imported_ms  # its caller has not imported that
         if self.sandbox.ballast.is_spent:
             self.sandbox.ballast.renew()
         self._lending.settle(but=loans)

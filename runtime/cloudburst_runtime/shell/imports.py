@@ -30,7 +30,7 @@ class ImportClock:
     last_at
         When a new module was last looked for.
     total_ms
-        What all bursts have computed.
+        Grows by what any burst computes.
     """
 
     def __init__(self) -> None:
