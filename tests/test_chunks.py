@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner, stealing
 from cloudburst_runtime.executor.tasks import TakeBack, TakenBack
-from cloudburst_runtime.messages import Args, Backlog, Call, Handover, Header, Steal
+from cloudburst_runtime.messages import Args, Backlog, Call, Cancel, Handover, Header, Steal
 from cloudburst_runtime.values import encode
 from tests import together_bench
 from tests.together_bench import FUNCTIONS, PLANS, Executor, F, G, sent, shapes
@@ -92,8 +92,11 @@ def test_clients_that_take_turns_have_none():
     assert len(learned(executor).row()) == 1
 
 
-def test_the_next_long_queue_is_judged_anew():
+@pytest.mark.parametrize("cancelled", [(), range(9, 101)])
+def test_the_next_long_queue_is_judged_anew(cancelled):
     executor = learned(queued(100))
+    for number in cancelled:
+        executor.tell(Cancel("c1", number, 0))
     while executor.row():
         executor.ran(2.0)
     executor.calls(*range(101, 1_000))

@@ -312,7 +312,7 @@ def test_a_retired_executor_leaves_when_it_has_nothing_left_to_do(bench):
     assert Bench().tell("node", Retire()) == [Leave()]
 
 
-def test_a_report_takes_no_more_steps_for_a_long_queue_of_one_function_than_for_a_short_one():
+def test_a_report_takes_no_more_bytecodes_for_a_long_queue_of_one_function_than_for_a_short_one():
     def report(count):
         bench = Bench()
         bench.core.validate = lambda: None

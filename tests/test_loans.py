@@ -29,6 +29,6 @@ def test_so_does_who_has_kept_an_array():
 def test_who_has_changed_most_of_a_stored_value_gets_copies_of_such_for_a_while(written, copies):
     writers = Writers()
     writers.note_returned("f", LARGE, written)
-    assert not writers.takes_copy("g", LARGE)
-    assert not writers.takes_copy("f", 2 * LARGE)
-    assert [writers.takes_copy("f", LARGE + 1) for _ in range(copies + 2)] == [True] * copies + [False] * 2
+    assert not writers.take_copy("g", LARGE)
+    assert not writers.take_copy("f", 2 * LARGE)
+    assert [writers.take_copy("f", LARGE + 1) for _ in range(copies + 2)] == [True] * copies + [False] * 2

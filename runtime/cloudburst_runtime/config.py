@@ -138,7 +138,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     chunk_ms: float = 20.0
     """The same in a long queue, of calls that take less than half of it; 0: no row is longer there."""
     chunks_min: int = 32
-    """What waits makes so many such rows at least."""
+    """Such a row is so short that the queue would make at least this many."""
     fuse_ms: float = 1.0
     """A DAG all of whose functions took less than this together is run as one task; 0: none is. A large one
     has more (`fuse_ms_of`)."""

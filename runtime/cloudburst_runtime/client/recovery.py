@@ -126,7 +126,10 @@ def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
 
 
 def _row_max(had: list[OwnedCall], config: Config) -> int:
-    """How many of an executor's calls may have run as one row, or chunk (`executor.chunks`)."""
+    """How many of an executor's calls may have run as one row, or chunk (`executor.chunks`).
+
+    Rather too many: it goes by the mean of its own runs, of which the last one says little.
+    """
     if any(map(_may_be_short, had)):
         return config.row_max
     steps = (call.held.last[0] for call in had if call.held is not None)

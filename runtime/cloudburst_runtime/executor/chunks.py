@@ -8,7 +8,7 @@ After a millisecond of user code the processor's caches have forgotten ours, and
 such a call by itself costs several times what a whole tiny one does.
 
 A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that takes the user
-library: it would write twice.
+library, which is likely to write. What else a function changes is not known here.
 """
 
 from __future__ import annotations
@@ -28,6 +28,8 @@ class Chunks:
 
     Attributes
     ----------
+    each_ms
+        By plan, how long its calls have taken in this queue.
     late_ms
         When one has taken longer than was to be expected.
     """
@@ -37,19 +39,20 @@ class Chunks:
         self._row_max = row_max
         self._queued_min = 2 * config.chunks_min
         self._runs = ShortRuns(config.chunk_ms / 2, config.together_after)
+        self.each_ms = self._runs.each_ms
         self.late_ms = 1.5 * config.chunk_ms
 
     def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
         """Plain calls like this one have run. That says nothing of the next long queue."""
         if queue.count >= self._queued_min:
             self._runs.note(task.header.plan, busy_ms, runs)
-        elif self._runs.each_ms:
+        elif self.each_ms:
             self._runs.clear()
 
     def after(self, first: Task, queue: Queue) -> list[Task]:
         """The next tasks that make one with this one; none if an ordinary row is about as long."""
         config, plan = self._config, first.header.plan
-        each_ms = self._runs.each_ms.get(plan)
+        each_ms = self.each_ms.get(plan)
         if not (each_ms and first.plain) or queue.count < self._queued_min:
             return []
         most = min(self._row_max, queue.count // config.chunks_min, int(config.chunk_ms / each_ms))

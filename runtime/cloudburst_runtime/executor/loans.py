@@ -53,7 +53,7 @@ class Writers:
     def __init__(self) -> None:
         self._copies: dict[tuple[str, int], int] = BoundedDict(FUNCTIONS_MAX)
 
-    def takes_copy(self, function: str, nbytes: int) -> bool:
+    def take_copy(self, function: str, nbytes: int) -> bool:
         """Count a read; whether it is to be a copy."""
         if left := self._copies.get(key := (function, nbytes.bit_length()), 0):
             self._copies[key] = left - 1

@@ -64,7 +64,7 @@ class Runner:
         The executor's name.
     config
         For ``batch_max``, the number of executors, ``row_queued_min``, ``row_max``, ``short_run_ms``,
-        ``row_ms`` and ``together_after``.
+        ``row_ms`` and ``together_after``; and for `Chunks`.
     load, stealing
         Are told when a task has to wait, and when there is nothing to do.
 
@@ -171,9 +171,8 @@ class Runner:
         self.since = now
         if rest := self._chunks.after(task, self.queue):
             self.chunk_for, self._is_mixed = task.id.client, False
-            return self._begin_row([task, *rest], now + self._chunks.late_ms) + self._stealing.waits(
-                self, now
-            )
+            effects = self._begin_row([task, *rest], now + self._chunks.late_ms)
+            return effects + self._stealing.waits(self, now)
         if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
             return self._begin_row(row, now + REMINDER_MS)
         companions = self.queue.take(self.batch_max - 1, task.batches_with) if task.is_batchable else ()
@@ -317,7 +316,7 @@ class Runner:
             self.versions[function.name] = function.version
         if task.plain:
             self._short.note(task.header.plan, busy_ms, runs)
-            if self.queue.count:
+            if self.queue.count or self._chunks.each_ms:
                 self._chunks.note(task, busy_ms, runs, self.queue)
 
     def on_timer(self, now: Millis) -> Effects:
@@ -333,6 +332,7 @@ class Runner:
         if not tasks:
             return []
         del self.running[-len(tasks) :]
+        self.chunk_for = ""
         wanted = [task for task in tasks if not task.cancelled]
         for task in wanted:
             task.state = "queued"

@@ -165,7 +165,7 @@ class Sandbox:
             return all(each.cancelled for each in self.tasks)
         return task.cancelled
 
-    def running(self) -> str | None:
+    def function_name(self) -> str | None:
         """The name of the function that this thread runs, if it runs any."""
         function = self.tasks[0].function if threading.get_ident() == self.thread and self.tasks else None
         return None if function is None else function.name

@@ -127,18 +127,18 @@ class Stealing:
         running = runner.running
         if not running:
             return False
-        if self._is_long_chunk(runner):
+        if self._chunks_long_calls(runner):
             return True
         return not runner.is_quick(running[0]) or (len(running) == 1 and now >= runner.since + self._after_ms)
 
-    def _is_long_chunk(self, runner: Runner) -> bool:
+    def _chunks_long_calls(self, runner: Runner) -> bool:
         """Whether a chunk runs of calls that are not short: so many of these are worth moving, if quick."""
         return bool(runner.chunk_for) and runner.mean_run_ms >= self._short_ms
 
     def _movable(self, runner: Runner, now: Millis) -> list[Task]:
         """Those of the next tasks that would be done sooner elsewhere: not what makes a batch, nor a great
         many where runs are mostly quick. Nor a MULTIEXEC task that has tried here: its mail comes here."""
-        are_quick = runner.mean_run_ms < QUICK_MS and not self._is_long_chunk(runner)
+        are_quick = runner.mean_run_ms < QUICK_MS and not self._chunks_long_calls(runner)
         if not self._is_slow(runner, now) or (runner.queue.count > STOLEN_MAX and are_quick):
             return []
         return [

@@ -163,7 +163,7 @@ class ExecutorProcess:
             self.core.cache.derived,
             self._lending.lend,
         )
-        self._stored = StoredLending(self.sandbox.running)
+        self._stored = StoredLending(self.sandbox.function_name)
         HOLDING.lend = self._stored.lend
         inplace.library = self.sandbox.library_in_place
         self._imports = ImportClock()

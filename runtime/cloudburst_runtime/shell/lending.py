@@ -101,7 +101,7 @@ class StoredLending:
         if (function := self._reader()) is None:
             return private_views(shared)
         self._end_unused()
-        if self._writers.takes_copy(function, shared.nbytes):
+        if self._writers.take_copy(function, shared.nbytes):
             with contextlib.suppress(MemoryError):
                 return Value(b"", shared=shared).copied(writable=True).buffers
         if (made := map_privately(shared)) is None:
