@@ -1,12 +1,16 @@
 """Maps whose calls run in chunks, with a crash, with a call that waits, and with others that pass them."""
 
 import os
+import sys
 import time
+import traceback
+from unittest.mock import Mock
 
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime.errors import ExecutorLost
+from cloudburst_runtime.shell import executor
 from tests.processes.watching import PATIENCE, eventually
 
 pytestmark = pytest.mark.processes
@@ -22,6 +26,24 @@ def mapped(odd):
 
     cb.up(executors=(1, 1))
     return cb.function(work).map(range(COUNT))
+
+
+def test_such_calls_do_run_in_chunks(alone):
+    def is_in_row(_):
+        time.sleep(0.001)
+        return any(frame.f_code.co_name == "_run_row" for frame, _ in traceback.walk_stack(sys._getframe()))
+
+    cb.up(executors=(1, 1))
+    assert any(cb.gather(cb.function(is_in_row).map(range(COUNT)), timeout=PATIENCE))
+
+
+@pytest.mark.parametrize(("cancelled", "signals"), [(0, 1), (1, 0)])
+def test_a_call_is_not_signalled_for_the_cancel_of_the_next(monkeypatch, cancelled, signals):
+    process, row = Mock(), [Mock(), Mock()]
+    process.sandbox.tasks = row[:1]
+    monkeypatch.setattr(executor, "signal", signal := Mock())
+    executor.ExecutorProcess._interrupt(process, row[cancelled])
+    assert signal.pthread_kill.call_count == signals
 
 
 def test_a_call_that_ends_its_executor_fails_alone(alone):

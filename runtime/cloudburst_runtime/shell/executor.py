@@ -202,7 +202,7 @@ class ExecutorProcess:
             BeginMeasure: lambda effect: self._usage.begin(),
             Measure: lambda effect: self._measure(),
             Tally: self._tally,
-            Interrupt: lambda effect: self._interrupt(),
+            Interrupt: lambda effect: self._interrupt(effect.task),
             Leave: lambda effect: os._exit(0),
             Hand: lambda effect: self.hub.hand(effect.peer, effect.message),
             SetTimer: self._set_timer,
@@ -627,10 +627,11 @@ class ExecutorProcess:
 
     # ------------------------------------------------------------ cancelling
 
-    def _interrupt(self) -> None:
+    def _interrupt(self, task: Task) -> None:
+        """Not for a later one of a row: the one that runs may be cleaning up."""
         if self.core.runner.suspended:
             self.loop.afterwards.append(self._calling.abandon_suspended)
-        if self.sandbox.in_user_code:
+        if self.sandbox.in_user_code and any(each is task for each in self.sandbox.tasks):
             self._respite.renew()
             self._is_signalled = True
             signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
