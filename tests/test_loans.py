@@ -25,10 +25,14 @@ def test_so_does_who_has_kept_an_array():
     assert [borrowers.may_borrow(name, LARGE) for name in "fg"] == [False, True]
 
 
-@pytest.mark.parametrize(("written", "copies"), [(LARGE // 2, 0), (LARGE // 2 + 1, COPIES_MAX)])
+@pytest.mark.parametrize(
+    ("written", "copies"),
+    [([LARGE // 2], 0), ([LARGE // 2 + 1], 1), ([LARGE] * 9, COPIES_MAX), ([LARGE, LARGE, 0, LARGE], 1)],
+)
 def test_who_has_changed_most_of_a_stored_value_gets_copies_of_such_for_a_while(written, copies):
     writers = Writers()
-    writers.note_returned("f", LARGE, written)
+    for each in written:
+        writers.note_returned("f", LARGE, each)
     assert not writers.take_copy("g", LARGE)
     assert not writers.take_copy("f", 2 * LARGE)
     assert [writers.take_copy("f", LARGE + 1) for _ in range(copies + 2)] == [True] * copies + [False] * 2

@@ -136,12 +136,14 @@ def stepped(fit, count=COUNT):
 @pytest.mark.parametrize(("count", "mapped"), [(COUNT, False), (COUNT // 8, True)])
 def test_who_changes_most_of_a_stored_object_of_a_library_gets_copies(one, stored, count, mapped):
     step = one.function(stepped, name=f"step{count}")
-    assert [step(stored, count).get(LIMIT) for _ in range(3)] == [(True, TOTAL)] + [(mapped, TOTAL)] * 2
+    assert [step(stored, count).get(LIMIT) for _ in range(5)] == [(True, TOTAL), (mapped, TOTAL)] * 2 + [
+        (mapped, TOTAL)
+    ]
 
 
 def test_that_is_learned_within_one_call(one, stored):
-    steps = one.function(lambda cloudburst: [stepped(cloudburst.get("fit")) for _ in range(3)], name="steps")
-    assert steps().get(LIMIT) == [(True, TOTAL), (False, TOTAL), (False, TOTAL)]
+    steps = one.function(lambda cloudburst: [stepped(cloudburst.get("fit")) for _ in range(2)], name="steps")
+    assert steps().get(LIMIT) == [(True, TOTAL), (False, TOTAL)]
 
 
 def test_stored_objects_that_are_kept_stay_shared_and_whole(one, stored):

@@ -23,7 +23,7 @@ STORED_SHARE_MAX = 1 / 2
 """The same of a stored value. It is more, for a model may fill the memory once, but not twice."""
 
 COPIES_MAX = 31
-"""After so many of a stored value it is lent again: who has trained a model may only ask it by now."""
+"""After 1, 3, 7 and at most so many, a stored value is lent again: who has trained a model may now ask it."""
 
 
 class Borrowers:
@@ -52,6 +52,7 @@ class Writers:
 
     def __init__(self) -> None:
         self._copies: dict[tuple[str, int], int] = BoundedDict(FUNCTIONS_MAX)
+        self._granted: dict[tuple[str, int], int] = BoundedDict(FUNCTIONS_MAX)
 
     def take_copy(self, function: str, nbytes: int) -> bool:
         """Count a read; whether it is to be a copy."""
@@ -61,5 +62,6 @@ class Writers:
 
     def note_returned(self, function: str, nbytes: int, written_bytes: int) -> None:
         """Nothing is left of what it has read."""
+        before = self._granted.pop(key := (function, nbytes.bit_length()), 0)
         if written_bytes > STORED_SHARE_MAX * nbytes:
-            self._copies[function, nbytes.bit_length()] = COPIES_MAX
+            self._copies[key] = self._granted[key] = min(2 * before + 1, COPIES_MAX)
