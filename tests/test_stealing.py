@@ -221,14 +221,14 @@ def test_a_thief_is_free_while_it_stores_what_its_task_gave():
     bench, header = Bench(), Header("c1", 1, 0, SINGLE, ["e2"], output_key="k")
     bench.tell("e2", Handover(header, 0, Args(encode(((), {}))), [], {}))
     bench.ran()
-    assert one(bench.tell("node", WhenFree()), Free) == ("node", FREE)
+    assert one(bench.tell("node", WhenFree()), Free) == ("node", Free(["c1"], {"f": 1}))
 
 
 def test_a_thief_is_free_while_its_race_waits_for_another_input():
     bench, header = Bench(), Header("c1", 1, 0, RACE, ["e2"] * 3)
     bench.tell("e2", Handover(header, 2, None, [Trigger(header, 0, 2, encode(1), {})], {}))
     bench.ran(invalid=True)
-    assert one(bench.tell("node", WhenFree()), Free) == ("node", FREE)
+    assert one(bench.tell("node", WhenFree()), Free) == ("node", Free(["c1"], {"h": 1}))
 
 
 # ---------------------------------------------------------------- the scheduler

@@ -181,8 +181,10 @@ class Loading:
         return dict(each for task in kinds for each in versions_of(task) if each in self.load_ms)
 
     def latest(self) -> dict[str, int]:
-        """The same of the last few that have."""
-        return dict([*islice(reversed(self.load_ms), TOLD_MAX)][::-1])
+        """The same of the last few that have; and of the newest others, which may have found here what
+        they took long to import elsewhere."""
+        others = dict(islice(reversed(self.versions.items()), TOLD_MAX))
+        return others | dict([*islice(reversed(self.load_ms), TOLD_MAX)][::-1])
 
     def is_quick(self, task: Task) -> bool:
         """Whether none of its functions has taken long to load."""

@@ -218,7 +218,7 @@ class WhenFree(Wire, tag=156):
 class Free(Wire, tag=157):
     """Executor → scheduler: nothing runs here, and nothing is ready. These ``clients`` are connected.
 
-    ``loaded``: the versions of the last functions that took long to load here.
+    ``loaded``: the versions of the last functions that took long to load here, and of others that have run.
     """
 
     clients: list[PeerName]
