@@ -1,5 +1,6 @@
 """Maps whose calls run in chunks, with a crash, with a call that waits, and with others that pass them."""
 
+import ctypes
 import os
 import sys
 import time
@@ -28,13 +29,17 @@ def mapped(odd):
     return cb.function(work).map(range(COUNT))
 
 
-def test_such_calls_do_run_in_chunks(alone):
+@pytest.mark.parametrize("writes", [False, True])
+def test_such_calls_run_in_chunks_unless_they_use_a_client(alone, writes):
     def is_in_row(_):
+        if writes:
+            cb.put("count", 1, lattice="counter")
         time.sleep(0.001)
         return any(frame.f_code.co_name == "_run_row" for frame, _ in traceback.walk_stack(sys._getframe()))
 
     cb.up(executors=(1, 1))
-    assert any(cb.gather(cb.function(is_in_row).map(range(COUNT)), timeout=PATIENCE))
+    for name in ("first", "second"):  # whose writes wait for no answer
+        assert any(cb.gather(cb.function(is_in_row, name=name).map(range(COUNT)), timeout=PATIENCE)) != writes
 
 
 @pytest.mark.parametrize(("cancelled", "signals"), [(0, 1), (1, 0)])
@@ -69,3 +74,15 @@ def test_urgent_calls_between_them_mix_nothing_up(alone):
         assert twice(number, urgent=True).get(PATIENCE) == 2 * number
     assert cb.gather(futures, timeout=PATIENCE) == [*range(COUNT)]
     assert [future.stdout for future in futures] == [f"{number}\n" for number in range(COUNT)]
+
+
+def test_one_that_stays_in_c_code_is_soon_all_that_is_left(alone):
+    def work(number):
+        time.sleep(0.001)
+        return ctypes.PyDLL(None).sleep(3600) if number == COUNT else number
+
+    cb.up(executors=(2, 2))
+    futures = [*cb.function(work).map(range(5 * COUNT))]
+    stuck = futures.pop(COUNT)
+    assert cb.gather(futures, timeout=PATIENCE) == [*range(COUNT), *range(COUNT + 1, 5 * COUNT)]
+    assert not stuck.done()

@@ -1,6 +1,7 @@
 """Calls that wait where nothing is read are made again by executors that have nothing to do.
 
-Law: only what has not begun goes elsewhere, and only if it may be made again.
+Law: only what has not begun goes elsewhere, and only if it may be made again. (So does what is
+stuck in a chunk beside the call that keeps the interpreter: `shell.slate`.)
 
 An executor that is busy lets others have what waits there. While C code keeps its interpreter, it cannot. So
 now and then those that have several calls are *roused*, which they need only read; who has not even done that

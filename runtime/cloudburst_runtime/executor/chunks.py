@@ -8,7 +8,7 @@ After a millisecond of user code the processor's caches have forgotten ours, and
 such a call by itself costs several times what a whole tiny one does.
 
 A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that takes the user
-library, which is likely to write. What else a function changes is not known here.
+library or was seen to use a client: it may write. What else a function changes is not known here.
 """
 
 from __future__ import annotations
@@ -16,8 +16,9 @@ from __future__ import annotations
 from itertools import islice, takewhile
 
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import functions_of, has_one_chance
-from cloudburst_runtime.executor.pace import ShortRuns
+from cloudburst_runtime.executor.pace import PLANS_MAX, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import Millis
@@ -40,6 +41,7 @@ class Chunks:
         self._queued_min = 2 * config.chunks_min
         self._runs = ShortRuns(config.chunk_ms / 2, config.together_after)
         self.each_ms = self._runs.each_ms
+        self._asking: dict[int, None] = BoundedDict(PLANS_MAX)
         self.late_ms = 1.5 * config.chunk_ms
 
     def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
@@ -48,6 +50,11 @@ class Chunks:
             self._runs.note(task.header.plan, busy_ms, runs)
         elif self.each_ms:
             self._runs.clear()
+
+    def note_client(self, task: Task) -> None:
+        """It has used a client of its own."""
+        if task.header.plan not in self._asking:
+            self._asking[task.header.plan] = None
 
     def after(self, first: Task, queue: Queue) -> list[Task]:
         """The next tasks that make one with this one; none if an ordinary row is about as long."""
@@ -58,7 +65,7 @@ class Chunks:
         most = min(self._row_max, queue.count // config.chunks_min, int(config.chunk_ms / each_ms))
         if each_ms < config.short_run_ms and most * each_ms <= 2 * config.row_ms:
             return []
-        if not (queue.is_in_order_for(first.id.client) and _may_lead(first)):
+        if plan in self._asking or not (queue.is_in_order_for(first.id.client) and _may_lead(first)):
             return []
 
         def fits(task: Task) -> bool:

@@ -98,7 +98,7 @@ class Runner:
         self._row_queued_min = config.row_queued_min
         self._row_ms = config.row_ms
         self._short = ShortRuns(config.short_run_ms, config.together_after)
-        self._chunks = Chunks(config, self._row_max)
+        self.chunks = Chunks(config, self._row_max)
         self.chunk_for: PeerName = ""
         self._load = load
         self._stealing = stealing
@@ -169,9 +169,9 @@ class Runner:
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.begin_run(now)
         self.since = now
-        if rest := self._chunks.after(task, self.queue):
+        if rest := self.chunks.after(task, self.queue):
             self.chunk_for, self._is_mixed = task.id.client, False
-            effects = self._begin_row([task, *rest], now + self._chunks.late_ms)
+            effects = self._begin_row([task, *rest], now + self.chunks.late_ms)
             return effects + self._stealing.waits(self, now)
         if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
             return self._begin_row(row, now + REMINDER_MS)
@@ -316,8 +316,8 @@ class Runner:
             self.versions[function.name] = function.version
         if task.plain:
             self._short.note(task.header.plan, busy_ms, runs)
-            if self.queue.count or self._chunks.each_ms:
-                self._chunks.note(task, busy_ms, runs, self.queue)
+            if self.queue.count or self.chunks.each_ms:
+                self.chunks.note(task, busy_ms, runs, self.queue)
 
     def on_timer(self, now: Millis) -> Effects:
         """A row takes longer than was to be expected; it may not even have begun, so look again."""

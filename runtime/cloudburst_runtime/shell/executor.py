@@ -15,7 +15,7 @@ import signal
 import sys
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from io import FileIO
 from typing import Any, NoReturn, TypeVar
@@ -191,7 +191,7 @@ class ExecutorProcess:
         self._told = 0
         """How often it has written something, or told of its progress."""
         self._polls = Polls()
-        inplace.asks = self._polls.by_client
+        inplace.asks = self._on_client_asks
         self._reported_at = 0.0
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
@@ -312,7 +312,7 @@ class ExecutorProcess:
         if self._board.own and not self.core.runner.suspended:
             self._board.wipe()
         if inplace.answers != self._calling.heard:
-            self._calling.hear()
+            self._note_client(task)
         if task.header.output_key is not None and len(tasks) == 1:
             self._leave_output(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
@@ -378,7 +378,7 @@ class ExecutorProcess:
         for task in self._reading_between(row, tasks[0]) if self.core.runner.chunk_for else row:
             outcome = run(task, True)
             if inplace.answers != self._calling.heard:
-                self._calling.hear()
+                self._note_client(task)
             outcomes.append(outcome)
             done((task, outcome))
         if self._board.own:
@@ -389,13 +389,29 @@ class ExecutorProcess:
         self._sentry.end()
         self._count(tasks, outcomes)
 
+    def _note_client(self, task: Task) -> None:
+        """A client in this process has had answers while that ran."""
+        self.core.runner.chunks.note_client(task)
+        self._calling.hear()
+
+    def _on_client_asks(self, kind: str, keys: Sequence[str]) -> None:
+        """As `inplace.asks`: a write may get no answer."""
+        self._polls.by_client(kind, keys)
+        if kind != "read" and (tasks := self.sandbox.tasks):
+            self.core.runner.chunks.note_client(tasks[0])
+
     def _reading_between(self, chunk: Row, first: Task) -> Iterator[Task]:
         """As between calls that run by themselves: the sentry has to wait for a processor."""
         if not self.core.runner.is_quick(first):
             self._sentry.begin()
+        slate, now = self._slate, now_ms()
         for task in chunk:
+            slate.enter(task.id.number, began := now)
             yield task
-            if now_ms() > self.loop.read_at + LOOK_MS:
+            slate.leave()
+            if (now := now_ms()) > began + SILENT_MS:
+                self.loop.fire_due()  # which takes the rest back: that may have been made elsewhere
+            elif now > self.loop.read_at + LOOK_MS:
                 self.loop.glance()
 
     def _share(self, value: Value, task: Task) -> Value | None:

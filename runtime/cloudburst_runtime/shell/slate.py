@@ -16,7 +16,7 @@ from math import inf
 import msgspec
 
 from cloudburst_runtime.executor.arrears import CLIENTS_MAX
-from cloudburst_runtime.ids import PeerName, TaskId
+from cloudburst_runtime.ids import Millis, PeerName, TaskId
 from cloudburst_runtime.messages import Begun
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.stopwatch import Dial
@@ -36,7 +36,13 @@ _OTHER = 3
 """So far behind these stands the same of the other side."""
 _NEWS = _SINCE + _OTHER + 1
 """Whether a `Reclaim` was announced since the executor last caught up."""
-_HEAD_BYTES = 8 * (_NEWS + 1)
+_CHUNK, _AMID, _AMID_SINCE = range(_NEWS + 1, _NEWS + 4)
+"""While a call of a chunk runs: where that line begins, else 0; the call's number, and when it began."""
+_HEAD_BYTES = 8 * (_AMID_SINCE + 1)
+
+STUCK_MS = 5_000
+"""A call that has kept its chunk for so long may do so for ever. The others then count as not begun, so that
+they are made elsewhere; also those before it, whose results cannot leave."""
 
 _ANNOUNCED_BYTES = 4_096
 """At the end; only the supervisor writes there."""
@@ -114,6 +120,15 @@ class Slate:
         """It has ended."""
         self._head[_RUNNING] = 0
 
+    def enter(self, number: int, now: Millis) -> None:
+        """What is marked is a chunk (`executor.chunks`), and this call of it begins."""
+        head = self._head
+        head[_AMID_SINCE], head[_AMID], head[_CHUNK] = int(now), number, head[_RUNNING]
+
+    def leave(self) -> None:
+        """That call has ended."""
+        self._head[_CHUNK] = 0
+
     def strike(self, count: int) -> None:
         """So many at the end of what was written last will not begin after all."""
         if count and self._line != _TOO_MANY:
@@ -177,6 +192,10 @@ class Slate:
             tasks = [task for run in map(_runs.decode, lines) for task in run if task.client == client]
         except _SCRIBBLED:
             return None
+        if head[_CHUNK] == head[_RUNNING] != 0 and now_ms() - head[_AMID_SINCE] >= STUCK_MS:
+            kept = {task for task in self.running() or () if task.number != head[_AMID]}
+            if self._head[_RUNNING] == head[_CHUNK]:  # else it has just gone on
+                tasks = [task for task in tasks if task not in kept]
         attempts = dict.fromkeys((task.number, task.attempt) for task in tasks if task.number >= first)
         since = head[_SINCE + _OTHER]
         return Begun(list(attempts), now_ms() - since if since else inf, head[_UNSENT] > 1)
