@@ -317,7 +317,6 @@ def with_company(seed: int, config: Config) -> Config:
         short_run_ms=random.choice((0.1, 1.0, 100.0)),
         row_ms=random.choice((1.0, 100.0)),  # of the longer rows some are slow, and taken back
         row_queued_min=2,
-        chunks_min=random.choice((1, config.chunks_min)),
     )
 
 

@@ -242,6 +242,8 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_hosts(seed, config)
     if scenario in IN_COMPANY or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
+    if scenario == MANY and seed % 2 == 0:
+        config = replace(config, chunks_min=1)
     if FUSED in scenario or scenario == KEYED:
         config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
