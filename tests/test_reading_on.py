@@ -14,7 +14,8 @@ from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.launch.zygote import Supervisor
 from cloudburst_runtime.messages import Peek
 from cloudburst_runtime.shell.clock import now_ms
-from cloudburst_runtime.shell.executor import SILENT_MS, ExecutorProcess
+from cloudburst_runtime.shell.executor import ExecutorProcess
+from cloudburst_runtime.shell.rows import SILENT_MS
 from cloudburst_runtime.shell.slate import Slate
 
 NOBODY_COUNTS = SimpleNamespace(settle=lambda now: None, due=None)

@@ -11,7 +11,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime.errors import ExecutorLost
-from cloudburst_runtime.shell import executor
+from cloudburst_runtime.shell import cancelling
 from tests.processes.watching import PATIENCE, eventually
 
 pytestmark = pytest.mark.processes
@@ -35,7 +35,7 @@ def test_such_calls_run_in_chunks_unless_they_use_a_client(alone, writes):
         if writes:
             cb.put("count", 1, lattice="counter")
         time.sleep(0.001)
-        return any(frame.f_code.co_name == "_run_row" for frame, _ in traceback.walk_stack(sys._getframe()))
+        return any(frame.f_code.co_name == "run_row" for frame, _ in traceback.walk_stack(sys._getframe()))
 
     cb.up(executors=(1, 1))
     for name in ("first", "second"):  # whose writes wait for no answer
@@ -44,10 +44,9 @@ def test_such_calls_run_in_chunks_unless_they_use_a_client(alone, writes):
 
 @pytest.mark.parametrize(("cancelled", "signals"), [(0, 1), (1, 0)])
 def test_a_call_is_not_signalled_for_the_cancel_of_the_next(monkeypatch, cancelled, signals):
-    process, row = Mock(), [Mock(), Mock()]
-    process.sandbox.tasks = row[:1]
-    monkeypatch.setattr(executor, "signal", signal := Mock())
-    executor.ExecutorProcess._interrupt(process, row[cancelled])
+    row = [Mock(), Mock()]
+    monkeypatch.setattr(cancelling, "signal", signal := Mock())
+    cancelling.Cancelling(Mock(tasks=row[:1]), Mock()).interrupt(row[cancelled])
     assert signal.pthread_kill.call_count == signals
 
 

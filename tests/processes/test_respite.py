@@ -16,7 +16,7 @@ pytestmark = pytest.mark.processes
 
 BRITTLE = """
 import pathlib, signal, time
-from cloudburst_runtime.shell.executor import INTERRUPT_SIGNAL
+from cloudburst_runtime.shell.cancelling import INTERRUPT_SIGNAL
 
 signals = []
 handler = signal.signal(INTERRUPT_SIGNAL, lambda *given: signals.append(handler(*given)))

@@ -73,6 +73,11 @@ class Calling:
             self._loop.post(Told(client.core.floor, client.core.clock.last))
         self.heard = answers
 
+    def note_use(self, task: Task) -> None:
+        """There is something to `hear` after a task has run."""
+        self._core.runner.chunks.note_client(task)
+        self.hear()
+
     def has_calls(self) -> bool:
         """Whether some are unfinished; those of suspended runs do not count."""
         runner = self._core.runner

@@ -15,7 +15,7 @@ import signal
 import sys
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from io import FileIO
 from typing import Any, NoReturn, TypeVar
@@ -32,7 +32,6 @@ from cloudburst_runtime.executor.loading import with_imports
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.progress import Throttle
 from cloudburst_runtime.executor.rounds import Tallied, Tally
-from cloudburst_runtime.executor.rows import Row
 from cloudburst_runtime.executor.sandbox import Sandbox
 from cloudburst_runtime.executor.seeding import Seeds, afresh
 from cloudburst_runtime.executor.session import Levels
@@ -66,6 +65,7 @@ from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.calling import Calling
+from cloudburst_runtime.shell.cancelling import Cancelling
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
@@ -77,8 +77,8 @@ from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
-from cloudburst_runtime.shell.respite import Respite
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
+from cloudburst_runtime.shell.rows import LOOK_MS, SILENT_MS, Rows
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.stopwatch import Stopwatch
@@ -94,24 +94,15 @@ T = TypeVar("T")
 LIVE_CHARACTERS_MAX = 10_000
 """How much of a long call's output is shown while it runs; all that is kept comes with the result."""
 
-INTERRUPT_SIGNAL = signal.SIGUSR1
-
 SWITCH_SECONDS = 0.001
 """After how long user code that computes lets another thread run, which has results to send or a cancel to
 take: Python's own default is five times that."""
-
-LOOK_MS = 1.0
-"""How often an executor that runs one queued task after the other looks for messages. It would leave that to
-the background thread, and the two would take turns with the interpreter."""
 
 FRESH_MS = 0.25
 """How often it does so for a function that reads keys again and again, and may wait for one to change."""
 
 UNREPORTED_MS = 25.0
 """Nobody need be told that a call still runs which has not run for so long."""
-
-SILENT_MS = 100.0
-"""Who reads nothing for so long may be taken for silent."""
 
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
@@ -171,15 +162,12 @@ class ExecutorProcess:
         sys.meta_path.insert(0, self._imports)
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
-        self._row = Row(())
         self._replies: dict[int, Any] = {}
         self._numbers = itertools.count(1)
         self.counter = Counter()
         self._rests_at: Millis | None = None
         self._garbage = heap.Garbage()
-        self._is_signalled = False
-        """Whether user code was to be interrupted, and has not been yet."""
-        self._respite = Respite(self._raise_once, slate.dial.show_respite)
+        self._cancelling = Cancelling(self.sandbox, slate.dial)
         self._throttle = Throttle()
         self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
@@ -198,11 +186,11 @@ class ExecutorProcess:
             Nest: lambda effect: self._calling.nested.append(effect),
             TooDeep: lambda effect: self._calling.nested.append(effect),
             Reply: lambda effect: self._replies.__setitem__(effect.number, effect.result),
-            TakeBack: lambda effect: self._take_back(),
+            TakeBack: lambda effect: self._rows.take_back(),
             BeginMeasure: lambda effect: self._usage.begin(),
             Measure: lambda effect: self._measure(),
             Tally: self._tally,
-            Interrupt: lambda effect: self._interrupt(effect.task),
+            Interrupt: self._interrupt,
             Leave: lambda effect: os._exit(0),
             Hand: lambda effect: self.hub.hand(effect.peer, effect.message),
             SetTimer: self._set_timer,
@@ -220,6 +208,7 @@ class ExecutorProcess:
         self._calling = Calling(
             self.core, self.sandbox, self.loop, slate, board, self._catch_up, self._run_inline
         )
+        self._rows = Rows(self.core, self.sandbox, self.loop, slate, board, self._sentry, self._calling)
         self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
@@ -238,8 +227,7 @@ class ExecutorProcess:
         unattended.tell = lambda error: self._log("".join(traceback.format_exception(error)))
         self.sandbox.whereabouts.hear_of_moves()
         sys.breakpointhook = _no_debugger
-        signal.signal(INTERRUPT_SIGNAL, self._on_interrupt)
-        interrupts.interrupting = int(INTERRUPT_SIGNAL)  # the clients that functions have put it off, too
+        self._cancelling.install()
         signal.signal(signal.SIGINT, lambda *_: None)  # to be ignored would pass on to subprocesses
         self._precedence.install()
         os.register_at_fork(after_in_child=self._after_fork)
@@ -295,7 +283,7 @@ class ExecutorProcess:
         task = tasks[0]
         self._slate.mark(bool(self.hub.backlogs))
         if len(tasks) > 1 and not task.batching:
-            self._run_row(tasks)
+            self._count(tasks, self._rows.run_row(tasks))
             return
         if task.function is not None and task.function.name in self._quick:
             outcomes = self.sandbox.run(tasks)
@@ -312,7 +300,7 @@ class ExecutorProcess:
         if self._board.own and not self.core.runner.suspended:
             self._board.wipe()
         if inplace.answers != self._calling.heard:
-            self._note_client(task)
+            self._calling.note_use(task)
         if task.header.output_key is not None and len(tasks) == 1:
             self._leave_output(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
@@ -371,48 +359,11 @@ class ExecutorProcess:
         if output is not None and self._leaving.write(key, output, partial(Levels.known, task, key)):
             self.core.endings.output_left(task)
 
-    def _run_row(self, tasks: list[Task]) -> None:
-        """Run calls one after the other; an alarm may find that too slow, and take back what is left."""
-        row = self._row = Row(tasks)
-        run, done, outcomes = self.sandbox.run_one, row.done, []
-        for task in self._reading_between(row, tasks[0]) if self.core.runner.chunk_for else row:
-            outcome = run(task, True)
-            if inplace.answers != self._calling.heard:
-                self._note_client(task)
-            outcomes.append(outcome)
-            done((task, outcome))
-        if self._board.own:
-            self._board.wipe()
-        ran = row.ran()
-        if ran is not None:
-            self.loop.post(ran)
-        self._sentry.end()
-        self._count(tasks, outcomes)
-
-    def _note_client(self, task: Task) -> None:
-        """A client in this process has had answers while that ran."""
-        self.core.runner.chunks.note_client(task)
-        self._calling.hear()
-
     def _on_client_asks(self, kind: str, keys: Sequence[str]) -> None:
         """As `inplace.asks`: a write may get no answer."""
         self._polls.by_client(kind, keys)
         if kind != "read" and (tasks := self.sandbox.tasks):
             self.core.runner.chunks.note_client(tasks[0])
-
-    def _reading_between(self, chunk: Row, first: Task) -> Iterator[Task]:
-        """As between calls that run by themselves: the sentry has to wait for a processor."""
-        if not self.core.runner.is_quick(first):
-            self._sentry.begin()
-        slate, now = self._slate, now_ms()
-        for task in chunk:
-            slate.enter(task.id.number, began := now)
-            yield task
-            slate.leave()
-            if (now := now_ms()) > began + SILENT_MS:
-                self.loop.fire_due()  # which takes the rest back: that may have been made elsewhere
-            elif now > self.loop.read_at + LOOK_MS:
-                self.loop.glance()
 
     def _share(self, value: Value, task: Task) -> Value | None:
         """What a task gives in shared memory, if it is large and those who get it can look there."""
@@ -437,12 +388,10 @@ class ExecutorProcess:
         with self.loop.lock:
             return self.core.dropped()
 
-    def _take_back(self) -> None:
-        if self.sandbox.in_user_code:
-            self._sentry.begin()
-        taken = self._row.take_back()
-        self._slate.strike(len(taken.left))
-        self.loop.perform(self.core.handle(taken, now_ms()))
+    def _interrupt(self, effect: Interrupt) -> None:
+        if self.core.runner.suspended:
+            self.loop.afterwards.append(self._calling.abandon_suspended)
+        self._cancelling.interrupt(effect.task)
 
     def _set_timer(self, effect: SetTimer) -> None:
         self.loop.set_timer(effect)
@@ -641,34 +590,6 @@ class ExecutorProcess:
             if finished or (deadline is not None and now_ms() >= deadline):
                 return finished
 
-    # ------------------------------------------------------------ cancelling
-
-    def _interrupt(self, task: Task) -> None:
-        """Not for a later one of a row: the one that runs may be cleaning up."""
-        if self.core.runner.suspended:
-            self.loop.afterwards.append(self._calling.abandon_suspended)
-        if self.sandbox.in_user_code and any(each is task for each in self.sandbox.tasks):
-            self._respite.renew()
-            self._is_signalled = True
-            signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
-
-    def _signal_again(self) -> None:
-        """A signal wakes nobody who has let go of the interpreter, and is only about to sleep."""
-        if self._runs_unwanted():
-            signal.pthread_kill(self.sandbox.thread, INTERRUPT_SIGNAL)
-
-    def _on_interrupt(self, number: int, frame: Any) -> None:
-        if not (self._is_signalled and self._runs_unwanted() and self._respite.grant(frame)):
-            self._raise_once()
-
-    def _runs_unwanted(self) -> bool:
-        return self.sandbox.in_user_code and all(task.cancelled for task in self.sandbox.tasks)
-
-    def _raise_once(self) -> None:
-        is_first, self._is_signalled = self._is_signalled, False  # who cleans up is not interrupted again
-        if is_first and self.sandbox.in_user_code:
-            self.sandbox.raise_if_cancelled()
-
     # ------------------------------------------------------------ while user code runs for long
 
     def _measure(self) -> None:
@@ -702,8 +623,7 @@ class ExecutorProcess:
         return None
 
     def _on_away(self) -> list[Any]:
-        if self._is_signalled:
-            self._signal_again()
+        self._cancelling.insist()
         return self._report()
 
     def _report(self) -> list[Any]:
