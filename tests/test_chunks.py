@@ -1,12 +1,16 @@
 """Longer rows in a long queue, by events and effects."""
 
+from unittest.mock import ANY, Mock
+
 import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner, stealing
-from cloudburst_runtime.executor.tasks import TakeBack, TakenBack
+from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack
 from cloudburst_runtime.messages import Args, Backlog, Call, Cancel, Handover, Header, Steal
+from cloudburst_runtime.shell.executor import ExecutorProcess
+from cloudburst_runtime.shell.rows import Rows
 from cloudburst_runtime.values import encode
 from tests import together_bench
 from tests.together_bench import FUNCTIONS, PLANS, Executor, F, G, sent, shapes
@@ -108,3 +112,14 @@ def test_quick_calls_are_stolen_from_behind_one_unless_they_are_short(run_ms, is
     executor = learned(learned(queued(2_000), run_ms), run_ms)
     assert bool(sent(executor.take(Timer(stealing.TIMER)), Backlog)) == is_stolen
     assert bool(sent(executor.tell(Steal("e2", ["f"], ["c1"]), "node"), Handover)) == is_stolen
+
+
+def test_the_slate_knows_of_its_first_call_though_an_urgent_one_has_come_just_before():
+    """Had that stayed in C code, the others would have waited for good."""
+    executor, process, slate = learned(queued()), Mock(), Mock()
+    (chosen,) = [effect for effect in executor.ran(2.0) if type(effect) is Execute]
+    process._rows = Rows(executor.core, Mock(), Mock(read_at=0.0), slate, Mock(), Mock(), Mock())
+    ExecutorProcess._execute(process, chosen)
+    call(executor, 1_001, urgent=True)
+    process._rows.run_row(chosen.tasks)
+    slate.enter.assert_any_call(19, ANY)

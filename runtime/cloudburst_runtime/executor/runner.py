@@ -188,7 +188,7 @@ class Runner:
         for member in row:
             member.state = "running"
         self.running = row
-        return [SetTimer(TIMER, due), Execute(row)]
+        return [SetTimer(TIMER, due), Execute(row, is_chunk=bool(self.chunk_for))]
 
     def _begin(self, batch: list[Task]) -> list[Task]:
         for member in batch:

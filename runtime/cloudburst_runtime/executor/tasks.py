@@ -407,6 +407,7 @@ class Execute(Record, frozen=True):
     """Run these tasks in the sandbox: one call, one batched call, or a *row* of short ones, one by one."""
 
     tasks: list[Task]
+    is_chunk: bool = False
 
 
 class Nest(Record, frozen=True):

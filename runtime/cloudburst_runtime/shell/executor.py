@@ -270,7 +270,7 @@ class ExecutorProcess:
                     self.hub.follow(followed)
 
     def _execute(self, effect: Execute) -> None:
-        tasks = effect.tasks
+        tasks, self._rows.is_chunk = effect.tasks, effect.is_chunk
         self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [tasks[0].id])
         self.todo.append(tasks)
 

@@ -49,12 +49,14 @@ class Rows:
         self._sentry = sentry
         self._calling = calling
         self._row = Row(())
+        self.is_chunk = False
+        """What the last `Execute` has said."""
 
     def run_row(self, tasks: list[Task]) -> list[Outcome]:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""
         row = self._row = Row(tasks)
         run, done, outcomes = self._sandbox.run_one, row.done, []
-        for task in self._reading_between(row, tasks[0]) if self._core.runner.chunk_for else row:
+        for task in self._reading_between(row, tasks[0]) if self.is_chunk else row:
             outcome = run(task, True)
             if inplace.answers != self._calling.heard:
                 self._calling.note_use(task)

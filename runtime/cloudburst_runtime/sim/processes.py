@@ -427,7 +427,7 @@ class ExecutorProcess(Process):
         else:
             self._row = Row(effect.tasks)
             self.world.met["siblings"] += len(effect.tasks) > 1 and not effect.tasks[0].plain
-            self.world.met["chunks"] += bool(self.core.runner.chunk_for)
+            self.world.met["chunks"] += effect.is_chunk
             self._rest = iter(self._row)
             self._begin([next(self._rest)])
 
