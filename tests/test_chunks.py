@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner, stealing
-from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack
+from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack, UsedClient
 from cloudburst_runtime.messages import Args, Backlog, Call, Cancel, Handover, Header, Steal
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import Rows
@@ -59,6 +59,12 @@ def test_they_can_be_done_without(config):
 def test_a_function_with_the_library_or_a_time_out_has_none(monkeypatch, option):
     monkeypatch.setattr(together_bench, "FUNCTIONS", [replace(each, **option) for each in FUNCTIONS])
     assert learned(queued()).row() == [9]
+
+
+def test_nor_has_one_that_has_used_a_client():
+    executor = queued()
+    executor.take(UsedClient(executor.core.running[0]))
+    assert learned(executor).row() == [9]
 
 
 def test_nor_has_one_without_retries(monkeypatch):

@@ -44,7 +44,7 @@ clients: weakref.WeakSet[Any] = weakref.WeakSet()
 """The connections to that runtime which functions have made in this process, to call others."""
 
 answers = 0
-"""Grows when one of them is answered: then it may have seen more of the store."""
+"""Grows when one of them writes or is answered: then it may have seen more of the store."""
 
 seen: Callable[[], Any] | None = None
 """Gives what the call that runs in this executor has seen of the store, as `effects.Told`, for these."""

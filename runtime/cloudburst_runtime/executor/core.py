@@ -87,6 +87,7 @@ from cloudburst_runtime.executor.tasks import (
     Suspend,
     TakenBack,
     Task,
+    UsedClient,
 )
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.executor.witness import witness
@@ -332,6 +333,9 @@ class ExecutorCore:
             self.clock.observe(event.clock)
             for task in self.running:
                 task.hear(event.floor)
+            return []
+        if kind is UsedClient:
+            self.runner.chunks.note_client(event.task)
             return []
         if kind is Computed:
             return self.load.on_computed(event.surplus_ms, self.runner)

@@ -387,6 +387,12 @@ class Measured(Record, frozen=True):
     loaded_ago_ms: float = inf
 
 
+class UsedClient(Record, frozen=True):
+    """A client in this process has written, or was answered, while that task ran."""
+
+    task: Task
+
+
 class Computed(Record, frozen=True):
     """What runs was taken over, and is about to end: so much more has it computed than slept."""
 

@@ -16,7 +16,7 @@ from cloudburst_runtime.executor import suspension
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.functions import name_of_first
 from cloudburst_runtime.executor.sandbox import Sandbox
-from cloudburst_runtime.executor.tasks import Nest, Suspend, Task, TooDeep
+from cloudburst_runtime.executor.tasks import Nest, Suspend, Task, TooDeep, UsedClient
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.loop import Loop
@@ -75,7 +75,7 @@ class Calling:
 
     def note_use(self, task: Task) -> None:
         """There is something to `hear` after a task has run."""
-        self._core.runner.chunks.note_client(task)
+        self._loop.post(UsedClient(task))
         self.hear()
 
     def has_calls(self) -> bool:

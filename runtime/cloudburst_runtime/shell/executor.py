@@ -360,10 +360,10 @@ class ExecutorProcess:
             self.core.endings.output_left(task)
 
     def _on_client_asks(self, kind: str, keys: Sequence[str]) -> None:
-        """As `inplace.asks`: a write may get no answer."""
+        """As `inplace.asks`: a write counts as answered, for it may never be."""
         self._polls.by_client(kind, keys)
-        if kind != "read" and (tasks := self.sandbox.tasks):
-            self.core.runner.chunks.note_client(tasks[0])
+        if kind != "read" and self.sandbox.tasks:
+            inplace.answers += 1
 
     def _share(self, value: Value, task: Task) -> Value | None:
         """What a task gives in shared memory, if it is large and those who get it can look there."""
