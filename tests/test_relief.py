@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import CancelCall
-from cloudburst_runtime.client.relief import LOOK_MS, RECLAIM_MS, RECLAIM_TIMER
+from cloudburst_runtime.client.relief import LOOK_MS, RECLAIM_MS, RECLAIM_TIMER, STUCK_MS
 from cloudburst_runtime.client.relief import TIMER as RELIEF_TIMER
 from cloudburst_runtime.client.silence import PATIENCE_MS, TIMER
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
@@ -79,6 +79,18 @@ def test_what_waits_at_a_silent_executor_is_made_where_there_is_nothing_to_do(cl
     waits.end(5)
     assert places(waits.look()) == []
     assert waits.at("e1") == [1]  # which runs
+
+
+@pytest.mark.parametrize("policy", ["random", "round-robin"])
+def test_no_policy_deals_them_back_to_it(client: Client, policy: str) -> None:
+    client.policy = policy
+    waits = Waits(client)
+    for _ in range(6):
+        client.call("again")
+    client.silent.add("e2")
+    waits.look()
+    waits.end(*waits.at("e1"))
+    assert set(places(waits.look())) == {"e1"}
 
 
 def half_has_gone(client: Client) -> Waits:
@@ -401,6 +413,12 @@ def staying(client: Client, slate: Any, **fields: Any) -> list[int]:
 @pytest.mark.parametrize("running", [1, 3, 5])
 def test_calls_go_but_for_the_one_that_runs_whatever_their_order(client: Client, running: int) -> None:
     assert staying(client, slate_of(running), refs=("k",)) == [running]
+
+
+@pytest.mark.parametrize(("amid_ms", "left"), [(STUCK_MS - 1, [1, 3, 5]), (STUCK_MS, [3])])
+def test_so_they_do_from_a_chunk_once_that_is_stuck(client: Client, amid_ms: float, left: Any) -> None:
+    running, begun = slate_of(1, 3, 5)
+    assert staying(client, (running, replace(begun, beside=((1, 0), (5, 0)), amid_ms=amid_ms))) == left
 
 
 def test_where_no_user_code_runs_the_first_stays(client: Client) -> None:

@@ -61,6 +61,7 @@ class Client:
         self.core = ClientCore(Config(), "c1", HybridClock(0), lambda: 0.5, has_read=self.has_read)
         self.number = 0
         self.serial = 1
+        self.policy = "locality"
 
     def has_read(self, peer: str) -> bool | None:
         return None if peer in self.unknown else peer not in self.silent
@@ -78,7 +79,7 @@ class Client:
                 lease = Lease(
                     plan,
                     [self.placed.get(node.function, self.executors) for node in plan.nodes],
-                    "locality",
+                    self.policy,
                     self.serial,
                 )
                 return effects + self.tell(Received("node", Placed(effect.message.req, lease)), now)

@@ -38,6 +38,7 @@ from cloudburst_runtime.sim.run import (
     RELIEF,
     SIBLINGS,
     SILENT,
+    STUCK,
     SWAPS,
     TOTALS,
     URGENT,
@@ -61,6 +62,7 @@ WEBS_SEEDS = 8
 KEYED_SEEDS = 6
 SILENT_SEEDS = 16
 BEHIND_SEEDS = 8
+STUCK_SEEDS = 8
 SWAPS_SEEDS = 16
 SIBLINGS_SEEDS = 8
 LOADS_SEEDS = 14
@@ -90,8 +92,8 @@ SHOWN_BY = {
     "executor-begins-behind": 1,
     "executor-misfills": 1,
     "executor-obeys-behind": 3,
-    "executor-obeys-first": 12,
-    "executor-yields": 416,
+    "executor-obeys-first": 154,
+    "executor-yields": 936,
     "gossip-on-any-base": 16,
     "repair-skips-a-part": 21,
     "scheduler-rushes": 114,
@@ -133,6 +135,8 @@ LEVEL_REGRESSIONS = (
     (SILENT, 900142),  # a pinned input hid that a task's handover was lost, and its call never ended
     (RELIEF, 8),  # an executor that woke obeyed an old `Shed` before it read a `Reclaim`
     (RELIEF, 12),  # the same
+    (RELIEF, 154),  # the same
+    (STUCK, 102),  # calls that were taken from a silent executor were dealt back to it at random
     (ASSORTED, 131),  # a step was handed to an executor that had left, as the one that woke had just read
     (ASSORTED, 404),  # a pinned input that was sent again began what had been given back
     ("atomic/stores", 2067),  # after a put that changed nothing, its writer read what was before it
@@ -459,6 +463,12 @@ def test_nor_does_one_with_a_reference():
 def test_nor_a_step_of_a_dag_or_a_request_of_a_batch():
     for seed in range(SILENT_SEEDS):
         check(seed, ASSORTED)
+
+
+def test_a_call_that_stays_in_c_code_keeps_no_other_of_its_chunk():
+    for seed in range(STUCK_SEEDS):
+        check(seed, STUCK)
+    assert sum(ran(seed, STUCK).met["freed from a chunk"] for seed in range(STUCK_SEEDS)) > 5
 
 
 @pytest.mark.parametrize("level", sorted(CAUSAL))

@@ -103,16 +103,14 @@ def test_it_has_the_last_reclaim_of_the_clients_that_have_asked_last():
     assert (len(announced), announced["c0"], "c1" in announced) == (CLIENTS_MAX, CLIENTS_MAX + 2, False)
 
 
-def test_of_a_chunk_that_is_stuck_only_the_call_that_runs_has_begun(monkeypatch):
-    def begun_at(now):
-        monkeypatch.setattr(slates, "now_ms", lambda: now)
-        return [number for number, _ in slate.begun("c1", 0).attempts]
-
-    slate = Slate()
+def test_it_says_which_calls_of_a_chunk_are_beside_the_one_that_runs_and_for_how_long(monkeypatch):
+    monkeypatch.setattr(slates, "now_ms", lambda: 700.0)
+    slate, attempts = Slate(), [(number, 0) for number in (1, 2, 3, 4)]
     slate.write(tasks(1))
     slate.write(tasks(2, 3, 4))
     slate.mark()
     slate.enter(3, 100.0)
-    assert [begun_at(slates.STUCK_MS + more) for more in (99, 100)] == [[1, 2, 3, 4], [1, 3]]
+    assert slate.begun("c1", 0) == Begun(attempts, inf, beside=((2, 0), (4, 0)), amid_ms=600.0)
+    assert slate.begun("c2", 0).beside == ()
     slate.leave()
-    assert begun_at(2 * slates.STUCK_MS) == [1, 2, 3, 4]
+    assert slate.begun("c1", 0) == Begun(attempts, inf)

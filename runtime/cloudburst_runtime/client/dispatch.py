@@ -134,6 +134,9 @@ class Dispatcher:
             self.silence.look()
         self._turn += 1
         schedule = self._soonest(held, now) if call.urgent else self._schedule(held, now)
+        if call.spared and lease.policy != "locality" and any(map(self.silence.doubted.get, schedule)):
+            by_load = msgspec.structs.replace(lease, policy="locality")  # or it goes back where it was stuck
+            schedule = assign(by_load, held.topology, load, self._uniform, self._turn)
         floor = _floor_of(call, floor)
         header = Header(
             self._name,

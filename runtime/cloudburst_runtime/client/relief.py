@@ -1,7 +1,7 @@
 """Calls that wait where nothing is read are made again by executors that have nothing to do.
 
 Law: only what has not begun goes elsewhere, and only if it may be made again. (So does what is
-stuck in a chunk beside the call that keeps the interpreter: `shell.slate`.)
+stuck in a chunk beside the call that keeps the interpreter: `STUCK_MS`.)
 
 An executor that is busy lets others have what waits there. While C code keeps its interpreter, it cannot. So
 now and then those that have several calls are *roused*, which they need only read; who has not even done that
@@ -42,7 +42,11 @@ CALLS_PER_LOOK = 10_000
 
 RECLAIM_TIMER = "reclaim"
 RECLAIM_MS = 100.0
-"""An executor that has read nothing for so long reads before it begins another task (`shell.executor`)."""
+"""An executor that has read nothing for so long reads before it begins another task (`shell.rows`)."""
+
+STUCK_MS = 5_000.0
+"""A call that has kept its chunk for so long may do so for ever. The others then count as not begun, so that
+they are made elsewhere; also those before it, whose results cannot leave."""
 
 MANY = 1_000
 """So many calls are looked at in a millisecond or so; a `Reclaim` names no more."""
@@ -223,6 +227,8 @@ def _unbegun(had: list[OwnedCall], word: Peeked, now: Millis) -> list[OwnedCall]
     if word.begun is None:
         return []
     attempts, since, unsent = set(word.begun.attempts), now - word.begun.span_ms, word.begun.unsent
+    if word.begun.amid_ms >= STUCK_MS:
+        attempts.difference_update(word.begun.beside)
     in_turn = may_have_begun(had, 1)
 
     def would_show(call: OwnedCall) -> bool:

@@ -146,11 +146,14 @@ class Begun(Wire):
     """Number and attempt of one client's calls of which an executor has begun something.
 
     That is all of the last ``span_ms``. ``unsent``: the outcomes of still earlier ones may lie there.
+    ``beside``: those that are in a chunk with another call, which has run for ``amid_ms``.
     """
 
     attempts: list[tuple[int, int]]
     span_ms: float
     unsent: bool = False
+    beside: tuple[tuple[int, int], ...] = ()
+    amid_ms: float = 0.0
 
 
 class Peeked(Wire, tag=105):

@@ -40,10 +40,6 @@ _CHUNK, _AMID, _AMID_SINCE = range(_NEWS + 1, _NEWS + 4)
 """While a call of a chunk runs: where that line begins, else 0; the call's number, and when it began."""
 _HEAD_BYTES = 8 * (_AMID_SINCE + 1)
 
-STUCK_MS = 5_000
-"""A call that has kept its chunk for so long may do so for ever. The others then count as not begun, so that
-they are made elsewhere; also those before it, whose results cannot leave."""
-
 _ANNOUNCED_BYTES = 4_096
 """At the end; only the supervisor writes there."""
 
@@ -72,7 +68,7 @@ class Slate:
     >>> slate.unmark()
     >>> slate.write([TaskId("c1", 8, 1, 0), TaskId("c2", 3, 0, 0)])
     >>> slate.running(), slate.begun("c1", 0)
-    ((), Begun(attempts=[(7, 0), (8, 1)], span_ms=inf, unsent=False))
+    ((), Begun(attempts=[(7, 0), (8, 1)], span_ms=inf, unsent=False, beside=(), amid_ms=0.0))
     """
 
     def __init__(self) -> None:
@@ -192,10 +188,12 @@ class Slate:
             tasks = [task for run in map(_runs.decode, lines) for task in run if task.client == client]
         except _SCRIBBLED:
             return None
-        if head[_CHUNK] == head[_RUNNING] != 0 and now_ms() - head[_AMID_SINCE] >= STUCK_MS:
-            kept = {task for task in self.running() or () if task.number != head[_AMID]}
-            if self._head[_RUNNING] == head[_CHUNK]:  # else it has just gone on
-                tasks = [task for task in tasks if task not in kept]
         attempts = dict.fromkeys((task.number, task.attempt) for task in tasks if task.number >= first)
         since = head[_SINCE + _OTHER]
-        return Begun(list(attempts), now_ms() - since if since else inf, head[_UNSENT] > 1)
+        begun = Begun(list(attempts), now_ms() - since if since else inf, head[_UNSENT] > 1)
+        if head[_CHUNK] == head[_RUNNING] != 0:
+            others = [task for task in self.running() or () if task.number != head[_AMID]]
+            if self._head[_CHUNK:].tolist() == head[_CHUNK:]:  # else it has just gone on
+                begun.beside = tuple((task.number, task.attempt) for task in others if task.client == client)
+                begun.amid_ms = now_ms() - head[_AMID_SINCE]
+        return begun

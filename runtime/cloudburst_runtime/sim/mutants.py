@@ -6,7 +6,6 @@ into the cores' private parts, so a change there may have to be followed here.
 
 from __future__ import annotations
 
-from math import inf
 from typing import Any
 
 import msgspec
@@ -33,15 +32,12 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
-    Begun,
     Calls,
     CallsEnded,
     Due,
     Entry,
     Moved,
     Overdue,
-    Peeked,
-    Reclaim,
     Result,
     Results,
     Returns,
@@ -53,6 +49,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.sim.nested_mutants import NESTED_MUTANTS
+from cloudburst_runtime.sim.relief_mutants import RELIEF_MUTANTS
 from cloudburst_runtime.sim.store_mutants import STORE_MUTANTS
 from cloudburst_runtime.vectors import Vector
 
@@ -89,12 +86,6 @@ class _KeepingStolen(_Keeping):
     asked_by = Steal
 
 
-class _Yielding(ExecutorCore):
-    def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
-        self.upcoming = lambda: [[task] for task in self.running]
-        return super()._on_reclaim(message, now)
-
-
 class _Strict(ExecutorCore):
     def _on_outcome(self, task: Task, outcome: Outcome, batch: list[Task], now: Millis) -> Any:
         is_late = outcome.failure is not None and outcome.failure.kind == "CallTimeout"
@@ -109,32 +100,6 @@ class _Backdating(ExecutorCore):
         begin = self.limits.begin
         self.limits.begin = lambda tasks, seconds, now: begin(tasks, seconds, tasks[0].ready_at)  # type: ignore[method-assign]
         return super().start(now)
-
-
-class _Openhanded(ExecutorCore):
-    def start(self, now: Millis) -> Any:
-        self.orders._is_in_arrears = lambda now: False
-        return super().start(now)
-
-
-class _Obedient(_Openhanded):
-    def start(self, now: Millis) -> Any:
-        self.orders.has_unread = bool
-        return super().start(now)
-
-
-class _Headlong(ExecutorCore):
-    def start(self, now: Millis) -> Any:
-        self.arrears.are_left = lambda now: False  # type: ignore[method-assign]  # `orders` keeps the right one
-        return super().start(now)
-
-
-class _Withholding(ExecutorCore):
-    def _on_reclaim(self, message: Reclaim, now: Millis) -> Any:
-        self._drop = lambda tasks, now: []  # type: ignore[method-assign]
-        effects = super()._on_reclaim(message, now)
-        del self._drop
-        return effects
 
 
 class _StaleCache(CacheCore):
@@ -399,18 +364,6 @@ class _LeftBehind(ClientCore):
         self._handlers[Moved] = lambda message, now: self.recovery.on_moved(replace(message, along=[]), now)
 
 
-class _Dropping(ClientCore):
-    def __init__(self, *args: Any) -> None:
-        super().__init__(*args)
-        self.relief._begin_again = self.dispatcher.give_up
-
-
-class _Snatching(ClientCore):
-    def __init__(self, *args: Any) -> None:
-        super().__init__(*args)
-        self.relief._reclaim = lambda peer, calls, now: self.relief._make_again(calls, now)  # type: ignore[method-assign]
-
-
 class _Alarmed(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
@@ -419,32 +372,6 @@ class _Alarmed(ClientCore):
     def _on_overdue(self, word: Overdue, now: Millis) -> Any:
         tasks = [task._replace(number=task.number + 1, node=0) for task in word.tasks]
         return self.recovery.on_overdue(replace(word, tasks=tasks), now)
-
-
-class _Misreading(ClientCore):
-    """Takes the word on a slate otherwise than it is."""
-
-    def __init__(self, *args: Any) -> None:
-        super().__init__(*args)
-        self._handlers[Peeked] = lambda word, now: self.relief.on_peeked(self.misread(word, now), now)
-
-    def misread(self, word: Peeked, now: Millis) -> Peeked:
-        raise NotImplementedError
-
-
-class _SlateBlind(_Misreading):
-    def misread(self, word: Peeked, now: Millis) -> Peeked:
-        return replace(word, begun=Begun([], inf))
-
-
-class _OnlyNow(_Misreading):
-    def misread(self, word: Peeked, now: Millis) -> Peeked:
-        return replace(word, begun=Begun([task[1:3] for task in word.running or ()], inf))
-
-
-class _AllOfIt(_Misreading):
-    def misread(self, word: Peeked, now: Millis) -> Peeked:
-        return replace(word, begun=word.begun and replace(word.begun, span_ms=inf))
 
 
 class _Disinheriting(ClientSession):
@@ -662,6 +589,7 @@ class _Rushing(NodeCore):
 MUTANTS: dict[str, Mutant] = {
     **STORE_MUTANTS,
     **NESTED_MUTANTS,
+    **RELIEF_MUTANTS,
     "executor-repeats": Mutant("an executor runs a repeated call again", executor=_Forgetful),
     "executor-keeps-task": Mutant("a task that is handed over stays in the queue", executor=_Keeping),
     "executor-keeps-stolen": Mutant("a task that is stolen stays in the queue", executor=_KeepingStolen),
@@ -761,23 +689,11 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "client-never-asks": Mutant("a client does not probe its calls", client=_Impatient),
     "client-never-retries": Mutant("a client does not run lost calls again", client=_Giving),
-    "client-drops-calls": Mutant(
-        "what is taken back from a silent executor is not made again", client=_Dropping, scenario="silent"
-    ),
-    "client-forgets-steps": Mutant("what has run is made again", client=_OnlyNow, scenario="relief/dags"),
-    "client-ignores-slates": Mutant("what runs is made again", client=_SlateBlind, scenario="relief/refs"),
-    "client-snatches": Mutant("calls are taken without a `Reclaim`", client=_Snatching, scenario="relief"),
     "client-blames": Mutant("the call after a late one fails", client=_Alarmed, scenario="loads/limits"),
     "executor-counts-waits": Mutant("they use up a time-out", executor=_Backdating, scenario="loads/limits"),
     "executor-blames": Mutant(
         "who waits behind a late step fails", executor=_Strict, scenario="loads/limits"
     ),
-    "executor-yields": Mutant("what has begun is given back", executor=_Yielding, scenario="relief"),
-    "executor-obeys-first": Mutant("tasks go before all is read", executor=_Obedient, scenario="relief"),
-    "executor-begins-behind": Mutant("tasks begin in arrears", executor=_Headlong, scenario="relief/behind"),
-    "executor-obeys-behind": Mutant("tasks go in arrears", executor=_Openhanded, scenario="relief/behind"),
-    "executor-withholds": Mutant("what is given back stays", executor=_Withholding, scenario="relief"),
-    "client-trusts-slates": Mutant("they say all there was", client=_AllOfIt, scenario="relief/dags"),
     "past-not-passed-on": Mutant(
         "a call does not replace what its argument wrote", session=_Disinheriting, scenario="sk/chains"
     ),

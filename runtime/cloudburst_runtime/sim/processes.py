@@ -411,10 +411,13 @@ class ExecutorProcess(Process):
         likely, most = self.world.faults.silent
         if self.world.now < self.world.faults.heal_at and self._luck.random() < likely:
             span = self._luck.uniform(span, most)
-            self.silent_until = self.world.now + span
-            self.behind_until = self.silent_until + self.world.faults.behind_ms
-            self.world.met["silent"] += 1
+            self._fall_silent(span)
         return span
+
+    def _fall_silent(self, span: Millis) -> None:
+        self.silent_until = self.world.now + span
+        self.behind_until = self.silent_until + self.world.faults.behind_ms
+        self.world.met["silent"] += 1
 
     def _execute(self, effect: Execute) -> None:
         self._run = list(effect.tasks)

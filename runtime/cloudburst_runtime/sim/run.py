@@ -23,6 +23,7 @@ from cloudburst_runtime.sim import (
     races,
     restarts,
     shuffles,
+    sticking,
     versions,
     volleys,
 )
@@ -114,7 +115,10 @@ ASSORTED = "relief/dags"
 BEHIND = "relief/behind"
 """As `RELIEF`, but a `Reclaim` is still on its way when its executor wakes."""
 
-BEGUN_ONCE = (RELIEF, REFERRING, ASSORTED, BEHIND)
+STUCK = "relief/stuck"
+"""As `RELIEF`, but executors fall silent amid chunks."""
+
+BEGUN_ONCE = (RELIEF, REFERRING, ASSORTED, BEHIND, STUCK)
 
 URGENT = "urgent"
 """The scenario of calls that go before others."""
@@ -155,6 +159,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     REFERRING: calls.drive_referring,
     ASSORTED: calls.drive_assorted,
     BEHIND: calls.drive_relief,
+    STUCK: sticking.drive,
     URGENT: calls.drive_urgent,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
