@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, ClassVar
 
@@ -125,10 +126,11 @@ cluster.stop_cluster_sync()
         return timed(lambda: list(view.map_sync(work.compute, seconds)), expect=list(seconds))
 
     def even(self, count: int, seconds: float) -> Probe:
-        view, each = self.client.load_balanced_view(), [seconds] * count
-        return timed(
-            lambda: list(view.map_sync(work.compute, each, chunksize=max(1, count // 8))), expect=each
-        )
+        return timed(self._in_chunks(work.compute, [seconds] * count), expect=[seconds] * count)
+
+    def _in_chunks(self, function: Any, items: Sequence[Any]) -> Callable[[], list[Any]]:
+        view, chunk = self.client.load_balanced_view(), max(1, len(items) // 8)
+        return lambda: list(view.map_sync(function, items, chunksize=chunk))
 
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         view = self.client.load_balanced_view()
@@ -142,12 +144,7 @@ cluster.stop_cluster_sync()
         return amid_map(self, "ipyparallel", self._stations, self.noop(), [seconds] * count)
 
     def mapped(self, count: int) -> Probe:
-        view = self.client.load_balanced_view()
-        return timed(
-            lambda: list(view.map_sync(work.same, range(count), chunksize=max(1, count // 8))),
-            expect=list(range(count)),
-            each=count,
-        )
+        return timed(self._in_chunks(work.same, range(count)), expect=list(range(count)), each=count)
 
     def from_clients(self, clients: int, count: int) -> Probe | None:
         """Calls from several client processes."""

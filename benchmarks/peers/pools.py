@@ -5,6 +5,7 @@ Law: a pool has no store: arrays are sent with each call, and every link of a ch
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from functools import partial
 from typing import Any
@@ -70,8 +71,11 @@ class Pool(Contender):
         return timed(lambda: list(self.pool.map(work.compute, seconds)), expect=list(seconds))
 
     def even(self, count: int, seconds: float) -> Probe:
-        each, chunk = [seconds] * count, max(1, count // (self.workers * CHUNKS_PER_WORKER))
-        return timed(lambda: list(self.pool.map(work.compute, each, chunksize=chunk)), expect=each)
+        return timed(self._in_chunks(work.compute, [seconds] * count), expect=[seconds] * count)
+
+    def _in_chunks(self, function: Any, items: Sequence[Any]) -> Callable[[], list[Any]]:
+        chunk = max(1, len(items) // (self.workers * CHUNKS_PER_WORKER))
+        return lambda: list(self.pool.map(function, items, chunksize=chunk))
 
     def refilled(self, in_flight: int, *seconds: float) -> Probe:
         return programs.refilling_futures(partial(self.pool.submit, work.compute), in_flight, seconds)
@@ -96,12 +100,7 @@ class Pool(Contender):
         return programs.shuffling_by(self.pool.map, width, size)
 
     def mapped(self, count: int) -> Probe:
-        chunk = max(1, count // (self.workers * CHUNKS_PER_WORKER))
-        return timed(
-            lambda: list(self.pool.map(work.same, range(count), chunksize=chunk)),
-            expect=list(range(count)),
-            each=count,
-        )
+        return timed(self._in_chunks(work.same, range(count)), expect=list(range(count)), each=count)
 
     def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
         submit, value = self.pool.submit, work.value_of(size, as_bytes)
