@@ -192,8 +192,7 @@ class Loading:
 
     def until_helped(self, tasks: list[Task]) -> Millis:
         """How long another executor would have to load before it is of help with any of these."""
-        kinds = one_of_each(tasks) if self.load_ms else []
-        return min(map(self._until_helped, kinds), default=0.0)
+        return min(map(self._until_helped, tasks), default=0.0) if self.load_ms else 0.0
 
     def _until_helped(self, task: Task) -> Millis:
         """It is no help to take over a quick step of a DAG, or one that is shorter than a model's in it."""
