@@ -169,7 +169,7 @@ def pack(
     Warns
     -----
     CapturedLargeValue
-        For each captured variable of more than 1 MB.
+        For each captured variable, argument of ``__init__`` or called object of more than 1 MB.
     CapturedGenerator
         For each that is a generator of random numbers.
 
@@ -203,7 +203,9 @@ def pack(
     found = survey(raw)
     payload, libraries = _payload(raw, arguments, found, label)
     captured = [_measured(variable) for variable in found.variables]
-    _report_large(label, captured)
+    _report_large(label, name, raw, captured)
+    if init is not None and len(payload) > CAPTURED_LARGE_BYTES:
+        _report_bound(label, raw, arguments, init_takes)
     _report_generators(label, captured)
     spec = FunctionSpec(
         name=name,
@@ -383,15 +385,43 @@ def _code_bytes(value: Any) -> int:
     return sum(len(function.__code__.co_code) for function in functions if hasattr(function, "__code__"))
 
 
-def _report_large(label: str, captured: list[Captured]) -> None:
-    for name, kind, nbytes in captured:
-        if nbytes > CAPTURED_LARGE_BYTES:
-            ref = f"cb.ref({name!r})" if kind == "numpy.ndarray" else f"cb.ref({name!r}, copy=False)"
-            text = (
-                f"{label} captures `{name}`, of type {kind}, {nbytes / 1e6:.1f} MB, which travels with every "
-                f"registration: put it in the store, cb.put({name!r}, {name}), and pass {ref}"
-            )
-            warnings.warn(text, CapturedLargeValue, stacklevel=_frames_of_ours())
+def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> None:
+    """What an object holds that is called, the notebook has no name for: that is reported as a whole."""
+    is_object = not isinstance(raw, types.FunctionType | type)
+    own = [each for each in captured if is_object and each.name.partition(".")[0] == "self"]
+    if sum(each.nbytes for each in own) > CAPTURED_LARGE_BYTES:
+        _report_object(label, name, raw)
+    for key, kind, nbytes in (each for each in captured if each not in own):
+        ref = f"cb.ref({key!r})" if kind == "numpy.ndarray" else f"cb.ref({key!r}, copy=False)"
+        _warn_if_large(f"{label} captures `{key}`", kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
+
+
+def _report_object(label: str, name: str, raw: Any) -> None:
+    is_method = isinstance(raw, types.MethodType)
+    model, method = (raw.__self__, "." + getattr(raw, "__name__", name)) if is_method else (raw, "")
+    advice = (
+        f"cb.put({name!r}, model), and pass cb.ref({name!r}, copy=False) to a cloud function such as "
+        f"def apply(model, x): return model{method}(x)"
+    )
+    _warn_if_large(f"{label} carries an object, say `model`", type_name(model), size_of(model), advice)
+
+
+def _report_bound(label: str, raw: Any, init: Init, takes_library: bool) -> None:
+    """A reference would not help here: it is bound as its value."""
+    names = _positional(raw.__init__, True)[takes_library:]
+    names += [f"args[{index}]" for index in range(len(names), len(init[0]))]
+    for name, value in [*zip(names, init[0], strict=False), *init[1].items()]:
+        advice = f"cb.put({name!r}, {name}), and have __init__ read it instead, with cb.get({name!r})"
+        _warn_if_large(f"{label} is bound with `{name}`", type_name(value), size_of(value), advice)
+
+
+def _warn_if_large(what: str, kind: str, nbytes: int, advice: str) -> None:
+    if nbytes > CAPTURED_LARGE_BYTES:
+        text = (
+            f"{what}, of type {kind}, {nbytes / 1e6:.1f} MB, which travels with every registration: "
+            f"put it in the store, {advice}"
+        )
+        warnings.warn(text, CapturedLargeValue, stacklevel=_frames_of_ours())
 
 
 def _report_generators(label: str, captured: list[Captured]) -> None:

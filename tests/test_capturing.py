@@ -262,6 +262,25 @@ def test_a_large_variable_is_reported_with_its_size(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.parametrize("library", ["", "cloudburst, "])
+@pytest.mark.parametrize("by_name", [False, True])
+def test_a_large_argument_of_a_class_is_reported(library: str, by_name: bool) -> None:
+    names = cell(f"class C:\n  def __init__(self, {library}n, table): ...\n  def run(self): ...")
+    table = np.zeros(250_000)
+    with pytest.warns(CapturedLargeValue, match=r"bound with `table`.* 2.0 MB.*__init__.*cb.get\('table'\)"):
+        pack(names["C"], init=((1,), {"table": table}) if by_name else ((1, table), {}))
+
+
+@pytest.mark.parametrize("callee", ["model", "model.predict"])
+@pytest.mark.parametrize("part_bytes", [600_000, 2_000_000])
+def test_a_large_object_that_is_called_is_reported_as_a_whole(callee: str, part_bytes: int) -> None:
+    names = cell(f"class M:\n  def __call__(self): ...\n  def predict(self): ...\nmodel = M()\nf = {callee}")
+    vars(names["model"]).update(first=bytes(part_bytes), second=bytes(part_bytes))
+    with pytest.warns(CapturedLargeValue, match=rf"cb.put\('m', model\).*return {callee}\(") as caught:
+        pack(names["f"], "m")
+    assert len(caught) == 1
+
+
 def test_a_small_variable_is_not_reported() -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("error")
