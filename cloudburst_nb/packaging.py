@@ -169,7 +169,7 @@ def pack(
     Warns
     -----
     CapturedLargeValue
-        For each captured variable, argument of ``__init__`` or called object of more than 1 MB.
+        For each captured variable or called object of more than 1 MB, and for so much in ``init``.
     CapturedGenerator
         For each that is a generator of random numbers.
 
@@ -198,14 +198,13 @@ def pack(
     entry, dropped = _entry_of(raw, label)
     arguments = _init_of(raw, init, label)
     takes, init_takes = _takes_library(raw, entry, library, label)
-    if init is not None:
-        _check_init(raw, arguments, init_takes, label)
+    bound = {} if init is None else _by_parameter(raw, arguments, init_takes, label)
     found = survey(raw)
     payload, libraries = _payload(raw, arguments, found, label)
     captured = [_measured(variable) for variable in found.variables]
     _report_large(label, name, raw, captured)
-    if init is not None and len(payload) > CAPTURED_LARGE_BYTES:
-        _report_bound(label, raw, arguments, init_takes)
+    if bound and len(payload) > CAPTURED_LARGE_BYTES:
+        _report_bound(label, bound)
     _report_generators(label, captured)
     spec = FunctionSpec(
         name=name,
@@ -331,13 +330,14 @@ def _positional(function: Any, bound: bool) -> list[str]:
     return names[int(bound) :]
 
 
-def _check_init(raw: Any, init: Init, takes_library: bool, label: str) -> None:
+def _by_parameter(raw: Any, init: Init, takes_library: bool, label: str) -> dict[str, Any]:
+    """What a class is bound with; a TypeError if that does not fit."""
     try:
         taken = signature(raw)
     except (ValueError, TypeError):  # a class of an extension module
-        return
+        return {}
     try:
-        taken.bind(*([None] if takes_library else []), *init[0], **init[1])
+        return taken.bind(*([None] if takes_library else []), *init[0], **init[1]).arguments
     except TypeError as error:
         first = " (of its arguments the first is the user library)" if takes_library else ""
         raise TypeError(f"{label}: __init__{taken} cannot be called so: {error}{first}") from None
@@ -406,13 +406,13 @@ def _report_object(label: str, name: str, raw: Any) -> None:
     _warn_if_large(f"{label} carries an object, say `model`", type_name(model), size_of(model), advice)
 
 
-def _report_bound(label: str, raw: Any, init: Init, takes_library: bool) -> None:
-    """A reference would not help here: it is bound as its value."""
-    names = _positional(raw.__init__, True)[takes_library:]
-    names += [f"args[{index}]" for index in range(len(names), len(init[0]))]
-    for name, value in [*zip(names, init[0], strict=False), *init[1].items()]:
-        advice = f"cb.put({name!r}, {name}), and have __init__ read it instead, with cb.get({name!r})"
-        _warn_if_large(f"{label} is bound with `{name}`", type_name(value), size_of(value), advice)
+def _report_bound(label: str, bound: dict[str, Any]) -> None:
+    """By the largest argument. A reference would not help here: it is bound as its value."""
+    sizes = {name: size_of(value) for name, value in bound.items()}
+    name = max(sizes, key=sizes.__getitem__)
+    kind = type_name(bound[name]) + (", and more" if len(bound) > 1 else "")
+    advice = f"cb.put({name!r}, {name}), and have __init__ read it instead, with cb.get({name!r})"
+    _warn_if_large(f"{label} is bound with `{name}`", kind, sum(sizes.values()), advice)
 
 
 def _warn_if_large(what: str, kind: str, nbytes: int, advice: str) -> None:

@@ -271,6 +271,17 @@ def test_a_large_argument_of_a_class_is_reported(library: str, by_name: bool) ->
         pack(names["C"], init=((1,), {"table": table}) if by_name else ((1, table), {}))
 
 
+@pytest.mark.parametrize(
+    ("maker", "name"),
+    [("__init__(self, n, *rest)", "rest"), ("__init__(self, n, a, b)", "b"), ("__new__(cls, n, a, b)", "b")],
+)
+def test_arguments_that_are_large_together_are_reported_by_the_largest(maker: str, name: str) -> None:
+    names = cell(f"class C:\n  def {maker}: ...\n  def run(self): ...")
+    with pytest.warns(CapturedLargeValue, match=rf"cb.put\('{name}', {name}\)") as caught:
+        pack(names["C"], init=((1, bytes(800_000), bytes(900_000)), {}))
+    assert len(caught) == 1
+
+
 @pytest.mark.parametrize("callee", ["model", "model.predict"])
 @pytest.mark.parametrize("part_bytes", [600_000, 2_000_000])
 def test_a_large_object_that_is_called_is_reported_as_a_whole(callee: str, part_bytes: int) -> None:
