@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime import inplace
 from cloudburst_runtime.errors import ExecutorLost
 from cloudburst_runtime.shell import cancelling
 from tests.processes.watching import PATIENCE, eventually
@@ -29,11 +30,13 @@ def mapped(odd):
     return cb.function(work).map(range(COUNT))
 
 
-@pytest.mark.parametrize("writes", [False, True])
-def test_such_calls_run_in_chunks_unless_they_use_a_client(alone, writes):
+@pytest.mark.parametrize(("writes", "then_reads"), [(False, False), (True, False), (True, True)])
+def test_such_calls_run_in_chunks_unless_they_use_a_client(alone, writes, then_reads):
     def is_in_row(_):
         if writes:
             cb.put("count", 1, lattice="counter")
+        if then_reads:
+            inplace.library().get("count")
         time.sleep(0.001)
         return any(frame.f_code.co_name == "run_row" for frame, _ in traceback.walk_stack(sys._getframe()))
 

@@ -66,17 +66,13 @@ class Calling:
         inplace.calls, inplace.waits = self._note_calls, self._note_waiting
         inplace.can_suspend, inplace.inline = partial(suspension.is_possible, sandbox), self._inline
 
-    def hear(self) -> None:
+    def hear(self, task: Task) -> None:
         """What runs has seen all that the clients have: what it has put by them, and what its calls have."""
         answers = inplace.answers
+        self._loop.post(UsedClient(task))
         for client in list(inplace.clients):
             self._loop.post(Told(client.core.floor, client.core.clock.last))
         self.heard = answers
-
-    def note_use(self, task: Task) -> None:
-        """There is something to `hear` after a task has run."""
-        self._loop.post(UsedClient(task))
-        self.hear()
 
     def has_calls(self) -> bool:
         """Whether some are unfinished; those of suspended runs do not count."""

@@ -270,7 +270,8 @@ class ExecutorProcess:
                     self.hub.follow(followed)
 
     def _execute(self, effect: Execute) -> None:
-        tasks, self._rows.is_chunk = effect.tasks, effect.is_chunk
+        tasks = effect.tasks
+        self._rows.is_chunk = effect.is_chunk
         self._slate.write([each.id for each in tasks] if len(tasks) > 1 else [tasks[0].id])
         self.todo.append(tasks)
 
@@ -300,7 +301,7 @@ class ExecutorProcess:
         if self._board.own and not self.core.runner.suspended:
             self._board.wipe()
         if inplace.answers != self._calling.heard:
-            self._calling.note_use(task)
+            self._calling.hear(task)
         if task.header.output_key is not None and len(tasks) == 1:
             self._leave_output(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
@@ -559,13 +560,13 @@ class ExecutorProcess:
         if now > self._polling.due and self._polling.is_due(now):
             self._in_between(partial(self._look_and_report, now))
 
-    def _in_between(self, act: Callable[[], None]) -> None:
+    def _in_between(self, act: Callable[[Task], None]) -> None:
         """Do something `_outside` of the user code that runs, if some does and may be kept waiting."""
         tasks = self.sandbox.tasks
         if tasks and not (self.sandbox.forked or self.loop.amid()):
-            self._outside(lambda *_: act(), tasks[0], None, None)
+            self._outside(lambda task, *_: act(task), tasks[0], None, None)
 
-    def _look_and_report(self, now: Millis) -> None:
+    def _look_and_report(self, now: Millis, task: Task) -> None:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
         self._polling.look(now)
         if now > self.core.runner.since + UNREPORTED_MS:

@@ -50,7 +50,7 @@ class Rows:
         self._calling = calling
         self._row = Row(())
         self.is_chunk = False
-        """What the last `Execute` has said."""
+        """What the last `Execute` has said; the next comes only when all its tasks have ended."""
 
     def run_row(self, tasks: list[Task]) -> list[Outcome]:
         """Run calls one after the other; an alarm may find that too slow, and take back what is left."""
@@ -59,7 +59,7 @@ class Rows:
         for task in self._reading_between(row, tasks[0]) if self.is_chunk else row:
             outcome = run(task, True)
             if inplace.answers != self._calling.heard:
-                self._calling.note_use(task)
+                self._calling.hear(task)
             outcomes.append(outcome)
             done((task, outcome))
         if self._board.own:
