@@ -530,3 +530,11 @@ def test_the_examples_in_the_docstrings_run(module: str) -> None:
     result = doctest.testmod(importlib.import_module(f"cloudburst_runtime.scheduler.{module}"))
     assert result.attempted > 0
     assert result.failed == 0
+
+
+def test_a_large_function_is_pinned_ahead_too() -> None:
+    """While an executor fetched it, the later calls of its client would pass its first ones."""
+    world = World(executors_min=1)
+    world.hello("e1")
+    pins = sent(world.register("c1", FunctionSpec("f", 0, bytes(8 << 20))), Pin, "e1")
+    assert [spec.name for pin in pins for spec in pin.functions] == ["f"]
