@@ -42,7 +42,7 @@ CALLS_PER_LOOK = 10_000
 
 RECLAIM_TIMER = "reclaim"
 RECLAIM_MS = 100.0
-"""An executor that has read nothing for so long reads before it begins another task (`shell.rows`)."""
+"""An executor that has read nothing for so long reads before it begins another task (`shell.executor`)."""
 
 STUCK_MS = 5_000.0
 """A call that has kept its chunk for so long may do so for ever. The others then count as not begun, so that

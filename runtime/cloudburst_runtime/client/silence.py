@@ -12,7 +12,7 @@ the processor worked for nothing. Those that wait there already are made again; 
 must not be.
 
 What it finds counts as load. So the policies that do not look at that, ``random`` and ``round-robin``, go on
-as ever, but for the calls that `relief` takes.
+as ever, but for the calls that are made again for nothing, as by `relief`.
 """
 
 from __future__ import annotations

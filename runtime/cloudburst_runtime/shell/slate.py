@@ -192,8 +192,9 @@ class Slate:
         since = head[_SINCE + _OTHER]
         begun = Begun(list(attempts), now_ms() - since if since else inf, head[_UNSENT] > 1)
         if head[_CHUNK] == head[_RUNNING] != 0:
+            amid_ms = now_ms() - head[_AMID_SINCE]
             others = [task for task in self.running() or () if task.number != head[_AMID]]
             if self._head[_CHUNK:].tolist() == head[_CHUNK:]:  # else it has just gone on
                 begun.beside = tuple((task.number, task.attempt) for task in others if task.client == client)
-                begun.amid_ms = now_ms() - head[_AMID_SINCE]
+                begun.amid_ms = amid_ms
         return begun

@@ -52,11 +52,19 @@ class _Sticking(ExecutorProcess):
         self._stays_since = world.now
         self._fall_silent(span)
         if span >= STUCK_MS:
-            excused = {(task.id.client, task.id.number, task.id.node) for task in self._beside()}
-            world.begun[:] = [step for step in world.begun if step not in excused]
+            self._excuse()
         if span == LONG_MS:
             world.after(span - 1.0, self._count_kept)
         return span
+
+    def _excuse(self) -> None:
+        """That the calls before this one have begun in its chunk does not count."""
+        assert self.code is not None
+        for task in self.core.running:
+            if task is self.code.tasks[0]:
+                return
+            if not task.cancelled:
+                self.world.begun.remove((task.id.client, task.id.number, task.id.node))
 
     def _beside(self) -> list[Task]:
         assert self.code is not None
