@@ -8,33 +8,25 @@ from __future__ import annotations
 
 from typing import Any
 
-import msgspec
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.cache import CacheCore
-from cloudburst_runtime.anna.outbox import Terms
 from cloudburst_runtime.anna.own import Left, Own
 from cloudburst_runtime.anna.withdrawals import Withdrawals
 from cloudburst_runtime.anna.writes import Writes
-from cloudburst_runtime.client.blocks import Block
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.client.core import ClientCore
 from cloudburst_runtime.client.legs import Legs
-from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.past import Past
-from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import Op, Outcome, Ran, Reply, TakenBack, Task
 from cloudburst_runtime.ids import HybridClock, Micros, Millis, PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
-    AskCallsEnded,
     AskPlansDone,
     Calls,
-    CallsEnded,
-    Due,
     Entry,
     Moved,
     Overdue,
@@ -47,6 +39,7 @@ from cloudburst_runtime.messages import (
     Triggers,
 )
 from cloudburst_runtime.node import NodeCore
+from cloudburst_runtime.sim.level_mutants import LEVEL_MUTANTS
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.sim.nested_mutants import NESTED_MUTANTS
 from cloudburst_runtime.sim.relief_mutants import RELIEF_MUTANTS
@@ -168,156 +161,7 @@ class _Hasty(ExecutorCore):
         return [*effects, Reply(event.number, None)]
 
 
-# ---------------------------------------------------------------- consistency levels
-
-
-class _AtLevel(ExecutorCore):
-    levels: type[Levels] = Levels
-
-    def __init__(self, config: Config, name: PeerName, clock: HybridClock, *more: Any) -> None:
-        super().__init__(config, name, clock, *more)
-        self.operations.levels.__class__ = self.levels
-        self.mutate(self.operations.snapshots)
-
-    def mutate(self, snapshots: Any) -> None:
-        """What is wrong with the snapshots."""
-
-
-class _BlindLevels(Levels):
-    def see(self, task: Task, key: str, entry: Entry) -> None:
-        pass
-
-
-class _Overwriting(_AtLevel):
-    levels = _BlindLevels
-
-
-class _Deciding(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        snapshots.agreement.decides = lambda task: True
-
-
-class _Presuming(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        snapshots.claims.ask = lambda attempt, key, others, then, now: then(None, now)
-
-
-class _Guessing(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        agreement = snapshots.agreement
-        asks = agreement.asks
-        agreement.asks = lambda task, *rest: not agreement.is_free(task, rest[1]) and asks(task, *rest)
-
-
-class _Unrepeating(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        snapshots.peek = lambda task, key: snapshots._cache.peek(key, task.floor)
-
-
-class _RevertingLevels(Levels):
-    @staticmethod
-    def begin(task: Task, came: Any) -> None:
-        Levels.begin(task, came)
-        for fix in task.session.fixed.values() if task.session is not None else ():
-            fix.wrote = None
-
-
-class _Reverting(_AtLevel):
-    levels = _RevertingLevels
-
-
-class _Releasing(_AtLevel):
-    def _on_ran(self, event: Any, now: Millis) -> Any:
-        release = self.operations.snapshots.release
-        released = [effect for task in event.tasks for effect in release(task.id[:3])]
-        return [*super()._on_ran(event, now), *released]
-
-
-class _Hurrying(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        hand_on = snapshots.hand_on
-        snapshots.hand_on = lambda task: task.prompt_for or hand_on(task)
-
-
-class _Mixing(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        snapshots.admission.goes = lambda session, attempt, key, entry: True
-
-
-class _Blurting(_AtLevel):
-    def _on_outcome(self, task: Task, outcome: Any, batch: Any, now: Millis) -> Any:
-        effects: list[Any] = []
-        operations = self.operations
-        for key, write in (task.session.writes if task.session is not None else {}).items():
-            op = operations.begin(lambda result, later: [])
-            effects += operations.pass_on(self.cache.write(op, key, write, now), now)
-        return [*super()._on_outcome(task, outcome, batch, now), *effects]
-
-
-class _Rootless(Levels):
-    def floor(self, task: Task) -> Vector:
-        return {}
-
-    def terms(self, task: Task, key: str) -> Terms:
-        return msgspec.structs.replace(super().terms(task, key), deps={})
-
-
-class _Independent(_AtLevel):
-    levels = _Rootless
-
-
-class _Hoarding(_AtLevel):
-    def mutate(self, snapshots: Any) -> None:
-        release = snapshots.release
-
-        def keep_on(attempt: Any) -> Any:
-            kept = snapshots.kept.get(attempt)
-            effects = release(attempt)
-            if kept is not None:
-                snapshots.kept[attempt] = kept
-            return effects
-
-        snapshots.release = keep_on
-
-
 # ---------------------------------------------------------------- clients
-
-
-class _Amnesiac(ClientSession):
-    def terms(self, key: str, floor: Vector, known: Vector) -> Terms:
-        self._seen.session.seen.clear()
-        return super().terms(key, floor, known)
-
-
-class _Hindsighted(ClientSession):
-    def onward(self, level: str, home: PeerName, past: Any = None) -> Any:
-        return super().onward(level, home, self.past())
-
-
-class _Hodgepodge(Block):
-    def torn(self, key: str, entry: Entry) -> str | None:
-        return None
-
-
-class _Assorting(ClientSession):
-    def __init__(self, level: str = "lww") -> None:
-        super().__init__(level)
-        if level == "atomic":
-            self.block = _Hodgepodge()
-            self.blocks = (self.block,)
-
-
-class _Undemanding(Block):
-    def late(self, key: str, entry: Entry) -> Due | None:
-        return None
-
-
-class _Forbearing(ClientSession):
-    def __init__(self, level: str = "lww") -> None:
-        super().__init__(level)
-        if level == "atomic":
-            self.block = _Undemanding()
-            self.blocks = (self.block,)
 
 
 class _Unmindful(ClientCore):
@@ -372,17 +216,6 @@ class _Alarmed(ClientCore):
     def _on_overdue(self, word: Overdue, now: Millis) -> Any:
         tasks = [task._replace(number=task.number + 1, node=0) for task in word.tasks]
         return self.recovery.on_overdue(replace(word, tasks=tasks), now)
-
-
-class _Disinheriting(ClientSession):
-    def hears_of(self, other: ClientSession) -> bool:
-        return False
-
-
-class _EmptyHanded(ClientCore):
-    def _dispatch(self, call: OwnedCall, held: Any, now: Millis) -> Any:
-        call.past.carried.clear()
-        return super()._dispatch(call, held, now)
 
 
 class _Clinging(ClientCore):
@@ -451,44 +284,6 @@ class _NeverDone(ClientCore):
     def handle(self, event: Any, now: Millis) -> Any:
         is_asked = type(event) is Received and type(event.message) is AskPlansDone
         return [] if is_asked else super().handle(event, now)
-
-
-class _Dismissing(ClientCore):
-    def handle(self, event: Any, now: Millis) -> Any:
-        if type(event) is Received and type(event.message) is AskCallsEnded:
-            return [Send(event.peer, CallsEnded(self.recovery._name, event.message.numbers))]
-        return super().handle(event, now)
-
-
-# ---------------------------------------------------------------- races
-
-
-class _GreedyLevels(Levels):
-    def ready(self, task: Task) -> None:
-        for trigger in task.triggers.values():
-            self.begin(task, trigger.header.session)
-        super().ready(task)
-
-
-class _Greedy(_AtLevel):
-    levels = _GreedyLevels
-
-
-class _LenientLevels(Levels):
-    @staticmethod
-    def undo_try(task: Task) -> None:
-        pass
-
-
-class _Lenient(_AtLevel):
-    levels = _LenientLevels
-
-
-class _Unpacked(ExecutorCore):
-    def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Any:
-        for task, *_ in runs:
-            task.session = task.header.session
-        return super()._hand_over(runs, places)
 
 
 # ---------------------------------------------------------------- what travels together
@@ -588,6 +383,7 @@ class _Rushing(NodeCore):
 
 MUTANTS: dict[str, Mutant] = {
     **STORE_MUTANTS,
+    **LEVEL_MUTANTS,
     **NESTED_MUTANTS,
     **RELIEF_MUTANTS,
     "executor-repeats": Mutant("an executor runs a repeated call again", executor=_Forgetful),
@@ -640,48 +436,6 @@ MUTANTS: dict[str, Mutant] = {
     "cache-overlooks-gap": Mutant("a cache takes a gap in its updates for none", executor=_Deaf),
     "cache-trusts-its-own": Mutant("a cache compares no versions with a store", executor=_Trusting),
     "cache-forgets-totals": Mutant("a counter's puts carry amounts, not totals", executor=_Amounts),
-    "level-sees-nothing": Mutant("a session forgets what it has read", executor=_Overwriting, scenario="sk"),
-    "level-depends-on-nothing": Mutant(
-        "reads ignore what they depend on", executor=_Independent, scenario="dsc"
-    ),
-    "snapshot-skipped": Mutant("a repeated read takes what is there", executor=_Unrepeating, scenario="dsrr"),
-    "snapshot-not-agreed": Mutant("parallel steps fix versions alone", executor=_Deciding, scenario="dsrr"),
-    "snapshot-presumed": Mutant(
-        "a home does not ask what others have read by themselves", executor=_Presuming, scenario="dsrr"
-    ),
-    "snapshot-guessed": Mutant(
-        "a key that has changed is read without asking", executor=_Guessing, scenario="dsrr"
-    ),
-    "snapshot-reverted": Mutant(
-        "where branches meet, an own write hides what came after it", executor=_Reverting, scenario="dsrr"
-    ),
-    "snapshot-released": Mutant("each step releases what is kept", executor=_Releasing, scenario="dsrr"),
-    "snapshot-not-handed-on": Mutant(
-        "a step that sends at once fixes nothing", executor=_Hurrying, scenario="dsrr"
-    ),
-    "snapshot-not-released": Mutant("what is kept is never released", executor=_Hoarding, scenario="dsrr"),
-    "atomic-mixed": Mutant("what is read need not go together", executor=_Mixing, scenario="atomic"),
-    "atomic-too-early": Mutant("each step publishes what it wrote", executor=_Blurting, scenario="atomic"),
-    "atomic-record-early": Mutant(
-        "the record of a call goes while that is under way", client=_Dismissing, scenario="atomic/heavy"
-    ),
-    "race-takes-all": Mutant("a race goes on from untried inputs", executor=_Greedy, scenario="sk/races"),
-    "race-keeps-failed": Mutant("a failed try is published", executor=_Lenient, scenario="atomic/races"),
-    "race-moves-bare": Mutant("a moved race forgets its tries", executor=_Unpacked, scenario="atomic/races"),
-    "session-forgets": Mutant("a session forgets what it has seen", session=_Amnesiac, scenario="sk"),
-    "session-as-sent": Mutant(
-        "a call replaces what its session wrote while it waited",
-        session=_Hindsighted,
-        scenario="sk/overtaking",
-    ),
-    "block-torn": Mutant(
-        "a block reads what was published with a key that it had read",
-        session=_Assorting,
-        scenario="atomic/blocks",
-    ),
-    "block-late": Mutant(
-        "a block reads what is older than it is due", session=_Forbearing, scenario="atomic/blocks"
-    ),
     "client-premature": Mutant("a result does not wait for the legs of its trail", client=_Premature),
     "client-forgets-floor": Mutant("a client's calls do not carry its session", client=_Unmindful),
     "client-reads-the-old": Mutant(
@@ -693,12 +447,6 @@ MUTANTS: dict[str, Mutant] = {
     "executor-counts-waits": Mutant("they use up a time-out", executor=_Backdating, scenario="loads/limits"),
     "executor-blames": Mutant(
         "who waits behind a late step fails", executor=_Strict, scenario="loads/limits"
-    ),
-    "past-not-passed-on": Mutant(
-        "a call does not replace what its argument wrote", session=_Disinheriting, scenario="sk/chains"
-    ),
-    "past-not-carried": Mutant(
-        "a past ends at a call outside its session", client=_EmptyHanded, scenario="sk/chains"
     ),
     "client-overlooks-along": Mutant(
         "a client looks for steps where they were before they went along",
