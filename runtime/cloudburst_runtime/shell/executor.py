@@ -99,7 +99,7 @@ SWITCH_SECONDS = 0.001
 take: Python's own default is five times that."""
 
 FRESH_MS = 0.25
-"""How often it does so for a function that reads keys again and again, and may wait for one to change."""
+"""How often messages are read for a function that reads keys again and again: it may wait for a change."""
 
 UNREPORTED_MS = 25.0
 """Nobody need be told that a call still runs which has not run for so long."""
@@ -566,7 +566,7 @@ class ExecutorProcess:
         if tasks and not (self.sandbox.forked or self.loop.amid()):
             self._outside(lambda task, *_: act(task), tasks[0], None, None)
 
-    def _look_and_report(self, now: Millis, task: Task) -> None:
+    def _look_and_report(self, now: Millis, _: Task) -> None:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
         self._polling.look(now)
         if now > self.core.runner.since + UNREPORTED_MS:
