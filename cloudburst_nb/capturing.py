@@ -12,6 +12,7 @@ variables along, so the walk goes on until it reaches what is imported on the ot
 from __future__ import annotations
 
 import builtins
+import contextlib
 import dis
 import functools
 import inspect
@@ -175,10 +176,21 @@ def carried(part: object) -> Iterator[tuple[str, object]]:
     elif isinstance(part, functools.partial):
         yield from ((f"args[{index}]", value) for index, value in enumerate(part.args))
         yield from part.keywords.items()
-    elif isinstance(part, types.MethodType):
-        yield "self", part.__self__
-    elif not isinstance(part, types.ModuleType) and hasattr(part, "__dict__"):
-        yield from ((f"self.{name}", value) for name, value in vars(part).items() if name != "__wrapped__")
+    elif isinstance(part, types.MethodType | types.BuiltinMethodType):
+        if not isinstance(part.__self__, types.ModuleType | None):
+            yield "self", part.__self__
+    elif not isinstance(part, types.ModuleType):
+        yield from ((f"self.{name}", value) for name, value in _attributes(part) if name != "__wrapped__")
+
+
+def _attributes(part: object) -> Iterator[tuple[str, object]]:
+    """What an object has in its dictionary and in its slots."""
+    yield from getattr(part, "__dict__", {}).items()
+    for members in map(vars, type(part).__mro__):
+        for name, slot in members.items() if "__slots__" in members else ():
+            if isinstance(slot, types.MemberDescriptorType):
+                with contextlib.suppress(AttributeError):  # it is empty
+                    yield name, slot.__get__(part)
 
 
 def _choices(dispatcher: Any) -> Iterator[tuple[str, object]]:

@@ -389,21 +389,24 @@ def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> 
     """What an object holds that is called, the notebook has no name for: that is reported as a whole."""
     is_object = not isinstance(raw, types.FunctionType | type)
     own = [each for each in captured if is_object and each.name.partition(".")[0] == "self"]
-    if sum(each.nbytes for each in own) > CAPTURED_LARGE_BYTES:
-        _report_object(label, name, raw)
-    for key, kind, nbytes in (each for each in captured if each not in own):
+    if own:
+        _report_object(label, name, raw, sum(each.nbytes for each in own))
+    for variable, kind, nbytes in (each for each in captured if each not in own):
+        what, key = f"{label} captures `{variable}`", variable
+        if "[" in variable:  # by position, as of a partial
+            what, key = f"{what}, say `data`", "data"
         ref = f"cb.ref({key!r})" if kind == "numpy.ndarray" else f"cb.ref({key!r}, copy=False)"
-        _warn_if_large(f"{label} captures `{key}`", kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
+        _warn_if_large(what, kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
 
 
-def _report_object(label: str, name: str, raw: Any) -> None:
-    is_method = isinstance(raw, types.MethodType)
+def _report_object(label: str, name: str, raw: Any, nbytes: int) -> None:
+    is_method = isinstance(raw, types.MethodType | types.BuiltinMethodType)
     model, method = (raw.__self__, "." + getattr(raw, "__name__", name)) if is_method else (raw, "")
     advice = (
         f"cb.put({name!r}, model), and pass cb.ref({name!r}, copy=False) to a cloud function such as "
         f"def apply(model, x): return model{method}(x)"
     )
-    _warn_if_large(f"{label} carries an object, say `model`", type_name(model), size_of(model), advice)
+    _warn_if_large(f"{label} carries an object, say `model`", type_name(model), nbytes, advice)
 
 
 def _report_bound(label: str, bound: dict[str, Any]) -> None:

@@ -292,6 +292,22 @@ def test_a_large_object_that_is_called_is_reported_as_a_whole(callee: str, part_
     assert len(caught) == 1
 
 
+@pytest.mark.parametrize(
+    ("text", "advice"),
+    [
+        ("class M:\n  __slots__ = 'a', 'b'\n  def __call__(self): ...\nf = M()\nf.b = A", "return model(x)"),
+        ("class M:\n  def __call__(self): A\nf = M()\nf.own = A + 1", "return model(x)"),
+        ("f = A.dot", "return model.dot(x)"),
+        ("import functools\nf = functools.partial(max, A)", "cb.put('data', data)"),
+    ],
+)
+def test_what_is_large_is_reported_with_its_own_size_wherever_it_is_held(text: str, advice: str) -> None:
+    with pytest.warns(CapturedLargeValue) as caught:
+        pack(cell(text, A=np.ones(300_000))["f"], "m")
+    assert advice in str(caught[0].message)
+    assert all("2.4 MB" in str(each.message) for each in caught)
+
+
 def test_a_small_variable_is_not_reported() -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("error")
