@@ -33,11 +33,30 @@ IPYTHON = "get_ipython"
 IPYTHONS_OPEN = "_modified_open"
 """What ``open`` is in a notebook: Python's, but for the files that the kernel needs."""
 
+NAMED = type | types.FunctionType | types.BuiltinFunctionType
+"""Each of these is of a module of its own, whatever that of its class is."""
+
 
 class _Pickler(by_value.Pickler):
-    """Code by value, with two kinds of objects that it leaves to pickle, or takes apart for ever."""
+    """Code by value, with two kinds of objects that it leaves to pickle, or takes apart for ever.
+
+    Of the objects of an ordinary class, the first alone is looked at.
+    """
+
+    def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
+        self.dispatch_table = by_value.flat_table()
+        super().__init__(file, 5, buffer_callback=collect)
+        self._ordinary: set[type] = set()
 
     def reducer_override(self, obj: Any) -> Any:
+        if type(obj) in self._ordinary:
+            return NotImplemented
+        reduced = self._reduced(obj)
+        if reduced is NotImplemented and not isinstance(obj, NAMED | types.ModuleType):
+            self._ordinary.add(type(obj))
+        return reduced
+
+    def _reduced(self, obj: Any) -> Any:
         if isinstance(obj, types.ModuleType) and by_value.BY_VALUE.names.get(obj.__name__) is obj:
             return _reduce_module(obj)
         if isinstance(obj, types.FunctionType) and obj.__code__.co_name == IPYTHONS_OPEN:
@@ -88,7 +107,7 @@ def dump(value: object, buffers: list[pickle.PickleBuffer] | None = None) -> byt
     file = io.BytesIO()
     collect = None if buffers is None else buffers.append
     with by_value.BY_VALUE.registered():
-        _Pickler(file, 5, buffer_callback=collect).dump(value)
+        _Pickler(file, collect).dump(value)
     return file.getvalue()
 
 
@@ -96,7 +115,7 @@ class _Listing(_Pickler):
     """Notes the modules of all that it comes by."""
 
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
-        super().__init__(file, 5, buffer_callback=collect)
+        super().__init__(file, collect)
         self.modules: set[str] = set()
         self.imported: set[str] = set()
         """By statements in code: these are imported there, also if they lie beside the notebook."""
@@ -105,16 +124,15 @@ class _Listing(_Pickler):
         with by_value.BY_VALUE.registered():
             super().dump(obj)
 
-    def reducer_override(self, obj: Any) -> Any:
+    def _reduced(self, obj: Any) -> Any:
         if isinstance(obj, types.CodeType):
             steps = dis.get_instructions(obj) if dis.opmap["IMPORT_NAME"] in obj.co_code[::2] else ()
             self.imported |= {str(step.argval) for step in steps if step.opname == "IMPORT_NAME"}
         elif isinstance(obj, types.ModuleType):
             self.modules.add(obj.__name__)
         else:
-            named = isinstance(obj, type | types.FunctionType | types.BuiltinFunctionType)
-            self.modules.add(str((obj if named else type(obj)).__module__))
-        return super().reducer_override(obj)
+            self.modules.add(str((obj if isinstance(obj, NAMED) else type(obj)).__module__))
+        return super()._reduced(obj)
 
 
 def modules_of(value: object) -> set[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import math
 import os
+import pickle
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from cloudburst_nb import packaging, runtimes
 from cloudburst_nb.function import CloudFunction
 from cloudburst_nb.packaging import current_context, pack
 from cloudburst_runtime import messages, wire
+from cloudburst_runtime.by_value import Pickler
 from cloudburst_runtime.errors import InvalidName
 from tests.packing import MODEL, cell, elsewhere, forget_modules
 
@@ -391,3 +393,11 @@ def test_what_the_handler_of_an_alarm_raises_is_not_laid_on_the_function(
 )
 def test_the_libraries_of_a_function(text: str, libraries: list[str]) -> None:
     assert pack(cell(text)["f"]).spec.libraries == libraries
+
+
+def test_of_many_captured_objects_of_a_class_only_the_first_is_looked_at(monkeypatch) -> None:
+    looked, reduce = [], Pickler.reducer_override
+    monkeypatch.setattr(Pickler, "reducer_override", lambda self, it: looked.append(it) or reduce(self, it))
+    names = cell("class Row: ...\nrows = [Row() for _ in range(100)]\ndef f(): return len(set(rows))")
+    assert pickle.loads(pack(names["f"]).spec.payload)() == 100
+    assert {each for each in looked if type(each) is names["Row"]} == {names["rows"][0]}

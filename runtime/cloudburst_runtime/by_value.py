@@ -157,6 +157,14 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return _make_function, self._function_getnewargs(function), state, None, None, _function_setstate
 
 
+def flat_table() -> dict[type, Any]:
+    """The ``dispatch_table`` of `Pickler` as of now: one that is a dict is looked into without Python."""
+    table: dict[type, Any] = {}
+    for reducers in reversed(Pickler.dispatch_table.maps):
+        table.update(reducers)
+    return table
+
+
 class ValuePickler(Pickler):
     """The same for values, which are many: classes go as their `definitions`, and of the objects of a class
     the first alone is looked at.
@@ -166,9 +174,7 @@ class ValuePickler(Pickler):
     """
 
     def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
-        self.dispatch_table = {}  # one that is a dict is looked into without Python
-        for reducers in reversed(Pickler.dispatch_table.maps):
-            self.dispatch_table.update(reducers)
+        self.dispatch_table = flat_table()
         super().__init__(file, 5, buffer_callback=collect)
         self._own = own
         self._ordinary: set[type] = set()
