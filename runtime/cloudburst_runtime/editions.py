@@ -58,7 +58,7 @@ class Edition:
         self.displaced: dict[type, Attributes] = {}
         self._filled: dict[type, Attributes] | None = None
 
-    def load(self, payload: bytes) -> Any:
+    def load(self, payload: bytes | memoryview) -> Any:
         """Unpickle its function. Classes are compared at the end, when all that it assigns is known."""
         self.enter()
         self._filled = {}

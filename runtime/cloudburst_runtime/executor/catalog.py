@@ -159,6 +159,8 @@ class Catalog:
         self._ready.clear()
         self._steps.clear()
         for function in pin.functions:
+            if function.is_lost:  # a task that needs it has it fetched
+                continue
             key = (function.name, function.version)
             self.functions[key] = function
             self._dropped.pop(key, None)

@@ -509,7 +509,7 @@ class Sandbox:
         call = (
             self._load_class(function, edition)
             if function.kind == "class"
-            else edition.load(function.payload)
+            else edition.load(function.pickled())
         )
         loaded = Loaded(call, function.library, function.library_init, context, edition)
         self._loaded[(function.name, function.version)] = loaded
@@ -517,7 +517,7 @@ class Sandbox:
 
     def _load_class(self, function: FunctionSpec, edition: editions.Edition) -> Any:
         """Build the instance: once per executor and version."""
-        made, args, kwargs = edition.load(function.payload)
+        made, args, kwargs = edition.load(function.pickled())
         if self.seeds is not None:
             self.seeds.for_class(function.name, function.version)
         with self._at_lww() as task:

@@ -9,6 +9,7 @@ import msgspec
 
 from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages.base import Failure, Wire
+from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value
 
 
@@ -48,6 +49,8 @@ class FunctionSpec(Wire):
         If it takes the library, what it may ask of that at most.
     libraries
         The packages that it names, but for Python's own and those that no executor is without.
+    shared
+        Where the payload lies instead; only in a `Pin` (`shell.payloads`).
     """
 
     name: str
@@ -69,6 +72,16 @@ class FunctionSpec(Wire):
     python: str = ""
     library_use: LibraryUse = "all"
     libraries: list[str] = []
+    shared: Shared | None = None
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether the payload lies where this process cannot reach it."""
+        return self.shared is not None and self.shared.held is None
+
+    def pickled(self) -> bytes | memoryview:
+        """The payload, wherever it lies."""
+        return self.payload if self.shared is None else self.shared.views()[0]
 
 
 class DagNode(Wire):

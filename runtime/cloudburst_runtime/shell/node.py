@@ -33,6 +33,7 @@ from cloudburst_runtime.shell.disks import open_scratch, open_state, publish_res
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
 from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.payloads import Payloads
 from cloudburst_runtime.shell.transport import Hub
 
 if TYPE_CHECKING:
@@ -131,6 +132,7 @@ def run_node(
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
     node.scheduler.pool.is_waiting = board.waits
+    node.scheduler.placing.to_pin = Payloads(directory, config.arena_bytes_max).to_pin
     supervised = _Supervised(node, directory, heir)
     core = Journal(
         supervised,

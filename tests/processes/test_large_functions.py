@@ -1,0 +1,69 @@
+"""A function that captures much lies in shared memory, once for all executors; and runs where it cannot."""
+
+from __future__ import annotations
+
+import os
+
+import numpy as np
+import pytest
+
+from cloudburst_runtime.ids import NODE
+from cloudburst_runtime.shell import arena_file
+from tests.processes.test_arena import pytestmark as needs_arenas
+from tests.processes.test_arena import used
+from tests.processes.watching import PATIENCE, directory_of, eventually, runtime
+
+pytestmark = [needs_arenas, pytest.mark.filterwarnings("ignore::cloudburst_nb.packaging.CapturedLargeValue")]
+
+SIZE = 16 << 20
+
+
+def register(client, fill: int, size: int = SIZE):
+    table = np.full(size, fill, np.uint8)
+    return client.function(lambda: (int(table.min()), int(table.max()), table.flags.writeable), name="look")
+
+
+def private_bytes(pid: int) -> int:
+    with open(f"/proc/{pid}/status") as lines:
+        return next(int(line.split()[1]) << 10 for line in lines if line.startswith("RssAnon"))
+
+
+def test_an_executor_that_does_not_run_it_has_no_copy():
+    with runtime(executors_min=1, executors_max=1) as client:
+        pid = client.function(os.getpid)().get(PATIENCE)
+        before = private_bytes(pid)
+        look = register(client, 1)
+        client.function(abs)(0).get(PATIENCE)  # pinned behind it
+        assert private_bytes(pid) < before + SIZE // 2
+        assert look().get(PATIENCE) == (1, 1, True)
+
+
+def test_only_the_latest_version_stays_there_and_each_call_gets_its_own():
+    with runtime(executors_min=2, executors_max=2) as client:
+        calls = [register(client, fill)() for fill in range(5)]
+        assert [call.get(PATIENCE) for call in calls] == [(fill, fill, True) for fill in range(5)]
+        eventually(lambda: SIZE < used(client) < 2 * SIZE)
+        assert register(client, 9, size=1)().get(PATIENCE) == (9, 9, True)
+        eventually(lambda: used(client) < SIZE // 2)
+
+
+def test_most_of_the_arenas_is_left_to_values():
+    with runtime(executors_min=1, arena_bytes_max=3 * SIZE) as client:
+        assert register(client, 1)().get(PATIENCE) == (1, 1, True)
+        assert used(client) < SIZE // 2
+
+
+def test_an_executor_that_cannot_reach_it_fetches_it():
+    with runtime(executors_min=1, executors_max=1) as client:
+        look = register(client, 1)
+        os.unlink(os.path.join(arena_file.ROOT, arena_file.directory_name(directory_of(client)), NODE))
+        assert client.function(lambda: os._exit(1), name="die", retries=0)().exception(PATIENCE)
+        assert look().get(PATIENCE) == (1, 1, True)
+
+
+def test_it_is_there_after_a_restart(tmp_path):
+    with runtime(executors_min=1, state_dir=str(tmp_path)) as client:
+        register(client, 7)
+    with runtime(executors_min=1, state_dir=str(tmp_path)) as client:
+        assert client.get_function("look")().get(PATIENCE) == (7, 7, True)
+        assert used(client) > SIZE
