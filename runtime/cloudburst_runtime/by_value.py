@@ -15,7 +15,7 @@ import threading
 import types
 from collections.abc import Iterable, Iterator, Set
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import cloudpickle
 import msgspec
@@ -28,18 +28,20 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, bytecode, decorated, definitions, guards, inplace, members, structs
+from . import annotated, bytecode, decorated, definitions, guards, inplace, members, slices, structs
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import Unsteady, travels_by_name
 from .reducers import reducer
 
 MAIN = b"__main__"
+ALONG = "_cloudpickle_submodules"
+"""In the state of a function: modules that are unpickled with it, and put nowhere."""
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
-)
+) | {inplace.identity, inplace.new_module}
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -153,7 +155,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return decorated.dispatcher(function)
         function = annotated.sayable(function)
         state = _state_of(function)
-        state[1]["_cloudpickle_submodules"] = submodules(function)
+        state[1][ALONG] = submodules(function)
         return _make_function, self._function_getnewargs(function), state, None, None, _function_setstate
 
 
@@ -165,7 +167,49 @@ def flat_table() -> dict[type, Any]:
     return table
 
 
-class ValuePickler(Pickler):
+class _Empty(NamedTuple):
+    """A module before it is filled."""
+
+    name: str
+
+    def __reduce__(self) -> Any:
+        return inplace.new_module, (self.name, None)
+
+
+class SlicingPickler(Pickler):
+    """The same with `slices`. All those of a module fill one object, as does the module if it goes whole."""
+
+    def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
+        self.dispatch_table = flat_table()
+        super().__init__(file, 5, buffer_callback=collect)
+        self._modules: dict[types.ModuleType, _Empty] = {}
+        self._slices = True
+
+    def reducer_override(self, obj: Any) -> Any:
+        if type(obj) is slices.Slice:
+            return self._filled(*obj) if self._slices else (inplace.identity, (obj.module,))
+        if slices.is_module_by_value(obj):
+            return self._filled(
+                obj, {name: part for name, part in vars(obj).items() if name != "__builtins__"}
+            )
+        return super().reducer_override(obj)
+
+    def _filled(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
+        return inplace.identity, (self._modules.setdefault(module, _Empty(module.__name__)),), attributes
+
+    def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
+        reduced = super()._dynamic_function_reduce(function)
+        if reduced[0] is _make_function:
+            slots = reduced[2][1]
+            slots["__globals__"] = slices.globals_of(function)
+            slots[ALONG] = [module for module in slots[ALONG] if not slices.is_module_by_value(module)]
+            if self._slices and slices.searches(function.__code__):
+                self._slices = False
+                slots[ALONG] += self._modules
+        return reduced
+
+
+class ValuePickler(SlicingPickler):
     """The same for values, which are many: classes go as their `definitions`, and of the objects of a class
     the first alone is looked at.
 
@@ -174,8 +218,7 @@ class ValuePickler(Pickler):
     """
 
     def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
-        self.dispatch_table = flat_table()
-        super().__init__(file, 5, buffer_callback=collect)
+        super().__init__(file, collect)
         self._own = own
         self._ordinary: set[type] = set()
         self._has_code = False
@@ -192,7 +235,7 @@ class ValuePickler(Pickler):
         kind = type(obj)
         if kind in self._ordinary:
             return NotImplemented
-        if not issubclass(kind, (type, types.FunctionType)):
+        if not issubclass(kind, (type, types.FunctionType)) and kind is not types.ModuleType:
             reduced = super().reducer_override(obj)
             if reduced is NotImplemented:
                 self._ordinary.add(kind)
@@ -212,7 +255,7 @@ class ValuePickler(Pickler):
         return super().reducer_override(obj)
 
     def _meet_code(self, code: Any) -> None:
-        """A function or class goes by value here and now."""
+        """A function, class or whole module goes by value here and now."""
         if self._own is not None and not isinstance(code, type):
             return  # it is a part of this definition
         if self._own is not None or self._defined_bytes:

@@ -25,7 +25,7 @@ from typing import Any
 
 from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, _should_pickle_by_reference
 
-from . import annotated
+from . import annotated, slices
 from .alike import MISSING, WRAPPERS, is_special
 
 PARTS_MAX = 5_000
@@ -65,7 +65,6 @@ _BOOK_NAMES = frozenset(
 """Under which names."""
 _OF_ANNOTATIONS = ("typing", "types", "collections.abc")
 _NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__", "_abc_impl"))
-_REACH_ANYTHING = frozenset(("globals", "eval", "exec"))
 _SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
 _SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
 _name = attrgetter("__name__")
@@ -172,6 +171,8 @@ class Makeup:
                 self._function(part)
         elif kind is types.ModuleType and travels_by_name(part):
             self._modules = len(sys.modules)
+        elif kind is slices.Slice:
+            self._variables(vars(part.module), part.attributes)
         elif kind is types.BuiltinFunctionType:
             self._all([] if type(part.__self__) is types.ModuleType else [part.__self__])
         elif issubclass(kind, enum.Enum):
@@ -237,17 +238,20 @@ class Makeup:
                 if not is_special(name):
                     self.names.add(f"{owner}.{name}")
 
+    def _variables(self, space: dict[str, Any], parts: dict[str, Any]) -> None:
+        self._spaces += repeat(space, len(parts))
+        self._globals += parts
+        self._all(parts.values())
+
     def _function(self, function: types.FunctionType) -> None:
         code, space = function.__code__, function.__globals__
-        names = list(_extract_code_globals(code))
         is_shared = self._owners.setdefault(function, self._within[-1]) is not self._within[-1]
-        has_state = not all(map(is_special, vars(function))) or not _REACH_ANYTHING.isdisjoint(names)
+        has_state = not all(map(is_special, vars(function))) or slices.searches(code)
         if is_shared or has_state or _tells_copies(code, bool(code.co_freevars)):
             raise Unsteady
         self._holders.append(function)
-        self._spaces += repeat(space, len(names))
-        self._globals += names
-        self._all([function.__defaults__, *map(space.get, names), *(function.__kwdefaults__ or {}).values()])
+        self._variables(space, dict.fromkeys(_extract_code_globals(code)) | slices.globals_of(function))
+        self._all([function.__defaults__, *(function.__kwdefaults__ or {}).values()])
         self._books([function.__kwdefaults__, annotated.sayable(function).__annotations__])
         self._attributes(vars(function), function.__name__)
         for name, cell in zip(code.co_freevars, function.__closure__ or (), strict=True):

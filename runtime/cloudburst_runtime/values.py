@@ -22,7 +22,7 @@ from typing import Any
 import msgspec
 
 from . import arrays, by_name, mutators, parted, streams
-from .by_value import BY_VALUE, MAIN, Pickler, ValuePickler, captured, dumps_by_value
+from .by_value import BY_VALUE, MAIN, SlicingPickler, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
 from .makeup import Unsteady
@@ -299,11 +299,11 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            pickler: Pickler = ValuePickler(file := File(), _collector(buffers), None)
+            pickler: SlicingPickler = ValuePickler(file := File(), _collector(buffers), None)
             pickler.dump(value)
         except Unsteady:
             buffers.clear()
-            pickler = Pickler(file := File(), 5, buffer_callback=_collector(buffers))
+            pickler = SlicingPickler(file := File(), _collector(buffers))
             pickler.dump(value)
     return _written(file, buffers, pickler.kinds)
 

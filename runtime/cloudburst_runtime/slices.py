@@ -1,0 +1,106 @@
+"""What a function uses of the modules that travel by value: with a value, only that goes along.
+
+Law: in doubt a module goes whole. It is *sliced* only for code that does nothing with it but read attributes
+that it has; so ``helpers.f(x)`` takes along what ``from helpers import f`` would, and the module's imports.
+
+A module of 500 lines takes 15 ms to pickle, and would for each argument with a method that uses it.
+"""
+
+from __future__ import annotations
+
+import dis
+import functools
+from collections.abc import Iterator, Mapping
+from types import CodeType, FunctionType, ModuleType
+from typing import Any, NamedTuple
+
+from cloudpickle.cloudpickle import _extract_code_globals, _should_pickle_by_reference
+
+SEARCHES = frozenset(("globals", "eval", "exec", "__globals__", "f_globals", "__subclasses__"))
+"""By these, code finds what nothing names."""
+
+Paths = list[list[str]]
+"""For each use of something, the attributes that are read from it, one of the other."""
+
+
+class Slice(NamedTuple):
+    """Some attributes of a module; those that are modules may be slices in turn."""
+
+    module: ModuleType
+    attributes: dict[str, Any]
+
+
+def is_module_by_value(part: object) -> bool:
+    """Whether it is a module that lies beside the notebook, or has come from there."""
+    return type(part) is ModuleType and not _should_pickle_by_reference(part)
+
+
+def globals_of(function: FunctionType) -> dict[str, Any]:
+    """Those that a function names, with a `Slice` for each module that need not go whole.
+
+    Examples
+    --------
+    >>> helpers = ModuleType("helpers")
+    >>> helpers.a, helpers.b = 1, 2
+    >>> globals_of(eval("lambda: helpers.a"))["helpers"].attributes
+    {'a': 1}
+    >>> globals_of(eval("lambda: vars(helpers)"))
+    {'helpers': <module 'helpers'>}
+    """
+    code, space = function.__code__, function.__globals__
+    named = {name: space[name] for name in _extract_code_globals(code) if name in space}
+    return {
+        name: _sliced(part, _paths(code, name)) if is_module_by_value(part) else part
+        for name, part in named.items()
+    }
+
+
+def searches(code: CodeType) -> bool:
+    """Whether it may need more of modules than any code names."""
+    return any(not SEARCHES.isdisjoint(each.co_names) for each in _codes(code))
+
+
+def _sliced(part: Any, paths: Paths) -> Any:
+    if not is_module_by_value(part):
+        return part
+    space = vars(part).copy()
+    if "__getattr__" in space or not all(path and path[0] in space for path in paths):
+        return part
+    onward: dict[str, Paths] = {}
+    for name, *rest in paths:
+        onward.setdefault(name, []).append(rest)
+    return Slice(part, _imports(space) | {name: _sliced(space[name], rest) for name, rest in onward.items()})
+
+
+def _imports(space: Mapping[str, Any]) -> dict[str, Any]:
+    """Some are there only for what the import does, as of a plugin."""
+    return {
+        name: part
+        for name, part in space.items()
+        if type(part) is ModuleType and not is_module_by_value(part)
+    }
+
+
+@functools.lru_cache(maxsize=4096)
+def _paths(code: CodeType, name: str) -> Paths:
+    """Of a global. A text that names it may be evaluated by a library, as a formula or a query."""
+    paths: Paths = []
+    for each in _codes(code):
+        if f"{name}." in repr([part for part in each.co_consts if type(part) in (str, tuple)]):
+            return [[]]
+        path: list[str] = []
+        for step in dis.get_instructions(each):
+            if step.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+                path.append(step.argval)
+            elif step.opname != "EXTENDED_ARG":
+                path = []
+                if step.opcode in dis.hasname and step.argval == name and step.opname != "STORE_ATTR":
+                    paths.append(path)
+    return paths
+
+
+def _codes(code: CodeType) -> Iterator[CodeType]:
+    yield code
+    for part in code.co_consts:
+        if type(part) is CodeType:
+            yield from _codes(part)

@@ -1,0 +1,113 @@
+"""Of a module beside the notebook, a value takes along what its code uses; and all of it, in doubt."""
+
+from __future__ import annotations
+
+import sys
+import textwrap
+import types
+
+import pytest
+
+from cloudburst_runtime.by_value import BY_VALUE
+from cloudburst_runtime.values import encode
+from tests.packing import cell, elsewhere, forget_modules
+from tests.test_definitions import told, usual
+from tests.test_growth import bytecodes
+
+MODULES = {
+    "kit": """
+        import colorsys, other
+        RATE, UNUSED = 2, "ballast"
+        def scale(x): return RATE * x
+        def even(n): return n == 0 or other.odd(n - 1)
+        class Base: ...
+        class Kind(Base): ...
+        def kinds(): return len(Base.__subclasses__())
+        """,
+    "kit.inner": "ONE, UNUSED = 1, 'ballast'",
+    "other": "import kit\ndef odd(n): return n != 0 and kit.even(n - 1)",
+}
+
+
+@pytest.fixture
+def kit(monkeypatch):
+    made = {name: types.ModuleType(name) for name in MODULES}
+    for name, module in made.items():
+        monkeypatch.setitem(sys.modules, name, module)
+    for name, text in MODULES.items():
+        exec(textwrap.dedent(text), vars(made[name]))
+    vars(made["kit"]).update(inner=made["kit.inner"], __package__="kit")
+    BY_VALUE.set(made.values())
+    yield made["kit"]
+    forget_modules()
+
+
+@pytest.fixture(
+    params=["def f(): {}", "class C:\n  def __call__(self): {}\nf = C()"], ids=["function", "object"]
+)
+def doing(request, kit):
+    return lambda body: cell(request.param.format(body), kit=kit)["f"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "kit.scale(3)",
+        "[kit.RATE for _ in 'ab']",
+        "kit.inner.ONE",
+        "kit.even(5)",
+        "kit.RATE.real + kit.scale(1)",
+    ],
+)
+def test_what_is_not_used_stays_behind(doing, text, tmp_path):
+    f = doing(f"return {text}")
+    assert b"ballast" not in encode(f).data + usual(f)
+    assert elsewhere(usual(f), "(f(), 'colorsys' in sys.modules)", tmp_path) == (f(), True)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "return getattr(kit, 'UNUSED')",
+        "return vars(kit.inner)['UNUSED']",
+        "return kit.__dict__['UNUSED']",
+        "same = kit; return same.UNUSED",
+        "return (kit if kit.RATE else None).UNUSED",
+        "return kit.RATE, globals()['kit'].UNUSED",
+        "return kit.RATE, getattr(__import__('builtins'), 'eval')('kit.UNUSED')",
+        "return kit.kinds()",
+    ],
+)
+def test_code_that_may_look_for_more_finds_all(doing, body, tmp_path):
+    f = doing(body)
+    assert elsewhere(usual(f), "f()", tmp_path) == f()
+
+
+@pytest.mark.parametrize("step", [1, -1])
+def test_it_is_one_module_for_all_of_a_value(kit, doing, step, tmp_path):
+    reads, writes = doing("return kit.inner.ONE"), doing("kit.inner.ONE = 5")
+    usual(reads)
+    for other, change in (writes, "f['other']()"), (kit.inner, "setattr(f['other'], 'ONE', 5)"):
+        value = dict([("reads", reads), ("other", other)][::step])
+        assert elsewhere(usual(value), f"{change} or f['reads']()", tmp_path) == 5
+
+
+def test_a_change_of_the_module_goes_with_the_next_value(kit, doing, tmp_path):
+    f = doing("return kit.scale(kit.inner.ONE)")
+    sent = []
+    for module, name, part in (kit, "RATE", 3), (kit.inner, "ONE", 7), (kit, "scale", str):
+        usual(f)
+        setattr(module, name, part)
+        sent.append(encode(f).data)
+    assert told(sent, "[read(n)() for n in range(3)]", tmp_path) == [3, 21, "7"]
+
+
+def test_what_has_come_can_be_sent_on(doing, tmp_path):
+    again = "bytes(__import__('cloudburst_runtime.values').values.encode(f).data)"
+    assert elsewhere(elsewhere(usual(doing("return kit.even(4)")), again, tmp_path), "f()", tmp_path) is True
+
+
+def test_a_class_that_uses_a_module_is_not_pickled_again_with_each_object(kit):
+    value = cell("class C:\n  def go(self): return kit.scale(1)", kit=kit)["C"]()
+    usual(value)
+    assert bytecodes(lambda: encode(value)) < bytecodes(lambda: encode(type(value).go)) / 2
