@@ -306,3 +306,29 @@ def test_a_class_that_comes_back_is_not_made_a_second_time() -> None:
         """)
     decode(encode(made["Sub"]()))
     assert made["Base"].known == {"Sub": made["Sub"]}
+
+
+CACHES = """
+    import functools
+    SIZE = 1
+    @functools.cache
+    def load(): return [0] * SIZE
+    class Job:
+        def model(self): return load()
+    class Memo:
+        @functools.cache
+        def model(self): return []
+    """
+
+
+def test_what_methods_get_from_a_cached_function_is_loaded_once_until_that_changes(tmp_path: Path) -> None:
+    names = cell(CACHES)
+    before = usual(names["Job"]())
+    names["SIZE"] = 2
+    steps = "(read(0).model() is read(0).model(), read(1).model())"
+    assert told([before, encode(names["Job"]()).data], steps, tmp_path) == (True, [0, 0])
+
+
+def test_a_cached_method_does_not_keep_the_objects_of_earlier_calls(tmp_path: Path) -> None:
+    steps = "read(0).model(), read(0).model.cache_info().currsize"
+    assert told([usual(cell(CACHES)["Memo"]())], steps, tmp_path) == 0
