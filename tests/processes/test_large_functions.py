@@ -9,6 +9,7 @@ import pytest
 
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.shell import arena_file
+from tests.packing import cell
 from tests.processes.test_arena import pytestmark as needs_arenas
 from tests.processes.test_arena import used
 from tests.processes.watching import PATIENCE, directory_of, eventually, runtime
@@ -67,3 +68,18 @@ def test_it_is_there_after_a_restart(tmp_path):
     with runtime(executors_min=1, state_dir=str(tmp_path)) as client:
         assert client.get_function("look")().get(PATIENCE) == (7, 7, True)
         assert used(client) > SIZE
+
+
+def test_what_earlier_versions_have_loaded_does_not_pile_up():
+    text = """
+        import functools, gc, os
+        @functools.cache
+        def load(): return b"1" * SIZE
+        def use():
+            gc.set_threshold(1 << 30)
+            return load() and os.getpid()
+        """
+    with runtime(executors_min=1, executors_max=1) as client:
+        uses = (client.function(cell(text, SIZE=4 * SIZE)["use"]) for _ in range(6))
+        taken = [private_bytes(use().get(PATIENCE)) for use in uses]
+        assert max(taken) < taken[0] + 10 * SIZE

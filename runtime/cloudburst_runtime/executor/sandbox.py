@@ -109,6 +109,8 @@ class Sandbox:
         What runs: one task, or a batch.
     loading, loaded_at
         Whether its function is being loaded, or built; and when that was last over.
+    on_unloaded
+        Called when versions were forgotten, before the next is loaded: they lie in cycles with their globals.
     stopwatch
         None: functions may take as long as they like, as under a debugger.
     """
@@ -142,6 +144,7 @@ class Sandbox:
         self.thread = threading.get_ident()
         self.ballast = Ballast()
         self.stopwatch: Timing | None = None
+        self.on_unloaded: Callable[[], None] = lambda: None
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
         self._asyncio: asyncio.AbstractEventLoop | None = None
@@ -542,10 +545,13 @@ class Sandbox:
 
     def _unload(self) -> None:
         """Forget the versions that no call needs any more, with all that they captured or built."""
+        before = len(self._loaded)
         for key in self._dropped():
-            if self._loaded.pop(key, None) is not None:
-                definitions.forget()  # their methods may have its globals
+            self._loaded.pop(key, None)
             self._setbacks.pop(key, None)
+        if len(self._loaded) < before:
+            definitions.forget()  # their methods may have its globals
+            self.on_unloaded()
 
 
 def _end_child(error: BaseException | None = None) -> NoReturn:

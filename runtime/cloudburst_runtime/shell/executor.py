@@ -167,6 +167,7 @@ class ExecutorProcess:
         self.counter = Counter()
         self._rests_at: Millis | None = None
         self._garbage = heap.Garbage()
+        self.sandbox.on_unloaded = self._garbage.give_back_if_grown
         self._cancelling = Cancelling(self.sandbox, slate.dial)
         self._throttle = Throttle()
         self._shown: tuple[Any, ...] = ()

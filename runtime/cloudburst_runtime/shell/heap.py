@@ -60,6 +60,11 @@ class Garbage:
         """Whether the process has, by enough to look for garbage; if not, `give_back` is brief."""
         return memory.private() > self._least + max(WORTH_BYTES, self._least // 4)
 
+    def give_back_if_grown(self) -> None:
+        """`give_back` amid work, where there may be much new garbage."""
+        if self.has_grown():
+            self.give_back()
+
     def give_back(self) -> None:
         """At rest: give back all that is free; garbage too, if the process `has_grown` even so."""
         give_back()
