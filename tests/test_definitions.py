@@ -308,27 +308,14 @@ def test_a_class_that_comes_back_is_not_made_a_second_time() -> None:
     assert made["Base"].known == {"Sub": made["Sub"]}
 
 
-CACHES = """
-    import functools
-    SIZE = 1
-    @functools.cache
-    def load(): return [0] * SIZE
-    class Job:
-        def model(self): return load()
-    class Memo:
+def test_no_cache_outlasts_the_object_that_it_came_with(tmp_path: Path) -> None:
+    """It would say that a set-up has run which the next object undoes, and nobody could clear it."""
+    text = """
+        import functools
         @functools.cache
-        def model(self): return []
-    """
-
-
-def test_what_methods_get_from_a_cached_function_is_loaded_once_until_that_changes(tmp_path: Path) -> None:
-    names = cell(CACHES)
-    before = usual(names["Job"]())
-    names["SIZE"] = 2
-    steps = "(read(0).model() is read(0).model(), read(1).model())"
-    assert told([before, encode(names["Job"]()).data], steps, tmp_path) == (True, [0, 0])
-
-
-def test_a_cached_method_does_not_keep_the_objects_of_earlier_calls(tmp_path: Path) -> None:
-    steps = "read(0).model(), read(0).model.cache_info().currsize"
-    assert told([usual(cell(CACHES)["Memo"]())], steps, tmp_path) == 0
+        def set_up(): Job.weights = 6
+        class Job:
+            weights = None
+            def go(self): return set_up() or self.weights
+        """
+    assert told([usual(cell(text)["Job"]())], "[read(0).go() for _ in range(3)]", tmp_path) == [6, 6, 6]

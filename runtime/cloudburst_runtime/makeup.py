@@ -18,7 +18,7 @@ import sys
 import types
 import typing
 from collections.abc import Iterable
-from functools import _lru_cache_wrapper, cached_property
+from functools import cached_property
 from itertools import chain, pairwise, repeat
 from operator import attrgetter, is_
 from typing import Any
@@ -190,24 +190,12 @@ class Makeup:
         elif kind is cached_property:
             self._holders.append(vars(part))
             self._all([part.func])
-        elif kind is _lru_cache_wrapper:
-            self._cached(part)
         elif kind is typing.TypeVar:
             self._all([part.__bound__, part.__constraints__])
         elif kind.__module__ in _OF_ANNOTATIONS and typing.get_origin(part) is not None:
             self._all([getattr(part, name, None) for name in ("__origin__", "__args__", "__metadata__")])
         else:
             raise Unsteady
-
-    def _cached(self, function: Any) -> None:
-        """Its cache is in no pickle, and lasts where the class is remembered: a model is loaded once.
-
-        Not so that of a method, which would keep the object of each call.
-        """
-        inner = function.__wrapped__
-        if type(inner) is not types.FunctionType or inner.__code__.co_varnames[:1] == ("self",):
-            raise Unsteady
-        self._variables(vars(function), {"__wrapped__": inner})
 
     def _books(self, parts: Iterable[Any]) -> None:
         """As `_all`, where dicts and lists are Python's own, and no value has them in it."""
