@@ -37,6 +37,7 @@ from cloudburst_runtime.messages import (
     Failure,
     Fetch,
     Fix,
+    FunctionSpec,
     Get,
     GetReply,
     Gone,
@@ -60,6 +61,7 @@ from cloudburst_runtime.messages import (
     as_bits,
 )
 from cloudburst_runtime.messages import Forget as ForgetRead
+from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, decode, encode
 from tests.executor_bench import (
     BATCH,
@@ -234,6 +236,12 @@ def test_what_is_not_known_is_fetched_once_and_asked_for_again():
     assert messages(bench.call(2, plan=9)) == []
     assert one(bench.take(Timer("fetch")), Fetch)[1].plans == [9]
     assert executed(bench.tell("node", Pin([], [plan(9, ["f"])]))) == [["c1.1.0.0"]]
+
+
+def test_a_function_in_memory_that_cannot_be_reached_is_fetched(bench):
+    lost = FunctionSpec("new", 1, b"", shared=Shared("", 1, 1, 0, [1]))
+    bench.tell("node", Pin([lost], [plan(9, ["new"])]))
+    assert one(bench.call(1, plan=9), Fetch) == ("node", Fetch([("new", 1)]))
 
 
 def test_a_call_of_what_is_no_longer_kept_fails(bench):

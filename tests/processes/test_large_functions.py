@@ -39,7 +39,7 @@ def test_an_executor_that_does_not_run_it_has_no_copy():
         assert look().get(PATIENCE) == (1, 1, True)
 
 
-def test_only_the_latest_version_stays_there_and_each_call_gets_its_own():
+def test_only_the_latest_version_stays_there_and_each_call_runs_the_one_of_its_time():
     with runtime(executors_min=2, executors_max=2) as client:
         calls = [register(client, fill)() for fill in range(5)]
         assert [call.get(PATIENCE) for call in calls] == [(fill, fill, True) for fill in range(5)]

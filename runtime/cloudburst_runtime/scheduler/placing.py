@@ -46,8 +46,6 @@ class Placing:
         self._memory: dict[tuple[str, bool, bool, bool], list[PeerName]] = {}
         self._brought: set[str] | None = None
         """The functions that executors which came under load have."""
-        self.to_pin: Callable[[FunctionSpec], FunctionSpec] = lambda spec: spec
-        """A function as it is sent ahead; the shell may have it name shared memory."""
 
     def moved(self) -> None:
         """The pool or the functions changed."""
@@ -200,7 +198,7 @@ class Placing:
         executor.plans.update(dict.fromkeys(plan.number for plan in new_plans))
         while len(executor.plans) > PLANS_NOTED_MAX:
             executor.plans.popitem(last=False)
-        return [Send(executor.name, Pin(list(map(self.to_pin, new_specs)), new_plans))]
+        return [Send(executor.name, Pin(new_specs, new_plans))]
 
 
 def _node_of(spec: FunctionSpec) -> DagNode:

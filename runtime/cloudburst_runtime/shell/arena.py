@@ -86,7 +86,7 @@ class Arena(Once):
         The limit on all arenas of the runtime together; None: three quarters of what there is.
     section
         Makes a context in which nobody else uses this arena, and which no interrupt cuts short.
-    share
+    fill_max
         This one takes no more memory once all together have that part of the limit.
 
     Notes
@@ -95,13 +95,13 @@ class Arena(Once):
     """
 
     def __init__(
-        self, runtime: str, name: str, bytes_max: int | None, section: Section, share: float = 1.0
+        self, runtime: str, name: str, bytes_max: int | None, section: Section, fill_max: float = 1.0
     ) -> None:
         super().__init__(section, usable=bytes_max != 0)
         self._runtime = runtime
         self._name = name
         self._bytes_max = bytes_max
-        self._share = share
+        self._fill_max = fill_max
         self._files: list[_File] = []
         self._pool: Pool | None = None
         self._reclaimed_at = 0.0
@@ -265,7 +265,7 @@ class Arena(Once):
 
     def _fits(self, nbytes: int, used: int, free: int) -> bool:
         limit = (used + free) * 3 // 4 if self._bytes_max is None else self._bytes_max
-        return nbytes <= free and used + nbytes <= limit * self._share
+        return nbytes <= free and used + nbytes <= limit * self._fill_max
 
     def _left(self, nbytes: int) -> int:
         """How much memory the system has left for these bytes and others; they count as taken from now on."""

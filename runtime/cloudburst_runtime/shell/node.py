@@ -19,10 +19,10 @@ from cloudburst_runtime.anna.journal import Journal
 from cloudburst_runtime.anna.marks import Marks
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import PeerLost, Received, TakeLeft, Withdraw
+from cloudburst_runtime.effects import PeerLost, Received, Send, TakeLeft, Withdraw
 from cloudburst_runtime.errors import StorageError
 from cloudburst_runtime.ids import NODE, SUPERVISOR, Millis, is_client
-from cloudburst_runtime.messages import Hello, Papers
+from cloudburst_runtime.messages import Hello, Papers, Pin
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Kill, Spawn, Stop
 from cloudburst_runtime.shell import arena_file, heap
@@ -42,12 +42,13 @@ if TYPE_CHECKING:
 
 
 class _Supervised:
-    """The node's core, with what the supervisor says turned into the scheduler's events."""
+    """The node's core, with what the supervisor says turned into the scheduler's events, and `payloads`."""
 
-    def __init__(self, core: NodeCore, directory: str, heir: Heir) -> None:
+    def __init__(self, core: NodeCore, directory: str, heir: Heir, payloads: Payloads) -> None:
         self.core = core
         self.directory = directory
         self.heir = heir
+        self.payloads = payloads
         self.at_end: Callable[[], None] = lambda: None
 
     def start(self, now: Millis) -> list[Any]:
@@ -55,17 +56,20 @@ class _Supervised:
 
     def handle(self, event: Any, now: Millis) -> list[Any]:
         if type(event) is Received and event.peer == SUPERVISOR:
-            message = event.message
-            if isinstance(message, messages.Peeked | messages.Overdue):
-                return self.core.handle(message, now)
-            assert isinstance(message, messages.Exited)
-            return self.core.handle(Exited(message.name, message.reason, message.running), now)
-        if type(event) is PeerLost:
+            event = event.message
+            if not isinstance(event, messages.Peeked | messages.Overdue):
+                assert isinstance(event, messages.Exited)
+                event = Exited(event.name, event.reason, event.running)
+        elif type(event) is PeerLost:
             if event.peer == SUPERVISOR:
                 self._clear_up()
             self.heir.inherit(event.peer)
             RETURNING.search(self.directory)
-        return self.core.handle(event, now)
+        effects = self.core.handle(event, now)
+        for effect in effects:
+            if type(effect) is Send and type(effect.message) is Pin:
+                self.payloads.lighten(effect.message, event)
+        return effects
 
     def _clear_up(self) -> NoReturn:
         """The supervisor is gone, and the executors with it: end what they started, leave no file."""
@@ -132,8 +136,7 @@ def run_node(
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
     node.scheduler.pool.is_waiting = board.waits
-    node.scheduler.placing.to_pin = Payloads(directory, config.arena_bytes_max).to_pin
-    supervised = _Supervised(node, directory, heir)
+    supervised = _Supervised(node, directory, heir, Payloads(directory, config.arena_bytes_max))
     core = Journal(
         supervised,
         None if disk is None else disk.storage,

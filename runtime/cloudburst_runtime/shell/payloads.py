@@ -10,13 +10,14 @@ from contextlib import nullcontext
 
 from msgspec.structs import replace
 
+from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import NODE
-from cloudburst_runtime.messages import FunctionSpec
+from cloudburst_runtime.messages import Fetch, FunctionSpec, Pin
 from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.values import Value
 
 PAYLOAD_BYTES_MIN = 1 << 20
-ARENA_SHARE = 0.25
+FILL_MAX = 0.25
 """Functions go there only while the arenas are no fuller: they stay for long, and values gain more by it."""
 
 
@@ -30,11 +31,16 @@ class Payloads:
     """
 
     def __init__(self, runtime: str, bytes_max: int | None) -> None:
-        self._arena = Arena(runtime, NODE, bytes_max, nullcontext, ARENA_SHARE)
+        self._arena = Arena(runtime, NODE, bytes_max, nullcontext, FILL_MAX)
         self._pinned: dict[str, tuple[FunctionSpec, FunctionSpec]] = {}
         """By name: as it is registered, and as it is sent."""
 
-    def to_pin(self, spec: FunctionSpec) -> FunctionSpec:
+    def lighten(self, pin: Pin, cause: object) -> None:
+        """Change one that is about to be sent because of an event."""
+        if not (type(cause) is Received and type(cause.message) is Fetch):
+            pin.functions = list(map(self._light, pin.functions))
+
+    def _light(self, spec: FunctionSpec) -> FunctionSpec:
         """The function with its payload in shared memory, if that is large and finds room; else as it is."""
         if spec.name in self._pinned:
             if self._pinned[spec.name][0] is spec:
