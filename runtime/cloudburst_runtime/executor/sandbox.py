@@ -485,6 +485,7 @@ class Sandbox:
         key = (function.name, function.version)
         if (setback := self._setbacks.get(key)) is not None:
             setback.check(self.tasks)
+        self._unload()
         began, self.loading = monotonic() * 1000.0, True
         try:
             loaded = self._load(function)
@@ -503,7 +504,6 @@ class Sandbox:
 
     def _load(self, function: FunctionSpec) -> Loaded:
         bytecode.check(function.name, function.python)
-        self._unload()
         context = self.whereabouts.known(function.context)
         if context is not self.whereabouts.context:
             self.whereabouts.enter(context)

@@ -66,7 +66,7 @@ class Garbage:
             self.give_back()
 
     def give_back(self) -> None:
-        """At rest: give back all that is free; garbage too, if the process `has_grown` even so."""
+        """Give back all that is free; garbage too, if the process `has_grown` even so."""
         give_back()
         if self.has_grown() and gc.isenabled():
             gc.collect()
