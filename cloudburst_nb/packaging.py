@@ -393,8 +393,9 @@ def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> 
         _report_object(label, name, raw, sum(each.nbytes for each in own))
     for variable, kind, nbytes in (each for each in captured if each not in own):
         what, key = f"{label} captures `{variable}`", variable
-        if "[" in variable:  # by position, as of a partial
-            what, key = f"{what}, say `data`", "data"
+        if variable.startswith("args["):  # of a partial
+            key = "data" + variable.removeprefix("args").strip("[]")
+            what += f", say `{key}`"
         ref = f"cb.ref({key!r})" if kind == "numpy.ndarray" else f"cb.ref({key!r}, copy=False)"
         _warn_if_large(what, kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
 

@@ -298,7 +298,7 @@ def test_a_large_object_that_is_called_is_reported_as_a_whole(callee: str, part_
         ("class M:\n  __slots__ = 'a', 'b'\n  def __call__(self): ...\nf = M()\nf.b = A", "return model(x)"),
         ("class M:\n  def __call__(self): A\nf = M()\nf.own = A + 1", "return model(x)"),
         ("f = A.dot", "return model.dot(x)"),
-        ("import functools\nf = functools.partial(max, A)", "cb.put('data', data)"),
+        ("import functools\nf = functools.partial(max, A)", "cb.put('data0', data0)"),
     ],
 )
 def test_what_is_large_is_reported_with_its_own_size_wherever_it_is_held(text: str, advice: str) -> None:
