@@ -9,7 +9,8 @@ import types
 import pytest
 
 from cloudburst_runtime.by_value import BY_VALUE
-from cloudburst_runtime.values import encode
+from cloudburst_runtime.executor import hints
+from cloudburst_runtime.values import decode, encode
 from tests.packing import cell, elsewhere, forget_modules
 from tests.test_definitions import told, usual
 from tests.test_growth import bytecodes
@@ -17,6 +18,9 @@ from tests.test_growth import bytecodes
 MODULES = {
     "kit": """
         import colorsys, other
+        from graphlib import CycleError
+        LIMIT = 7
+        def above(evaluate): return evaluate("@LIMIT".strip("@")), evaluate("colorsys.ONE_THIRD")
         RATE, UNUSED = 2, "ballast"
         def scale(x): return RATE * x
         def even(n): return n == 0 or other.odd(n - 1)
@@ -55,6 +59,7 @@ def doing(request, kit):
         "kit.scale(3)",
         "[kit.RATE for _ in 'ab']",
         "kit.inner.ONE",
+        "kit.RATE or kit.RATE.eval()",
         "kit.even(5)",
         "kit.RATE.real + kit.scale(1)",
     ],
@@ -62,7 +67,7 @@ def doing(request, kit):
 def test_what_is_not_used_stays_behind(doing, text, tmp_path):
     f = doing(f"return {text}")
     assert b"ballast" not in encode(f).data + usual(f)
-    assert elsewhere(usual(f), "(f(), 'colorsys' in sys.modules)", tmp_path) == (f(), True)
+    assert elsewhere(usual(f), "(f(), {'colorsys', 'graphlib'} <= set(sys.modules))", tmp_path) == (f(), True)
 
 
 @pytest.mark.parametrize(
@@ -76,6 +81,8 @@ def test_what_is_not_used_stays_behind(doing, text, tmp_path):
         "return kit.RATE, globals()['kit'].UNUSED",
         "return kit.RATE, getattr(__import__('builtins'), 'eval')('kit.UNUSED')",
         "return kit.kinds()",
+        "return kit.RATE, (lambda: 0).__globals__['kit'].UNUSED",
+        "import sys; return kit.RATE, sys._getframe().f_globals['kit'].UNUSED",
     ],
 )
 def test_code_that_may_look_for_more_finds_all(doing, body, tmp_path):
@@ -111,3 +118,22 @@ def test_a_class_that_uses_a_module_is_not_pickled_again_with_each_object(kit):
     value = cell("class C:\n  def go(self): return kit.scale(1)", kit=kit)["C"]()
     usual(value)
     assert bytecodes(lambda: encode(value)) < bytecodes(lambda: encode(type(value).go)) / 2
+
+
+def test_a_library_finds_imports_and_the_variables_of_a_query_in_its_callers_globals(doing, tmp_path):
+    evaluate = "lambda text: eval(text, sys._getframe(1).f_globals)"
+    assert elsewhere(usual(doing("return kit.above")), f"f()({evaluate})", tmp_path) == (7, 1 / 3)
+
+
+def test_a_module_that_makes_up_attributes_goes_whole(kit, doing):
+    exec("def __getattr__(name): raise AttributeError(name)", vars(kit))
+    assert b"ballast" in usual(doing("return kit.RATE"))
+
+
+def test_who_misses_something_in_a_slice_is_told_why(kit, monkeypatch):
+    came = decode(encode(cell("def f(): kit.RATE", kit=kit)["f"]))
+    monkeypatch.delitem(sys.modules, "kit")
+    with pytest.raises(AttributeError) as caught:
+        eval("kit.UNUSED", came.__globals__)
+    hints._explain_slices(caught.value)
+    assert "write kit.UNUSED" in caught.value.__notes__[0]

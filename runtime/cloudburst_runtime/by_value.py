@@ -167,7 +167,7 @@ def flat_table() -> dict[type, Any]:
     return table
 
 
-class _Empty(NamedTuple):
+class _EmptyModule(NamedTuple):
     """A module before it is filled."""
 
     name: str
@@ -182,30 +182,51 @@ class SlicingPickler(Pickler):
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
         self.dispatch_table = flat_table()
         super().__init__(file, 5, buffer_callback=collect)
-        self._modules: dict[types.ModuleType, _Empty] = {}
-        self._slices = True
+        self._modules: dict[types.ModuleType, _EmptyModule] = {}
+        self._imports: dict[str, dict[str, Any]] = {}
+        """By module, until one of its functions has brought them into the globals that these share."""
+        self._globals: dict[tuple[int, int], dict[str, Any]] = {}
+        """A loop makes many functions of one code."""
+        self._may_slice = True
 
     def reducer_override(self, obj: Any) -> Any:
         if type(obj) is slices.Slice:
-            return self._filled(*obj) if self._slices else (inplace.identity, (obj.module,))
+            return self._sliced(*obj) if self._may_slice else (inplace.identity, (obj.module,))
         if slices.is_module_by_value(obj):
             return self._filled(
                 obj, {name: part for name, part in vars(obj).items() if name != "__builtins__"}
             )
         return super().reducer_override(obj)
 
+    def _sliced(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
+        if module not in self._modules:
+            self._imports[module.__name__] = imports = slices.imports_of(module)
+            attributes = imports | attributes
+        return self._filled(module, attributes)
+
+    def _globals_of(self, function: types.FunctionType) -> dict[str, Any]:
+        place = id(function.__code__), id(function.__globals__)
+        if place not in self._globals:
+            imports = self._imports.pop(function.__globals__.get("__name__", ""), {})
+            self._globals[place] = imports | slices.globals_of(function)
+        return self._globals[place].copy()  # one that is shared might be read before it is full
+
     def _filled(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
-        return inplace.identity, (self._modules.setdefault(module, _Empty(module.__name__)),), attributes
+        return (
+            inplace.identity,
+            (self._modules.setdefault(module, _EmptyModule(module.__name__)),),
+            attributes,
+        )
 
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         reduced = super()._dynamic_function_reduce(function)
         if reduced[0] is _make_function:
             slots = reduced[2][1]
-            slots["__globals__"] = slices.globals_of(function)
+            slots["__globals__"] = self._globals_of(function)
             slots[ALONG] = [module for module in slots[ALONG] if not slices.is_module_by_value(module)]
-            if self._slices and slices.searches(function.__code__):
-                self._slices = False
-                slots[ALONG] += self._modules
+            if self._may_slice and slices.searches(function.__code__):
+                self._may_slice = False
+                slots[ALONG] += self._modules  # those that were sliced so far are filled up
         return reduced
 
 
@@ -277,11 +298,9 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
     modules = [value for _, value in captured(function) if isinstance(value, types.ModuleType)]
     packages = [module.__name__ for module in modules if getattr(module, "__package__", None)]
     found: dict[str, types.ModuleType] = {}
-    codes = [function.__code__] if packages else []
-    for code in codes:  # which grows
-        codes += [constant for constant in code.co_consts if isinstance(constant, types.CodeType)]
+    for code in slices.codes_in(function.__code__) if packages else ():
         paths = list(packages)
-        for path in paths:  # which grows, too
+        for path in paths:  # which grows
             for name in code.co_names:
                 if (module := sys.modules.get(inner := f"{path}.{name}")) is not None:
                     found[module.__name__] = module
@@ -330,14 +349,6 @@ def captured(function: types.FunctionType) -> Iterator[tuple[str, object]]:
     for name, cell in cells:
         with contextlib.suppress(ValueError):  # an empty cell
             yield name, cell.cell_contents
-    for name in _global_names(function.__code__):
+    for name in dict.fromkeys(name for code in slices.codes_in(function.__code__) for name in code.co_names):
         if name in function.__globals__:
             yield name, function.__globals__[name]
-
-
-def _global_names(code: types.CodeType) -> Iterator[str]:
-    seen: dict[str, None] = dict.fromkeys(code.co_names)
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            seen.update(dict.fromkeys(_global_names(constant)))
-    yield from seen

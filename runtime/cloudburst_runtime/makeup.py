@@ -1,8 +1,8 @@
 """What a class is made of, so that some microseconds tell whether its pickle would still be the same.
 
 Law: in doubt there is no `Makeup`. One is had only of a class that reaches nothing but constants, what is
-imported, and functions and classes of which the same is true. A list, an array or any other object may be
-changed in place, and may be a part of the value that the class travels with: the two are to stay one.
+imported, and functions, classes and `slices` of which the same is true. A list, an array or any other object
+may be changed in place, and may be a part of the value that the class travels with: the two are to stay one.
 Texts and tuples may become two, as they do with any class that is imported; unless its code asks with ``is``.
 """
 

@@ -10,13 +10,16 @@ from __future__ import annotations
 
 import dis
 import functools
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterator
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from cloudpickle.cloudpickle import _extract_code_globals, _should_pickle_by_reference
 
-SEARCHES = frozenset(("globals", "eval", "exec", "__globals__", "f_globals", "__subclasses__"))
+CODES_MAX = 4096
+SEARCHING_BUILTINS = frozenset(("globals", "eval", "exec"))
+SEARCHING_ATTRIBUTES = frozenset(("__globals__", "f_globals", "__subclasses__"))
 """By these, code finds what nothing names."""
 
 Paths = list[list[str]]
@@ -48,46 +51,58 @@ def globals_of(function: FunctionType) -> dict[str, Any]:
     {'helpers': <module 'helpers'>}
     """
     code, space = function.__code__, function.__globals__
-    named = {name: space[name] for name in _extract_code_globals(code) if name in space}
+    queried = () if space.get("__name__") == "__main__" else _queried(code)
+    named = {name: space[name] for name in (*_extract_code_globals(code), *queried) if name in space}
     return {
         name: _sliced(part, _paths(code, name)) if is_module_by_value(part) else part
         for name, part in named.items()
     }
 
 
+@functools.lru_cache(maxsize=CODES_MAX)
 def searches(code: CodeType) -> bool:
     """Whether it may need more of modules than any code names."""
-    return any(not SEARCHES.isdisjoint(each.co_names) for each in _codes(code))
+    return not SEARCHING_BUILTINS.isdisjoint(_extract_code_globals(code)) or any(
+        not SEARCHING_ATTRIBUTES.isdisjoint(each.co_names) for each in codes_in(code)
+    )
+
+
+def imports_of(module: ModuleType) -> dict[str, Any]:
+    """What it has of installed modules: a formula may name that, and a plugin works by being imported."""
+    return {
+        name: part
+        for name, part in vars(module).copy().items()
+        if type(part) is ModuleType
+        or (issubclass(type(part), (type, FunctionType)) and part.__module__ != module.__name__)
+        if _should_pickle_by_reference(part)
+    }
 
 
 def _sliced(part: Any, paths: Paths) -> Any:
     if not is_module_by_value(part):
         return part
-    space = vars(part).copy()
+    space = vars(part)
     if "__getattr__" in space or not all(path and path[0] in space for path in paths):
         return part
     onward: dict[str, Paths] = {}
     for name, *rest in paths:
         onward.setdefault(name, []).append(rest)
-    return Slice(part, _imports(space) | {name: _sliced(space[name], rest) for name, rest in onward.items()})
+    return Slice(part, {name: _sliced(space[name], rest) for name, rest in onward.items()})
 
 
-def _imports(space: Mapping[str, Any]) -> dict[str, Any]:
-    """Some are there only for what the import does, as of a plugin."""
-    return {
-        name: part
-        for name, part in space.items()
-        if type(part) is ModuleType and not is_module_by_value(part)
-    }
+@functools.lru_cache(maxsize=CODES_MAX)
+def _queried(code: CodeType) -> list[str]:
+    """The variables in texts such as ``df.query("a > @LIMIT")``."""
+    return re.findall(r"(?<!\w)@(\w+)", _texts(code))
 
 
-@functools.lru_cache(maxsize=4096)
+@functools.lru_cache(maxsize=CODES_MAX)
 def _paths(code: CodeType, name: str) -> Paths:
     """Of a global. A text that names it may be evaluated by a library, as a formula or a query."""
+    if f"{name}." in _texts(code):
+        return [[]]
     paths: Paths = []
-    for each in _codes(code):
-        if f"{name}." in repr([part for part in each.co_consts if type(part) in (str, tuple)]):
-            return [[]]
+    for each in codes_in(code):
         path: list[str] = []
         for step in dis.get_instructions(each):
             if step.opname in ("LOAD_ATTR", "LOAD_METHOD"):
@@ -99,8 +114,13 @@ def _paths(code: CodeType, name: str) -> Paths:
     return paths
 
 
-def _codes(code: CodeType) -> Iterator[CodeType]:
+def _texts(code: CodeType) -> str:
+    return repr([part for each in codes_in(code) for part in each.co_consts if type(part) in (str, tuple)])
+
+
+def codes_in(code: CodeType) -> Iterator[CodeType]:
+    """Itself, and that of the functions, classes and comprehensions within it."""
     yield code
     for part in code.co_consts:
         if type(part) is CodeType:
-            yield from _codes(part)
+            yield from codes_in(part)

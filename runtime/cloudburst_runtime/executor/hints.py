@@ -8,7 +8,7 @@ from __future__ import annotations
 from types import FunctionType
 from typing import Any
 
-from cloudburst_runtime import inplace
+from cloudburst_runtime import inplace, slices
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.values import decode
 
@@ -19,6 +19,7 @@ def add_to(error: BaseException, task: Task) -> None:
     _explain_arguments(error, task)
     _explain_functions(error)
     _explain_references(error)
+    _explain_slices(error)
     if task.function.library or task.resolved:
         _explain_views(error)
 
@@ -63,6 +64,19 @@ def _explain_references(error: BaseException) -> None:
         error.add_note(
             "a reference becomes its value only as an argument that the caller gives; one that a function "
             "returns, or that is inside an argument, is read by cloudburst.get(reference.key)"
+        )
+
+
+def _explain_slices(error: BaseException) -> None:
+    """Say why a module lacks what it has in the notebook: a whole one would know its file."""
+    if (
+        type(error) is AttributeError
+        and slices.is_module_by_value(error.obj)
+        and "__file__" not in vars(error.obj)
+    ):
+        error.add_note(
+            "of a module beside the notebook, a value takes along only what its code names: "
+            f"write {vars(error.obj).get('__name__')}.{error.name} somewhere in that code"
         )
 
 
