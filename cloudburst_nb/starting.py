@@ -121,6 +121,7 @@ def up(
         process that has started it, `down` warns if that was not enough.
     history
         How many versions of a key are kept, the current one included; see `Client.history`.
+        For that, each put writes a set or map of up to 256 KB to ``state_dir`` whole; with 1, what it adds.
     store_memory
         Bytes of values that the store keeps in memory; the others are on disk alone until they are asked for.
         By default half of the machine's memory.

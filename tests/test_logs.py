@@ -139,6 +139,13 @@ def test_a_value_that_may_be_an_earlier_version_is_written_whole() -> None:
     assert pieces(disk) == []
 
 
+def test_not_so_where_no_earlier_versions_are_kept() -> None:
+    disk, config = Disk(), Config(state_dir="somewhere", history_max=1)
+    grown(disk, config=config)
+    assert len(pieces(disk)) == 4
+    assert reveal(Store(disk, config).get("k")) == WORDS | {0, 1, 2, 3}
+
+
 def test_a_version_in_pieces_stays_when_more_history_is_kept() -> None:
     disk, roomy = Disk(), msgspec.structs.replace(CONFIG, history_bytes_max=100_000)
     grown(disk)

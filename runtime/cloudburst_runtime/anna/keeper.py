@@ -29,6 +29,9 @@ from cloudburst_runtime.messages import Papers
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered
 
+PAGE_BYTES = 4096
+"""To write less takes as long."""
+
 
 class _Demotion(NamedTuple):
     """A version whose value has left memory, as it was."""
@@ -45,7 +48,7 @@ class Keeper:
     records
         Of the replica.
     config
-        For ``state_dir``, ``memory_bytes_max``, ``cold_bytes_min`` and ``history_bytes_max``.
+        For ``state_dir``, ``memory_bytes_max``, ``cold_bytes_min`` and the bounds of history.
 
     Attributes
     ----------
@@ -66,6 +69,8 @@ class Keeper:
         self._bytes_max = config.memory_bytes_max
         self._cold_bytes_min = config.cold_bytes_min
         self._whole_bytes_max = config.history_bytes_max
+        if config.history_max < 2:
+            self._whole_bytes_max = min(self._whole_bytes_max, PAGE_BYTES)
         self._used: dict[str, None] = {}
         self._heavy: dict[str, None] = {}
         """The keys that have a value in memory that could leave it, the coldest first: there may be
