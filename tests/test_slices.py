@@ -20,7 +20,13 @@ MODULES = {
         import colorsys, other
         from graphlib import CycleError
         LIMIT = 7
-        def above(evaluate): return evaluate("@LIMIT".strip("@")), evaluate("colorsys.ONE_THIRD")
+        def above(frame): return frame.query("@LIMIT"), frame.query("colorsys.ONE_THIRD")
+        class Model:
+            def above(self, frame): return frame.query("@LIMIT"), frame.query("colorsys.ONE_THIRD")
+        def local():
+            "Not @UNUSED."
+            class Local: limit = LIMIT
+            return Local.limit
         RATE, UNUSED = 2, "ballast"
         def scale(x): return RATE * x
         def even(n): return n == 0 or other.odd(n - 1)
@@ -29,7 +35,7 @@ MODULES = {
         def kinds(): return len(Base.__subclasses__())
         """,
     "kit.inner": "ONE, UNUSED = 1, 'ballast'",
-    "other": "import kit\ndef odd(n): return n != 0 and kit.even(n - 1)",
+    "other": "import kit, sched\ndef odd(n): return n != 0 and kit.even(n - 1)",
 }
 
 
@@ -59,6 +65,7 @@ def doing(request, kit):
         "kit.scale(3)",
         "[kit.RATE for _ in 'ab']",
         "kit.inner.ONE",
+        "kit.local()",
         "kit.RATE or kit.RATE.eval()",
         "kit.even(5)",
         "kit.RATE.real + kit.scale(1)",
@@ -67,7 +74,10 @@ def doing(request, kit):
 def test_what_is_not_used_stays_behind(doing, text, tmp_path):
     f = doing(f"return {text}")
     assert b"ballast" not in encode(f).data + usual(f)
-    assert elsewhere(usual(f), "(f(), {'colorsys', 'graphlib'} <= set(sys.modules))", tmp_path) == (f(), True)
+    assert elsewhere(usual(f), "(f(), {'colorsys', 'graphlib', 'sched'} <= set(sys.modules))", tmp_path) == (
+        f(),
+        True,
+    )
 
 
 @pytest.mark.parametrize(
@@ -120,9 +130,22 @@ def test_a_class_that_uses_a_module_is_not_pickled_again_with_each_object(kit):
     assert bytecodes(lambda: encode(value)) < bytecodes(lambda: encode(type(value).go)) / 2
 
 
-def test_a_library_finds_imports_and_the_variables_of_a_query_in_its_callers_globals(doing, tmp_path):
-    evaluate = "lambda text: eval(text, sys._getframe(1).f_globals)"
-    assert elsewhere(usual(doing("return kit.above")), f"f()({evaluate})", tmp_path) == (7, 1 / 3)
+@pytest.mark.parametrize("text", ["kit.above", "kit.Model().above", "kit.other.above"])
+def test_a_query_finds_imports_and_its_variables_in_its_callers_globals(kit, doing, text, tmp_path):
+    kit.other.above = kit.above
+    frame = "type('', (), {'query': lambda text: eval(text.strip('@'), sys._getframe(1).f_globals)})"
+    assert elsewhere(usual(doing(f"return {text}")), f"f()({frame})", tmp_path) == (7, 1 / 3)
+
+
+def test_a_registry_has_each_class_once(kit, doing, tmp_path):
+    text = "class Root:\n  def __init_subclass__(cls): ALL.append(cls)\nALL = []\nclass Leaf(Root): ..."
+    exec(text, vars(kit))
+    assert elsewhere(usual(doing("return len(kit.ALL)")), "f()", tmp_path) == 1
+
+
+def test_a_submodule_that_is_reached_by_way_of_a_module_is_imported(kit, doing, tmp_path):
+    exec("import xml.dom\ndef node(): return xml.dom.Node", vars(kit))
+    assert elsewhere(usual(doing("return kit.xml.dom.Node.TEXT_NODE")), "f()", tmp_path) == 3
 
 
 def test_a_module_that_makes_up_attributes_goes_whole(kit, doing):

@@ -200,6 +200,8 @@ class SlicingPickler(Pickler):
 
     def _sliced(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
         if module not in self._modules:
+            if slices.has_hooks(module):
+                return inplace.identity, (module,)
             self._imports[module.__name__] = imports = slices.imports_of(module)
             attributes = imports | attributes
         return self._filled(module, attributes)
@@ -267,7 +269,8 @@ class ValuePickler(SlicingPickler):
         if kind is types.FunctionType and obj in _MAKERS:
             return NotImplemented
         if not (self._has_code or obj is self._own or travels_by_name(obj)):
-            if isinstance(obj, type) and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
+            is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
+            if is_apart and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
                 self._defined_bytes += len(data)
                 if self._defined_bytes > definitions.BYTES_MAX:
                     raise Unsteady

@@ -51,8 +51,8 @@ def globals_of(function: FunctionType) -> dict[str, Any]:
     {'helpers': <module 'helpers'>}
     """
     code, space = function.__code__, function.__globals__
-    queried = () if space.get("__name__") == "__main__" else _queried(code)
-    named = {name: space[name] for name in (*_extract_code_globals(code), *queried) if name in space}
+    implied = () if space.get("__name__") == "__main__" else _implied(code)
+    named = {name: space[name] for name in (*_extract_code_globals(code), *implied) if name in space}
     return {
         name: _sliced(part, _paths(code, name)) if is_module_by_value(part) else part
         for name, part in named.items()
@@ -68,14 +68,30 @@ def searches(code: CodeType) -> bool:
 
 
 def imports_of(module: ModuleType) -> dict[str, Any]:
-    """What it has of installed modules: a formula may name that, and a plugin works by being imported."""
-    return {
-        name: part
-        for name, part in vars(module).copy().items()
-        if type(part) is ModuleType
-        or (issubclass(type(part), (type, FunctionType)) and part.__module__ != module.__name__)
-        if _should_pickle_by_reference(part)
-    }
+    """What it has of installed modules, and an empty slice of each other one, which has imports in turn.
+
+    A formula may name these, and a plugin works by being imported.
+    """
+    found: dict[str, Any] = {}
+    for name, part in vars(module).copy().items():
+        if type(part) is ModuleType:
+            found[name] = Slice(part, {}) if is_module_by_value(part) else part
+        elif issubclass(type(part), (type, FunctionType)) and _is_installed(part, module):
+            found[name] = part
+    return found
+
+
+def _is_installed(part: Any, within: ModuleType) -> bool:
+    return part.__module__ != within.__name__ and bool(_should_pickle_by_reference(part))
+
+
+def has_hooks(module: ModuleType) -> bool:
+    """Whether its code runs as classes are made, such as for a registry: then their order counts."""
+    return any(
+        ("__init_subclass__" in vars(part) or issubclass(part, type)) and not _is_installed(part, module)
+        for part in list(vars(module).values())
+        if issubclass(type(part), type)
+    )
 
 
 def _sliced(part: Any, paths: Paths) -> Any:
@@ -86,14 +102,19 @@ def _sliced(part: Any, paths: Paths) -> Any:
         return part
     onward: dict[str, Paths] = {}
     for name, *rest in paths:
+        if rest and type(space[name]) is ModuleType and not is_module_by_value(space[name]):
+            return part  # that may be a submodule, which only other code has imported
         onward.setdefault(name, []).append(rest)
     return Slice(part, {name: _sliced(space[name], rest) for name, rest in onward.items()})
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
-def _queried(code: CodeType) -> list[str]:
-    """The variables in texts such as ``df.query("a > @LIMIT")``."""
-    return re.findall(r"(?<!\w)@(\w+)", _texts(code))
+def _implied(code: CodeType) -> list[str]:
+    """Globals that cloudpickle overlooks: in the body of a class, and as in ``df.query("a > @LIMIT")``."""
+    steps = [step for each in codes_in(code) for step in dis.get_instructions(each)]
+    names = [step.argval for step in steps if step.opname == "LOAD_NAME"]
+    queries = any({"query", "eval"}.intersection(each.co_names) for each in codes_in(code))
+    return names + (re.findall(r"@(\w+)", _texts(code)) if queries else [])
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
