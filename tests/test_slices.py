@@ -160,3 +160,9 @@ def test_who_misses_something_in_a_slice_is_told_why(kit, monkeypatch):
         eval("kit.UNUSED", came.__globals__)
     hints._explain_slices(caught.value)
     assert "write kit.UNUSED" in caught.value.__notes__[0]
+
+
+def test_a_module_that_makes_up_attributes_is_not_asked_as_it_is_filled(kit, doing, tmp_path):
+    exec("def __getattr__(name): return {'LAZY': 4}[name]", vars(kit.inner))
+    kit.also = kit.inner
+    assert elsewhere(usual(doing("return kit.inner.LAZY")), "f()", tmp_path) == 4

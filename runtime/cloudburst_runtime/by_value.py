@@ -41,7 +41,7 @@ STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
-) | {inplace.identity, inplace.new_module}
+) | {inplace.identity, inplace.new_module, inplace.complete}
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -177,7 +177,7 @@ class _EmptyModule(NamedTuple):
 
 
 class SlicingPickler(Pickler):
-    """The same with `slices`. All those of a module fill one object, as does the module if it goes whole."""
+    """With `slices`. All those of a module fill one object, as does the module if it goes whole."""
 
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
         self.dispatch_table = flat_table()
@@ -214,11 +214,9 @@ class SlicingPickler(Pickler):
         return self._globals[place].copy()  # one that is shared might be read before it is full
 
     def _filled(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
-        return (
-            inplace.identity,
-            (self._modules.setdefault(module, _EmptyModule(module.__name__)),),
-            attributes,
-        )
+        """Not in pickle's own way, which would ask a ``__getattr__`` that it has by then."""
+        empty = self._modules.setdefault(module, _EmptyModule(module.__name__))
+        return inplace.identity, (empty,), attributes, None, None, inplace.complete
 
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         reduced = super()._dynamic_function_reduce(function)
