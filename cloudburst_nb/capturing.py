@@ -21,7 +21,7 @@ import types
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from cloudburst_runtime import by_value, decorated, guards
+from cloudburst_runtime import by_value, decorated, guards, slices
 
 GLOBAL_READS = ("LOAD_GLOBAL",)
 GLOBAL_WRITES = ("STORE_GLOBAL", "DELETE_GLOBAL")
@@ -221,14 +221,8 @@ def _of_function(function: types.FunctionType) -> Iterator[tuple[str, object]]:
 
 def global_names(code: types.CodeType, operations: tuple[str, ...]) -> list[str]:
     """The names of globals that ``code``, or code nested in it, touches by one of ``operations``."""
-    found: dict[str, None] = {}
-    for instruction in dis.get_instructions(code):
-        if instruction.opname in operations:
-            found[str(instruction.argval)] = None
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            found.update(dict.fromkeys(global_names(constant, operations)))
-    return list(found)
+    steps = (step for each in slices.codes_in(code) for step in dis.get_instructions(each))
+    return list(dict.fromkeys(str(step.argval) for step in steps if step.opname in operations))
 
 
 def _absent(part: object) -> list[str]:
