@@ -2,8 +2,7 @@
 
 Law: this module pickles and explains; it neither registers nor decides what may be a cloud function.
 
-Two things cloudpickle leaves open are settled here: modules that travel by value and import each other, and
-cloud functions inside other functions.
+What cloudpickle leaves open of cloud functions inside other functions is settled here.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from cloudburst_runtime.errors import SerializationError
 from .beside import OURS
 from .capturing import Variable, walks
 
-MODULE_FACTS = ("__builtins__", "__cached__", "__doc__", "__loader__", "__name__", "__spec__")
+MODULE_FACTS = ("__builtins__", "__cached__", "__loader__", "__name__", "__spec__")
 AT_HAND = frozenset((*OURS, "cloudpickle", "msgspec", "numpy", "__main__", "None", ""))
 """What no executor has to import for a function; the last ones stand for no module."""
 IPYTHON = "get_ipython"
@@ -38,7 +37,7 @@ NAMED = type | types.FunctionType | types.BuiltinFunctionType
 
 
 class _Pickler(by_value.Pickler):
-    """Code by value, with two kinds of objects that it leaves to pickle, or takes apart for ever.
+    """Code by value, without how its modules were imported, and with Python's own ``open``.
 
     Of the objects of an ordinary class, the first alone is looked at.
     """
@@ -58,16 +57,10 @@ class _Pickler(by_value.Pickler):
 
     def _reduced(self, obj: Any) -> Any:
         if isinstance(obj, types.ModuleType) and by_value.BY_VALUE.names.get(obj.__name__) is obj:
-            return _reduce_module(obj)
+            return self._whole(obj, but=MODULE_FACTS)
         if isinstance(obj, types.FunctionType) and obj.__code__.co_name == IPYTHONS_OPEN:
             return inplace.identity, (open,)
         return super().reducer_override(obj)
-
-
-def _reduce_module(module: types.ModuleType) -> Any:
-    # Made first and filled later: modules that import each other would be walked round for ever.
-    state = {name: value for name, value in vars(module).items() if name not in MODULE_FACTS}
-    return inplace.new_module, (module.__name__, module.__doc__), state
 
 
 def raw_reduce(cloud_function: Any) -> tuple[Callable[..., Any], tuple[Any, ...]]:

@@ -8,7 +8,7 @@ import types
 
 import pytest
 
-from cloudburst_runtime.by_value import BY_VALUE
+from cloudburst_runtime.by_value import BY_VALUE, dumps_by_value
 from cloudburst_runtime.executor import hints
 from cloudburst_runtime.values import decode, encode
 from tests.packing import cell, elsewhere, forget_modules
@@ -166,3 +166,8 @@ def test_a_module_that_makes_up_attributes_is_not_asked_as_it_is_filled(kit, doi
     exec("def __getattr__(name): return {'LAZY': 4}[name]", vars(kit.inner))
     kit.also = kit.inner
     assert elsewhere(usual(doing("return kit.inner.LAZY")), "f()", tmp_path) == 4
+
+
+def test_modules_that_import_each_other_travel_where_nothing_is_sliced_too(doing, tmp_path):
+    with BY_VALUE.registered():
+        assert elsewhere(dumps_by_value(doing("return kit.even(4)")), "f()", tmp_path) is True

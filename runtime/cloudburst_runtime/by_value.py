@@ -103,6 +103,15 @@ class ByValueModules:
 BY_VALUE = ByValueModules()
 
 
+class _EmptyModule(NamedTuple):
+    """A module before it is filled."""
+
+    name: str
+
+    def __reduce__(self) -> Any:
+        return inplace.new_module, (self.name, None)
+
+
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     """cloudpickle, keeping the file that code came from (since 3.1.3 it leaves that out), structs, what
     classes are annotated with, what `functools` makes, and what exceptions say."""
@@ -117,9 +126,12 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         super().__init__(file, protocol, buffer_callback)
         self.kinds: set[type] = set()
         """Of the objects that it has met."""
+        self._modules: dict[types.ModuleType, _EmptyModule] = {}
 
     def reducer_override(self, obj: Any) -> Any:
         self.kinds.add(type(obj))
+        if slices.is_module_by_value(obj):
+            return self._whole(obj, but=("__builtins__",))
         if type(obj) is types.CodeType:
             _, parts = self.dispatch_table[types.CodeType](obj)
             return bytecode.code, (obj.co_name, PYTHON, obj.co_filename, *parts)
@@ -150,6 +162,15 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         return reduced
 
+    def _whole(self, module: types.ModuleType, but: tuple[str, ...]) -> Any:
+        """Made first and filled later: modules that import each other would be walked round for ever."""
+        return self._filled(module, {name: part for name, part in vars(module).items() if name not in but})
+
+    def _filled(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
+        """Not in pickle's own way, which would ask a ``__getattr__`` that it has by then."""
+        empty = self._modules.setdefault(module, _EmptyModule(module.__name__))
+        return inplace.identity, (empty,), attributes, None, None, inplace.complete
+
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         if decorated.is_dispatcher(function):
             return decorated.dispatcher(function)
@@ -167,22 +188,12 @@ def flat_table() -> dict[type, Any]:
     return table
 
 
-class _EmptyModule(NamedTuple):
-    """A module before it is filled."""
-
-    name: str
-
-    def __reduce__(self) -> Any:
-        return inplace.new_module, (self.name, None)
-
-
 class SlicingPickler(Pickler):
     """With `slices`. All those of a module fill one object, as does the module if it goes whole."""
 
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
         self.dispatch_table = flat_table()
         super().__init__(file, 5, buffer_callback=collect)
-        self._modules: dict[types.ModuleType, _EmptyModule] = {}
         self._imports: dict[str, dict[str, Any]] = {}
         """By module, until one of its functions has brought them into the globals that these share."""
         self._globals: dict[tuple[int, int], dict[str, Any]] = {}
@@ -192,10 +203,6 @@ class SlicingPickler(Pickler):
     def reducer_override(self, obj: Any) -> Any:
         if type(obj) is slices.Slice:
             return self._sliced(*obj) if self._may_slice else (inplace.identity, (obj.module,))
-        if slices.is_module_by_value(obj):
-            return self._filled(
-                obj, {name: part for name, part in vars(obj).items() if name != "__builtins__"}
-            )
         return super().reducer_override(obj)
 
     def _sliced(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
@@ -212,11 +219,6 @@ class SlicingPickler(Pickler):
             imports = self._imports.pop(function.__globals__.get("__name__", ""), {})
             self._globals[place] = imports | slices.globals_of(function)
         return self._globals[place].copy()  # one that is shared might be read before it is full
-
-    def _filled(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
-        """Not in pickle's own way, which would ask a ``__getattr__`` that it has by then."""
-        empty = self._modules.setdefault(module, _EmptyModule(module.__name__))
-        return inplace.identity, (empty,), attributes, None, None, inplace.complete
 
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         reduced = super()._dynamic_function_reduce(function)
