@@ -151,9 +151,10 @@ def test_calls_go_where_there_is_a_connection_and_later_everywhere_again() -> No
 
 
 def test_many_calls_do_without_the_alarm_and_one_that_fails_raises_its_own_error() -> None:
+    """The pool is not to grow, as it would if the host held the executor up: see the next test."""
     assert told(
         """
-        cb.up(executors=1)
+        cb.up(executors=(1, 1))
         inverse = cb.function(lambda x: 1 // x, name="inverse")
         inverse(1).get()
         with only(0):
@@ -161,6 +162,21 @@ def test_many_calls_do_without_the_alarm_and_one_that_fails_raises_its_own_error
             tell(lambda: type(inverse(0).exception(20)).__name__)
         """
     ) == ["3000", "ZeroDivisionError"]
+
+
+def test_a_call_that_is_handed_to_a_new_executor_says_what_to_do() -> None:
+    assert told(
+        """
+        cb.up(executors=(1, 2))
+        nap = cb.function(lambda seconds: time.sleep(seconds) or seconds, name="nap")
+        nap(0).get()
+        with only(0):
+            in_the_way = nap(600)
+            tell(lambda: nap(0).get(20))
+        tell(lambda: nap(0).get(20))
+        in_the_way.cancel()
+        """
+    ) == [ADVICE, "0"]
 
 
 def test_a_store_that_cannot_be_connected_to_is_not_taken_for_dead() -> None:
