@@ -23,6 +23,10 @@ MODULES = {
         def above(frame): return frame.query("@LIMIT"), frame.query("colorsys.ONE_THIRD")
         class Model:
             def above(self, frame): return frame.query("@LIMIT"), frame.query("colorsys.ONE_THIRD")
+        QUERY, QUERIES = "@LIMIT", {"above": "@LIMIT"}
+        def by_constant(frame): return frame.query(QUERY), 1 / 3
+        def by_table(frame): return frame.query(QUERIES["above"]), 1 / 3
+        def by_default(frame, text=QUERY): return frame.query(text), 1 / 3
         def local():
             "Not @UNUSED."
             class Local: limit = LIMIT
@@ -130,7 +134,17 @@ def test_a_class_that_uses_a_module_is_not_pickled_again_with_each_object(kit):
     assert bytecodes(lambda: encode(value)) < bytecodes(lambda: encode(type(value).go)) / 2
 
 
-@pytest.mark.parametrize("text", ["kit.above", "kit.Model().above", "kit.other.above"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "kit.above",
+        "kit.Model().above",
+        "kit.other.above",
+        "kit.by_constant",
+        "kit.by_table",
+        "kit.by_default",
+    ],
+)
 def test_a_query_finds_imports_and_its_variables_in_its_callers_globals(kit, doing, text, tmp_path):
     kit.other.above = kit.above
     frame = "type('', (), {'query': lambda text: eval(text.strip('@'), sys._getframe(1).f_globals)})"

@@ -51,7 +51,7 @@ def globals_of(function: FunctionType) -> dict[str, Any]:
     {'helpers': <module 'helpers'>}
     """
     code, space = function.__code__, function.__globals__
-    implied = () if space.get("__name__") == "__main__" else _implied(code)
+    implied = () if space.get("__name__") == "__main__" else (*_in_class_bodies(code), *_queried(function))
     named = {name: space[name] for name in (*_extract_code_globals(code), *implied) if name in space}
     return {
         name: _sliced(part, _paths(code, name)) if is_module_by_value(part) else part
@@ -109,12 +109,30 @@ def _sliced(part: Any, paths: Paths) -> Any:
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
-def _implied(code: CodeType) -> list[str]:
-    """Globals that cloudpickle overlooks: in the body of a class, and as in ``df.query("a > @LIMIT")``."""
+def _in_class_bodies(code: CodeType) -> list[str]:
+    """Globals that cloudpickle overlooks."""
     steps = [step for each in codes_in(code) for step in dis.get_instructions(each)]
-    names = [step.argval for step in steps if step.opname == "LOAD_NAME"]
-    queries = any({"query", "eval"}.intersection(each.co_names) for each in codes_in(code))
-    return names + (re.findall(r"@(\w+)", _texts(code)) if queries else [])
+    return [step.argval for step in steps if step.opname == "LOAD_NAME"]
+
+
+def _queried(function: FunctionType) -> list[str]:
+    """Those as in ``df.query("a > @LIMIT")``, also where the text is a default, a global, or in one."""
+    code = function.__code__
+    if not _may_query(code):
+        return []
+    parts = [_texts(code), function.__defaults__, function.__kwdefaults__]
+    parts += map(function.__globals__.get, _extract_code_globals(code))
+    return [name for part in parts for text in _texts_in(part) for name in re.findall(r"@(\w+)", text)]
+
+
+@functools.lru_cache(maxsize=CODES_MAX)
+def _may_query(code: CodeType) -> bool:
+    return any({"query", "eval"}.intersection(each.co_names) for each in codes_in(code))
+
+
+def _texts_in(part: Any) -> list[str]:
+    items = part.values() if type(part) is dict else part if type(part) in (list, tuple) else [part]
+    return [item for item in items if type(item) is str and "@" in item]
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
