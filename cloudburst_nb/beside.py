@@ -4,8 +4,7 @@ Law: this module finds them, and brings an edited one up to date; it does not kn
 
 Executors live longer than an edit of ``helpers.py``, so a module that the user edits must not be imported
 there once and for all. What lies under the working directory, or beside the notebook or script, and is
-not installed (standard library, site-packages, a virtual environment, by ``pip install --target``, this
-project) is taken along.
+not installed (`cloudburst_runtime.sources`) is taken along.
 
 When a function is registered, each such module that it reaches, and whose file changed since the import,
 is executed again, in place, in the way of ``importlib.reload``; but from the source, as the bytecode
@@ -17,24 +16,19 @@ module that was bound to a function or class of the old version is bound to the 
 from __future__ import annotations
 
 import contextlib
-import functools
 import importlib.machinery
 import importlib.util
 import os
-import site
 import sys
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.sources import Sources, libraries
 
 from .capturing import Variable, is_marked, survey
-
-OURS = ("cloudburst_nb", "cloudburst_runtime", "cloudburst_kernel")
-INSTALLED_PARTS = ("site-packages", "dist-packages")
-ENVIRONMENT_MARKS = ("pyvenv.cfg", "conda-meta")
 
 
 class _Stamp(NamedTuple):
@@ -100,20 +94,13 @@ def beside_modules() -> list[types.ModuleType]:
     >>> json in beside_modules()
     False
     """
-    roots, installed = tuple(_roots()), tuple(_installed())
-    in_environment = functools.cache(_in_environment)  # a folder has many modules
-    listed = functools.cache(_listed_in)
-    found = []
-    for name, module in list(sys.modules.items()):
-        if name == "__main__" or _fact(module, "__name__") != name:
-            continue
-        if name in _asked_for:
-            found.append(module)
-        elif name.partition(".")[0] not in OURS:
-            place = _place_of(module, roots, installed)
-            if place is not None and not in_environment(*place) and not _is_listed(module, listed):
-                found.append(module)
-    return found
+    sources = Sources(roots())
+    return [
+        module
+        for name, module in list(sys.modules.items())
+        if name != "__main__" and _fact(module, "__name__") == name
+        if name in _asked_for or sources.has(name, _fact(module, "__file__"))
+    ]
 
 
 def half_imported(variables: Iterable[Variable]) -> list[str]:
@@ -152,64 +139,7 @@ def _fact(module: object, name: str) -> Any:
     )
 
 
-def _place_of(
-    module: types.ModuleType, roots: tuple[str, ...], installed: tuple[str, ...]
-) -> tuple[str, str] | None:
-    """The folder of a module's source, and the root that it lies in; None if it lies in none."""
-    path = _fact(module, "__file__")
-    if not isinstance(path, str) or not path.endswith(".py"):
-        return None
-    return _found_in(path, roots, installed)
-
-
-@functools.lru_cache(maxsize=65_536)  # a notebook has thousands of modules, and asks with each function
-def _found_in(path: str, roots: tuple[str, ...], installed: tuple[str, ...]) -> tuple[str, str] | None:
-    """The folder of a file, and which of the roots it lies in, unless it is installed there."""
-    path = os.path.abspath(path)
-    root = next((root for root in roots if path.startswith(root)), None)
-    if root is None or any(part in path.split(os.sep) for part in INSTALLED_PARTS):
-        return None
-    if any(path.startswith(prefix) for prefix in installed if not root.startswith(prefix)):
-        return None
-    return os.path.dirname(path), root
-
-
-def _in_environment(folder: str, root: str) -> bool:
-    """True if a virtual environment lies between the root and this folder of it."""
-    while len(folder) + 1 > len(root):
-        if any(os.path.exists(os.path.join(folder, mark)) for mark in ENVIRONMENT_MARKS):
-            return True
-        folder = os.path.dirname(folder)
-    return False
-
-
-def _is_listed(module: types.ModuleType, listed: Callable[[str], frozenset[str]]) -> bool:
-    """Whether an installer has put it where it is: ``pip install --target`` leaves no other mark."""
-    path, name = _fact(module, "__file__"), _fact(module, "__name__")
-    folder, *parts = os.path.abspath(path).rsplit(os.sep, name.count(".") + 1 + path.endswith("__init__.py"))
-    return "/".join(parts) in listed(folder)
-
-
-def _listed_in(folder: str) -> frozenset[str]:
-    """The sources that the distributions in a folder say are theirs."""
-    try:
-        return _records(folder, os.stat(folder).st_mtime_ns)
-    except OSError:
-        return frozenset()
-
-
-@functools.lru_cache(maxsize=64)
-def _records(folder: str, changed_ns: int) -> frozenset[str]:
-    """The same, as of the time when the folder was changed last."""
-    files: list[str] = []
-    for name in os.listdir(folder):
-        if name.endswith(".dist-info"):
-            with contextlib.suppress(OSError), open(os.path.join(folder, name, "RECORD"), "rb") as record:
-                files += (os.fsdecode(line.partition(b",")[0]) for line in record)
-    return frozenset(file for file in files if file.endswith(".py"))
-
-
-def _roots() -> list[str]:
+def roots() -> list[str]:
     """The folders, each with a closing separator, that count as beside the notebook."""
     main = sys.modules.get("__main__")
     folders = []
@@ -218,20 +148,9 @@ def _roots() -> list[str]:
     callers = _fact(main, "__file__"), _fact(main, "__vsc_ipynb_file__"), os.environ.get("JPY_SESSION_NAME")
     folders += [os.path.dirname(c) for c in callers if isinstance(c, str) and os.path.isabs(c)]
     folders += [os.path.realpath(folder) for folder in folders]
-    roots = dict.fromkeys(os.path.join(folder, "") for folder in folders)
-    libraries = _libraries()  # where a launcher lies (python -m ipykernel)
-    return [root for root in roots if not any(root.startswith(library) for library in libraries)]
-
-
-@functools.cache
-def _libraries() -> list[str]:
-    """The standard library, and where packages are installed: `sysconfig` takes 250 KB to say the same."""
-    paths = [os.path.dirname(functools.__file__), *site.getsitepackages()]
-    return [os.path.join(path, "") for path in paths]
-
-
-def _installed() -> list[str]:
-    return [*_libraries(), os.path.join(sys.prefix, ""), os.path.join(sys.base_prefix, "")]
+    closed = dict.fromkeys(os.path.join(folder, "") for folder in folders)
+    launchers = tuple(libraries())  # python -m ipykernel
+    return [root for root in closed if not root.startswith(launchers)]
 
 
 # ---------------------------------------------------------------- edits

@@ -30,6 +30,7 @@ from cloudburst_runtime.errors import SerializationError, check_name, fails
 from cloudburst_runtime.messages import Context, FunctionSpec
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
+from cloudburst_runtime.sources import OURS
 from cloudburst_runtime.values import type_name
 
 from . import beside
@@ -442,7 +443,7 @@ def _frames_of_ours() -> int:
     """The stack level of the user's line: the first frame outside this project."""
     level = 1
     frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_globals.get("__name__", "").partition(".")[0] in beside.OURS:
+    while frame is not None and frame.f_globals.get("__name__", "").partition(".")[0] in OURS:
         frame = frame.f_back
         level += 1
     return level

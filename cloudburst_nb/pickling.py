@@ -19,8 +19,8 @@ from typing import Any
 from cloudburst_runtime import by_value, inplace, values
 from cloudburst_runtime.by_name import Collect
 from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.sources import OURS
 
-from .beside import OURS
 from .capturing import Variable, walks
 
 MODULE_FACTS = ("__builtins__", "__cached__", "__loader__", "__name__", "__spec__")
