@@ -470,8 +470,8 @@ def current_context() -> Context:
         cwd = ""
     path = [entry or cwd for entry in sys.path if isinstance(entry, str) and _is_text(entry)]
     environ = {name: value for name, value in os.environ.items() if _is_text(name) and _is_text(value)}
-    if (cwd, path, environ) != (_context.cwd, _context.sys_path, _context.environ):
-        _context = Context(cwd, path, environ)
+    if (present := Context(cwd, path, environ, list(filter(_is_text, beside.roots())))) != _context:
+        _context = present
     return _context
 
 

@@ -43,6 +43,13 @@ class Sources:
         place = _found_in(path, self._roots, self._installed)
         return place is not None and not self._in_environment(*place) and not self._is_listed(name, path)
 
+    def may_lie_in(self, folder: object) -> bool:
+        """Whether an entry of an import path is worth a look."""
+        try:
+            return bool(_found_in(f"{os.path.abspath(str(folder))}/_", self._roots, self._installed))
+        except OSError:  # the working directory was removed
+            return False
+
     def _is_listed(self, name: str, path: str) -> bool:
         """Whether an installer has put it where it is: ``pip install --target`` leaves no other mark."""
         depth = name.count(".") + 1 + path.endswith("__init__.py")

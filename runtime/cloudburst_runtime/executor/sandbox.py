@@ -25,6 +25,7 @@ from cloudburst_runtime import bytecode, definitions, editions, inplace
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
+from cloudburst_runtime.executor.edits import Edits
 from cloudburst_runtime.executor.fusion import Fused, Walk
 from cloudburst_runtime.executor.library import UserLibrary
 from cloudburst_runtime.executor.printed import Streams, flush_both
@@ -141,6 +142,7 @@ class Sandbox:
         self._loaded: dict[tuple[str, int], Loaded] = {}
         self._setbacks: dict[tuple[str, int], setbacks.Setback] = {}
         self.whereabouts = Whereabouts()
+        self.edits = Edits()
         self.thread = threading.get_ident()
         self.ballast = Ballast()
         self.stopwatch: Timing | None = None
@@ -507,6 +509,7 @@ class Sandbox:
         context = self.whereabouts.known(function.context)
         if context is not self.whereabouts.context:
             self.whereabouts.enter(context)
+        self.edits.before_loading(context.roots)
         failures.remember_cells(function.cells)
         edition = editions.Edition()
         call = (

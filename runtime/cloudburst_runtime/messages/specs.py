@@ -19,6 +19,8 @@ class Context(Wire):
     cwd: str = ""
     sys_path: list[str] = []
     environ: dict[str, str] = {}
+    roots: list[str] = []
+    """The folders that count as beside the notebook."""
 
 
 LibraryUse: TypeAlias = Literal["nothing", "store", "all"]

@@ -159,7 +159,7 @@ class ExecutorProcess:
         inplace.library = self.sandbox.library_in_place
         self._imports = ImportClock()
         self.core.load.loading.needs.took_ms = self._imports.took_ms
-        sys.meta_path.insert(0, self._imports)
+        sys.meta_path[:0] = self._imports, self.sandbox.edits
         self.todo: deque[list[Task]] = deque()
         self.core.upcoming = self.todo.copy
         self._replies: dict[int, Any] = {}

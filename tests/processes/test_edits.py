@@ -1,0 +1,83 @@
+"""An edit of a module beside the notebook reaches the executors, however they have come by the module."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.processes.watching import Script
+
+pytestmark = pytest.mark.usefixtures("alone")
+
+Told = Callable[[str], list[str]]
+
+PRELUDE = """
+import importlib, itertools, os, pathlib, sys
+import cloudburst_nb as cb
+
+os.chdir({folder!r})
+moments = itertools.count(10**18, 10**6)  # all in one second, which is all that cached bytecode knows
+
+def write(name, text):
+    path = pathlib.Path(name + ".py")
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(text)
+    os.utime(path, ns=(next(moments),) * 2)
+    importlib.invalidate_caches()
+
+def run(function, *args):
+    return cb.function(function, name="function")(*args).get(60)
+
+cb.up(executors=(1, 1))
+"""
+
+
+@pytest.fixture
+def told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Told:
+    """The words that a program prints, which runs in a folder of its own."""
+    monkeypatch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+
+    def words(text: str) -> list[str]:
+        with Script(f"{PRELUDE.format(folder=str(tmp_path))}\n{textwrap.dedent(text)}\ncb.down()") as script:
+            said = script.end().split()
+            assert not script.errors
+            return said
+
+    return words
+
+
+@pytest.mark.parametrize(
+    ("edited", "statement"),
+    [("low", "import low"), ("low", "import high as low"), ("folder/low", "from folder import low")],
+)
+def test_what_a_function_imports_itself_is_as_the_file_says(told: Told, edited: str, statement: str) -> None:
+    assert told(
+        f"""
+        write("high", "from low import N")
+        def read():
+            {statement}
+            return low.N
+        for number in "123":
+            write({edited!r}, "N = " + number)
+            print(run(read))
+        """
+    ) == ["1", "2", "3"]
+
+
+def test_it_keeps_its_state_until_an_edit_and_an_installed_one_beyond_that(told: Told) -> None:
+    assert told(
+        """
+        for name in "own", "site-packages/library":
+            write(name, "calls = []")
+        sys.path.append(os.path.abspath("site-packages"))
+        def count():
+            import library, own
+            return "/".join(each.calls.append(0) or str(len(each.calls)) for each in (own, library))
+        print(run(count), run(count))
+        write("own", "calls = list()")
+        print(run(count))
+        """
+    ) == ["1/1", "2/2", "1/3"]
