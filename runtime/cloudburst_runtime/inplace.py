@@ -31,6 +31,9 @@ _defined_here: weakref.WeakSet[type] = weakref.WeakSet()
 captured: weakref.WeakSet[types.FunctionType] = weakref.WeakSet()
 """Cloud functions that came along with others, which call them as plain functions."""
 
+modules: weakref.WeakSet[types.ModuleType] = weakref.WeakSet()
+"""Those that came by value. One of the same name that is imported here may be of another version."""
+
 guards: dict[tuple[str, str], Any] = {}
 """The locks and the like of modules that came by value, by the module's name and their place in it."""
 
@@ -143,7 +146,8 @@ def complete(made: object, attributes: Mapping[str, Any]) -> None:
 
 def new_module(name: str, doc: str | None) -> types.ModuleType:
     """An empty module, which the unpickler fills: modules that import each other can be rebuilt."""
-    return types.ModuleType(name, doc)
+    modules.add(made := types.ModuleType(name, doc))
+    return made
 
 
 def guard(module: str, path: str, make: Callable[..., Any], name: str = "", *default: Any) -> Any:

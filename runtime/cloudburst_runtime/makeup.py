@@ -82,6 +82,8 @@ def travels_by_name(part: Any) -> bool:
     >>> travels_by_name(dict), travels_by_name(lambda: 0)
     (True, False)
     """
+    if type(part) is types.ModuleType:
+        return not slices.is_module_by_value(part)
     return bool(_should_pickle_by_reference(part) or part in _BUILTIN_TYPE_NAMES)
 
 

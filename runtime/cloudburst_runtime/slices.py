@@ -17,6 +17,8 @@ from typing import Any, NamedTuple
 
 from cloudpickle.cloudpickle import _extract_code_globals, _should_pickle_by_reference
 
+from . import inplace
+
 CODES_MAX = 4096
 SEARCHING_BUILTINS = frozenset(("globals", "eval", "exec"))
 SEARCHING_ATTRIBUTES = frozenset(("__globals__", "f_globals", "__subclasses__"))
@@ -35,7 +37,7 @@ class Slice(NamedTuple):
 
 def is_module_by_value(part: object) -> bool:
     """Whether it is a module that lies beside the notebook, or has come from there."""
-    return type(part) is ModuleType and not _should_pickle_by_reference(part)
+    return type(part) is ModuleType and (part in inplace.modules or not _should_pickle_by_reference(part))
 
 
 def globals_of(function: FunctionType) -> dict[str, Any]:

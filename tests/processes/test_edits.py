@@ -81,3 +81,19 @@ def test_it_keeps_its_state_until_an_edit_and_an_installed_one_beyond_that(told:
         print(run(count))
         """
     ) == ["1/1", "2/2", "1/3"]
+
+
+@pytest.mark.parametrize("result", ["lambda: helpers.N", "Reader()"])
+def test_a_result_has_the_module_that_came_and_not_one_that_was_imported(told: Told, result: str) -> None:
+    assert told(
+        f"""
+        write("helpers", "N = 1")
+        import helpers
+        helpers.N = 2
+        class Reader:
+            def __call__(self): return helpers.N
+        run(lambda: __import__("helpers").N)
+        make = cb.function(lambda: {result}, name="make")
+        print(run(lambda read: read(), make()))
+        """
+    ) == ["2"]
