@@ -8,10 +8,12 @@ from __future__ import annotations
 import copyreg
 import io
 import pickle
+import sys
 from collections.abc import Callable, Collection
+from types import FunctionType
 from typing import Any
 
-from . import marshalled
+from . import editions, marshalled
 from .marshalled import FRAME_BYTES
 from .reducers import Reducer, reducer
 from .streams import File
@@ -42,6 +44,20 @@ class _File(File):
         return super().write(piece)
 
 
+def _class(cls: type) -> Any:
+    """Pickle would import the module of one that came by value, only to find another class there."""
+    if cls.__module__ not in sys.modules and editions.has_come(cls):
+        raise pickle.PicklingError
+    return NotImplemented
+
+
+def _function(function: FunctionType) -> Any:
+    """The same of a function: its globals are those of no import."""
+    if function.__module__ not in sys.modules and "__spec__" not in function.__globals__:
+        raise pickle.PicklingError
+    return NotImplemented
+
+
 class Pickler(pickle.Pickler):
     """For one value. It has no ``__init__``, which would take as long as to pickle a small one."""
 
@@ -51,9 +67,11 @@ class Pickler(pickle.Pickler):
     def reducer_override(self, obj: Any) -> Any:
         reducers, kind = self.reducers, type(obj)
         if reducers is None:
-            reducers = self.reducers = {type: None}  # nearly each object names its class
+            reducers = self.reducers = {type: _class}  # nearly each object names its class
         if kind not in reducers:
-            reducers[kind] = reducer(kind)
+            reducers[kind] = (
+                _function if kind is FunctionType else _class if issubclass(kind, type) else reducer(kind)
+            )
         reduce = reducers[kind]
         return NotImplemented if reduce is None else reduce(obj)
 

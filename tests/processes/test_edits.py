@@ -97,3 +97,17 @@ def test_a_result_has_the_module_that_came_and_not_one_that_was_imported(told: T
         print(run(lambda read: read(), make()))
         """
     ) == ["2"]
+
+
+def test_a_module_is_not_executed_there_only_to_return_something_of_it(told: Told) -> None:
+    assert (
+        told(
+            """
+        write("helpers", "import abc\\nclass Plain: ...\\nclass Abstract(abc.ABC): ...\\ndef f(): ...")
+        import helpers
+        for value in helpers.Plain(), helpers.Abstract(), helpers.f:
+            print(type(run(lambda: value)) is type(value) and run(lambda: "helpers" not in sys.modules))
+        """
+        )
+        == ["True"] * 3
+    )
