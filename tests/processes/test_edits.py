@@ -111,3 +111,17 @@ def test_a_module_is_not_executed_there_only_to_return_something_of_it(told: Tol
         )
         == ["True"] * 3
     )
+
+
+@pytest.mark.parametrize("argument", ["lambda: late.f()", "late.f"])
+def test_a_module_that_is_imported_after_the_last_registration_travels_too(told: Told, argument: str) -> None:
+    assert told(
+        f"""
+        call = cb.function(lambda f: f(), name="call")
+        call(lambda: 0).get(60)
+        write("late", "N = 1\\ndef f(): return N")
+        import late
+        late.N = 2
+        print(call({argument}).get(60))
+        """
+    ) == ["2"]
