@@ -95,12 +95,28 @@ def beside_modules() -> list[types.ModuleType]:
     False
     """
     sources = Sources(roots())
-    return [
-        module
+    found = {
+        name: module
         for name, module in list(sys.modules.items())
         if name != "__main__" and _fact(module, "__name__") == name
         if name in _asked_for or sources.has(name, _fact(module, "__file__"))
+    }
+    return [*_folders_of(found), *found.values()]
+
+
+def _folders_of(found: dict[str, types.ModuleType]) -> list[types.ModuleType]:
+    """Packages without an ``__init__.py`` of which nothing else is imported: by name they would be empty."""
+    above = {name.rsplit(".", up)[0] for name in found for up in range(1, name.count(".") + 1)}
+    return [
+        sys.modules[name]
+        for name in sorted(above - found.keys())
+        if _is_folder(name)
+        if all(each in found or _is_folder(each) for each in list(sys.modules) if each.startswith(name + "."))
     ]
+
+
+def _is_folder(name: str) -> bool:
+    return type(_fact(sys.modules.get(name), "__loader__")) is importlib.machinery.NamespaceLoader
 
 
 def half_imported(variables: Iterable[Variable]) -> list[str]:

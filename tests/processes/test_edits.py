@@ -125,3 +125,16 @@ def test_a_module_that_is_imported_after_the_last_registration_travels_too(told:
         print(call({argument}).get(60))
         """
     ) == ["2"]
+
+
+def test_a_folder_needs_no_init_file(told: Told) -> None:
+    assert told(
+        """
+        write("folder/helpers", "N = 1")
+        import folder.helpers
+        print(run(lambda: folder.helpers.N))
+        write("folder/helpers", "N = 2")
+        print(run(lambda: folder.helpers.N), run(lambda f: f(), lambda: folder.helpers.N))
+        print(run(lambda whole: whole.helpers.N, folder))
+        """
+    ) == ["1", "2", "2", "2"]
