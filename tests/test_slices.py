@@ -185,3 +185,10 @@ def test_a_module_that_makes_up_attributes_is_not_asked_as_it_is_filled(kit, doi
 def test_modules_that_import_each_other_travel_where_nothing_is_sliced_too(doing, tmp_path):
     with BY_VALUE.registered():
         assert elsewhere(dumps_by_value(doing("return kit.even(4)")), "f()", tmp_path) is True
+
+
+@pytest.mark.parametrize("ask", ["typing.get_type_hints", "get_type_hints"])
+def test_annotations_that_are_texts_can_be_looked_up(kit, doing, ask, tmp_path):
+    exec("import typing\nfrom typing import get_type_hints\ndef take(x: 'Base'): ...", vars(kit))
+    exec(f"def taken(): return {ask}(take)['x'].__name__", vars(kit))
+    assert elsewhere(usual(doing("return kit.taken()")), "f()", tmp_path) == "Base"

@@ -20,8 +20,8 @@ from cloudpickle.cloudpickle import _extract_code_globals, _should_pickle_by_ref
 from . import inplace
 
 CODES_MAX = 4096
-SEARCHING_BUILTINS = frozenset(("globals", "eval", "exec"))
-SEARCHING_ATTRIBUTES = frozenset(("__globals__", "f_globals", "__subclasses__"))
+SEARCHING_NAMES = frozenset(("globals", "eval", "exec", "get_type_hints"))
+SEARCHING_ATTRIBUTES = frozenset(("__globals__", "f_globals", "__subclasses__", "get_type_hints"))
 """By these, code finds what nothing names."""
 
 Paths = list[list[str]]
@@ -64,7 +64,7 @@ def globals_of(function: FunctionType) -> dict[str, Any]:
 @functools.lru_cache(maxsize=CODES_MAX)
 def searches(code: CodeType) -> bool:
     """Whether it may need more of modules than any code names."""
-    return not SEARCHING_BUILTINS.isdisjoint(_extract_code_globals(code)) or any(
+    return not SEARCHING_NAMES.isdisjoint(_extract_code_globals(code)) or any(
         not SEARCHING_ATTRIBUTES.isdisjoint(each.co_names) for each in codes_in(code)
     )
 
