@@ -130,3 +130,18 @@ def test_aliases_of_types_go_along(tmp_path: Path) -> None:
     assert said[0] == "str"
     assert said[1].endswith("Pair[int]")  # from Python 3.15 on with its module
     assert said[2:] == ["ForwardRef('Tree')", "ForwardRef('Lost')", "<class 'str'>"]
+
+
+def test_a_field_without_a_default_has_none_elsewhere(tmp_path) -> None:
+    names = cell(
+        """
+        from dataclasses import dataclass, make_dataclass
+        @dataclass
+        class Point:
+            x: int
+            y: int = 1
+        def f():
+            return vars(make_dataclass("Deep", [("z", int, 2)], bases=(Point,))(0))
+        """
+    )
+    assert elsewhere(pack(names["f"]).spec.payload, "f()", tmp_path) == {"x": 0, "y": 1, "z": 2}

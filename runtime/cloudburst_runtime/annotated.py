@@ -11,6 +11,7 @@ notebook makes to annotate with, but for a `typing.TypeVar`, goes by its name, w
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import sys
 import types
@@ -110,6 +111,8 @@ REDUCERS: dict[type, Any] = {
     **dict.fromkeys((typing.NewType, typing.ParamSpec, typing.TypeVarTuple), _defined),
 }
 """For a pickler's ``dispatch_table``."""
+if type(dataclasses.MISSING).__module__ == "dataclasses":  # a copy would be taken for a field's default
+    REDUCERS[type(dataclasses.MISSING)] = lambda _: (getattr, (dataclasses, "MISSING"))
 if sys.version_info >= (3, 12):
     REDUCERS[typing.TypeAliasType] = _defined
 
