@@ -12,6 +12,7 @@ import importlib.metadata
 import importlib.util
 from typing import ClassVar
 
+from benchmarks import travelling
 from benchmarks.measure import Probe, for_each_more, in_turn
 
 CONTENDERS = {
@@ -90,6 +91,20 @@ class Contender:
     def noop_with_own(self, kind: str) -> Probe | None:
         """The same with an object whose class has to travel, too: one of `work.OWN`."""
         return None
+
+    def definer(self) -> travelling.Define | None:
+        """How it takes a function that no worker can import; None if it cannot."""
+        return None
+
+    def code_in_arguments(self, kind: str, count: int) -> Probe | None:
+        """See `travelling.in_arguments`."""
+        define = self.definer()
+        return define and travelling.in_arguments(define, kind, count)
+
+    def new_functions(self, size: int, count: int) -> Probe | None:
+        """See `travelling.new_functions`."""
+        define = self.definer()
+        return define and travelling.new_functions(define, size, count)
 
     def square_increment(self) -> Probe | None:
         """``square(increment(x))``."""

@@ -18,6 +18,7 @@ from benchmarks.our_growth import Growth
 from benchmarks.our_programs import Programs
 from benchmarks.our_runtime import Call
 from benchmarks.our_state import State
+from benchmarks.travelling import Define, Mapper
 
 
 class Cloudburst(Programs, State, Growth):
@@ -33,6 +34,13 @@ class Cloudburst(Programs, State, Growth):
 
     def processor_time_after(self, pause: float) -> Probe:
         return pauses.processor_time(lambda: self.same(1).get(), pause)
+
+    def definer(self) -> Define:
+        def define(raw: Any) -> Mapper:
+            function = self.cb.function(raw, name="defined")
+            return lambda items: self.cb.gather(function.map(items))
+
+        return define
 
     def noop_with_own(self, kind: str) -> Probe:
         same, item = self.same, work.OWN[kind]()

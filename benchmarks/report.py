@@ -15,6 +15,7 @@ from typing import Any
 from benchmarks import digest, latency_page, runs
 from benchmarks.cases.arrays import GROUP as ARRAYS
 from benchmarks.cases.chains import GROUP as COMPOSITIONS
+from benchmarks.cases.code import GROUP as CODE
 from benchmarks.cases.growth import GROUP as GROWTH
 from benchmarks.cases.growth import PEERS_FLIGHT_MAX
 from benchmarks.cases.levels import GROUP as LEVELS
@@ -151,7 +152,13 @@ hot ones, too. The limit maps its memory for each sum. An executor keeps the map
 again, which is how it can be below that.
 """
 
+CODE_NOTE = """\
+The modules lie in the working directory. This project sends what is used of them, so that an edit counts at
+once and other hosts need no files; the peers' workers import them once, and have less to do. loky maps in
+chunks; Ray's actors get the function from its object store."""
+
 NOTES = {
+    CODE: CODE_NOTE,
     COMPOSITIONS: COMPOSITIONS_NOTE,
     ARRAYS: ARRAYS_NOTE,
     LEVELS: LEVELS_NOTE,

@@ -47,6 +47,18 @@ def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
     assert report.BESIDE_NOTE in page
 
 
+@pytest.mark.processes
+def test_code_travels_to_a_real_runtime_and_a_pool_that_cannot_take_it_is_left_out() -> None:
+    wanted = [
+        dataclasses.replace(case, args=(case.args[0], 2), rounds=1) for case in chosen(FULL, "Code that")
+    ]
+    result = run.Bench(TINY, ["futures"], lambda line: None).run(wanted)
+    assert [([row["role"] for row in case["rows"]], case["notes"]) for case in result["cases"]] == [
+        (["ours"], {})
+    ] * 5
+    assert report.CODE_NOTE in report.page(result)
+
+
 def test_a_shuffle_sorts_all_numbers_of_all_map_tasks() -> None:
     outputs = [programs.split(seed, 800, 3) for seed in range(3)]
     numbers = sorted(number for output in outputs for part in output for number in part)

@@ -11,4 +11,5 @@ from benchmarks.cases import store as store
 from benchmarks.cases import stores as stores
 from benchmarks.cases import levels as levels
 from benchmarks.cases import growth as growth
+from benchmarks.cases import code as code
 from benchmarks.cases import programs as programs

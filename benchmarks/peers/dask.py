@@ -9,6 +9,7 @@ from benchmarks import programs, work
 from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
+from benchmarks.travelling import Define
 
 
 class Count:
@@ -91,6 +92,10 @@ cluster.close()
     def noop(self) -> Probe:
         submit = self.client.submit
         return timed(lambda: submit(work.same, 1, pure=False).result(), expect=1)
+
+    def definer(self) -> Define:
+        client = self.client
+        return lambda function: lambda items: client.gather(client.map(function, items, pure=False))
 
     def noop_with_own(self, kind: str) -> Probe:
         submit, item = self.client.submit, work.OWN[kind]()

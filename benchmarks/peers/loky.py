@@ -7,6 +7,7 @@ from typing import ClassVar
 from benchmarks import work
 from benchmarks.measure import Probe, timed
 from benchmarks.peers.pools import Pool
+from benchmarks.travelling import Define
 
 
 class Loky(Pool):
@@ -35,6 +36,9 @@ pool.shutdown()
 
         self.pool = loky.get_reusable_executor(max_workers=self.workers, timeout=None)
         self.warm()
+
+    def definer(self) -> Define:
+        return lambda function: lambda items: self._in_chunks(function, items)()
 
     def noop_with_own(self, kind: str) -> Probe:
         submit, item = self.pool.submit, work.OWN[kind]()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import glob
+import itertools
 import logging
 import math
 import os
@@ -16,6 +17,7 @@ from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, rehearsed, timed, warm_up
 from benchmarks.processes import children_of
+from benchmarks.travelling import Define, Mapper
 
 NAMESPACE = "benchmarks"
 FIRST_CALLS, FIRST_SECONDS_MAX = 20, 1.0
@@ -31,6 +33,9 @@ class Worker:
     def same(self, x: Any) -> Any:
         """No work."""
         return x
+
+    def apply(self, function: Any, x: Any) -> Any:
+        return function(x)
 
     def increment(self, x: int) -> int:
         """A little work."""
@@ -143,6 +148,13 @@ ray.shutdown()
     def noop(self) -> Probe:
         get, actor = self.ray.get, self.actors[0]
         return timed(lambda: get(actor.same.remote(1)), expect=1)
+
+    def definer(self) -> Define:
+        def define(function: Any) -> Mapper:
+            kept, actors = self.ray.put(function), itertools.cycle(self.actors)
+            return lambda items: self.ray.get([next(actors).apply.remote(kept, item) for item in items])
+
+        return define
 
     def noop_with_own(self, kind: str) -> Probe:
         get, actor, item = self.ray.get, self.actors[0], work.OWN[kind]()
