@@ -319,3 +319,14 @@ def test_what_is_packed_amid_an_import_is_packed_again_when_it_is_used(project: 
     part = cell("import whole")["whole"].part
     assert part.amid.missing == ["whole"]
     assert pack(part.f).missing == []
+
+
+def test_many_objects_of_such_a_module_are_pickled_once(project: Any) -> None:
+    project(helpers="class Row:\n    def __getstate__(self): self.pickled.append(self)")
+    names = cell("from helpers import Row\ndef f(): ...")
+    pack(names["f"])
+    rows = [names["Row"]() for _ in range(100)]
+    for row in rows:
+        row.pickled = []
+    values.encode(rows)
+    assert len(rows[-1].pickled) == 1

@@ -9,7 +9,7 @@ import copyreg
 import io
 import pickle
 import sys
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Container
 from types import FunctionType
 from typing import Any
 
@@ -22,6 +22,8 @@ Collect = Callable[[pickle.PickleBuffer], Any]
 
 BEGUN_BYTES = 2 * FRAME_BYTES
 """Only a value that has filled so much is looked at for `marshalled`: the many others are not sampled."""
+REFUSED: Container[str] = ()
+"""Modules that travel by value: at their first class or function, to go on would be in vain."""
 _write = io.BytesIO.write
 
 
@@ -45,15 +47,17 @@ class _File(File):
 
 
 def _class(cls: type) -> Any:
-    """Pickle would import the module of one that came by value, only to find another class there."""
-    if cls.__module__ not in sys.modules and editions.has_come(cls):
+    """Of one that came by value, pickle would import the module, only to find another class there."""
+    module = cls.__module__
+    if module in REFUSED or (module not in sys.modules and editions.has_come(cls)):
         raise pickle.PicklingError
     return NotImplemented
 
 
 def _function(function: FunctionType) -> Any:
-    """The same of a function: its globals are those of no import."""
-    if function.__module__ not in sys.modules and "__spec__" not in function.__globals__:
+    """The same of a function, whose globals are those of no import then."""
+    module = function.__module__
+    if module in REFUSED or (module not in sys.modules and "__spec__" not in function.__globals__):
         raise pickle.PicklingError
     return NotImplemented
 

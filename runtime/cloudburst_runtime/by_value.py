@@ -28,7 +28,7 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, bytecode, decorated, definitions, guards, inplace, members, slices, structs
+from . import annotated, by_name, bytecode, decorated, definitions, guards, inplace, members, slices, structs
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import Unsteady, travels_by_name
@@ -73,7 +73,7 @@ class ByValueModules:
 
     def set(self, modules: Iterable[types.ModuleType], find: Find = tuple) -> None:
         """Replace the modules that travel by value; ``find`` gives them again when more are imported."""
-        self.names = {module.__name__: module for module in modules}
+        self.names = by_name.REFUSED = {module.__name__: module for module in modules}
         # What lies in a package that is there too has its name within its own.
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))
