@@ -16,6 +16,7 @@ module that was bound to a function or class of the old version is bound to the 
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib.machinery
 import importlib.util
 import os
@@ -96,14 +97,23 @@ def beside_modules() -> list[types.ModuleType]:
     >>> json in beside_modules()
     False
     """
-    sources = Sources(roots())
-    found = {
-        name: module
-        for name, module in list(sys.modules.items())
-        if name != "__main__" and _fact(module, "__name__") == name
-        if name in _asked_for or sources.has(name, _fact(module, "__file__"))
-    }
+    sources, others = Sources(folders := roots()), _others(*folders)
+    found = {}
+    for name, module in sys.modules.copy().items():
+        if (others.get(name) is module and name not in _asked_for) or name == "__main__":
+            continue
+        path = _fact(module, "__file__")
+        if _fact(module, "__name__") == name and (name in _asked_for or sources.has(name, path)):
+            found[name] = module
+        elif path is not None:
+            others[name] = module
     return [*_folders_of(found), *found.values()]
+
+
+@functools.lru_cache(maxsize=1)
+def _others(*roots: str) -> dict[str, types.ModuleType]:
+    """Modules whose files were seen to be none of the user's under these roots: a notebook has thousands."""
+    return {}
 
 
 def _folders_of(found: dict[str, types.ModuleType]) -> list[types.ModuleType]:

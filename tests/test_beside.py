@@ -330,3 +330,11 @@ def test_many_objects_of_such_a_module_are_pickled_once(project: Any) -> None:
         row.pickled = []
     values.encode(rows)
     assert len(rows[-1].pickled) == 1
+
+
+def test_installed_modules_are_not_looked_at_with_each_registration(monkeypatch: pytest.MonkeyPatch) -> None:
+    beside.beside_modules()
+    asked, has = [], beside.Sources.has
+    monkeypatch.setattr(beside.Sources, "has", lambda *given: asked.append(given[1]) or has(*given))
+    beside.beside_modules()
+    assert "numpy" not in asked
