@@ -38,8 +38,6 @@ class _Stamp(NamedTuple):
     mtime_ns: int
     size: int
     digest: bytes
-    spec: object = None
-    """The module's; ``importlib.reload`` gives it another."""
 
 
 _UNKNOWN = _Stamp(0, 0, b"")
@@ -215,18 +213,12 @@ def _was_edited(module: types.ModuleType) -> bool:
     try:
         status = os.stat(path)
         if known is not None and known[:2] == (status.st_mtime_ns, status.st_size):
-            _stamps[module.__name__] = known._replace(spec=module.__spec__)
             return False
-        stamp = _stamp(module, status)
+        stamp = _stamp(path, status)
     except OSError:  # the file is gone: what was imported is all there is
         return False
-    compiled = _compiled_from(module)
-    if known is None:
-        edited, reloaded = compiled not in (None, _coarse(stamp)), False
-    else:
-        edited = known.digest != stamp.digest
-        reloaded = known.spec is not stamp.spec and compiled == _coarse(stamp) != _coarse(known)
-    if edited and not (reloaded or _is_executing(module)):
+    edited = known.digest != stamp.digest if known is not None else _bytecode_is_older(module, status)
+    if edited and not _is_executing(module):
         return True
     if edited:
         _executed.add(module.__name__)
@@ -244,30 +236,27 @@ def _is_executing(module: types.ModuleType) -> bool:
     return False
 
 
-def _stamp(module: types.ModuleType, status: os.stat_result) -> _Stamp:
+def _stamp(path: str, status: os.stat_result) -> _Stamp:
     import hashlib  # with all of OpenSSL
 
-    with open(str(module.__file__), "rb") as file:
-        digest = hashlib.blake2b(file.read()).digest()
-    return _Stamp(status.st_mtime_ns, status.st_size, digest, module.__spec__)
+    with open(path, "rb") as file:
+        return _Stamp(status.st_mtime_ns, status.st_size, hashlib.blake2b(file.read()).digest())
 
 
-def _coarse(stamp: _Stamp) -> tuple[int, int]:
-    """What cached bytecode knows of its file: the second, and the size."""
-    return stamp.mtime_ns // 10**9 & 0xFFFFFFFF, stamp.size & 0xFFFFFFFF
-
-
-def _compiled_from(module: types.ModuleType) -> tuple[int, int] | None:
-    """The same of the bytecode that its last import has left behind, if any."""
+def _bytecode_is_older(module: types.ModuleType, status: os.stat_result) -> bool:
+    """True if the bytecode that the import left behind was made from another version of the file."""
     cached = _fact(module, "__spec__").cached  # since Python 3.15 a module has no `__cached__`
+    if cached is None:
+        return False
     try:
-        with open(cached or "", "rb") as file:
+        with open(cached, "rb") as file:
             header = file.read(16)
     except OSError:
-        return None
+        return False
     if len(header) < 16 or int.from_bytes(header[4:8], "little"):  # named by hash, not by time
-        return None
-    return int.from_bytes(header[8:12], "little"), int.from_bytes(header[12:16], "little")
+        return False
+    made_of = int.from_bytes(header[8:12], "little"), int.from_bytes(header[12:16], "little")
+    return made_of != (int(status.st_mtime) & 0xFFFFFFFF, status.st_size & 0xFFFFFFFF)
 
 
 def _execute_again(module: types.ModuleType) -> dict[int, tuple[Any, Any]]:
@@ -275,7 +264,7 @@ def _execute_again(module: types.ModuleType) -> dict[int, tuple[Any, Any]]:
     path = str(module.__file__)
     before, known = dict(vars(module)), _stamps.get(module.__name__, _UNKNOWN)
     try:
-        stamp = _stamp(module, os.stat(path))
+        stamp = _stamp(path, os.stat(path))
         with open(path, "rb") as file:
             source = importlib.util.decode_source(file.read())
         exec(compile(source, path, "exec", dont_inherit=True), vars(module))

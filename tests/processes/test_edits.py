@@ -138,23 +138,3 @@ def test_a_folder_needs_no_init_file(told: Told) -> None:
         print(run(lambda whole: whole.helpers.N, folder))
         """
     ) == ["1", "2", "2", "2"]
-
-
-def test_a_module_that_its_user_has_reloaded_is_executed_again_only_if_that_missed_an_edit(
-    told: Told,
-) -> None:
-    assert told(
-        """
-        write("helpers", "N = 1")
-        import helpers
-        run(lambda: helpers.N)
-        write("helpers", "N = 20")
-        importlib.reload(helpers).N += 1
-        print(run(lambda: helpers.N))
-        write("helpers", "N = 30")
-        print(importlib.reload(helpers).N, run(lambda: helpers.N))
-        importlib.reload(helpers)
-        write("helpers", "N = 400")
-        print(run(lambda: helpers.N))
-        """
-    ) == ["21", "20", "30", "400"]
