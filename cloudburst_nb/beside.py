@@ -72,7 +72,7 @@ def refresh(target: Any, modules: Iterable[types.ModuleType] = ()) -> Any:
             raise TypeError(f"only modules can be made to travel by value, not {type(module).__name__}")
         _asked_for[module.__name__] = module
     found = beside_modules()
-    BY_VALUE.set(found, beside_modules)
+    BY_VALUE.set(found)
     edited = [module for module in found if _was_edited(module)]
     # The last imported comes first: a module is executed before those that import it.
     for module in reversed(_reached(target, found) if edited else []):

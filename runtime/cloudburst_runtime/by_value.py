@@ -13,7 +13,7 @@ import io
 import sys
 import threading
 import types
-from collections.abc import Callable, Iterable, Iterator, Set
+from collections.abc import Iterable, Iterator, Set
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -33,8 +33,6 @@ from .by_name import Collect
 from .config import PYTHON
 from .makeup import Unsteady, travels_by_name
 from .reducers import reducer
-
-Find = Callable[[], Iterable[types.ModuleType]]
 
 MAIN = b"__main__"
 ALONG = "_cloudpickle_submodules"
@@ -63,28 +61,17 @@ class ByValueModules:
         """Those that are in no package which travels by value, too."""
         self.marks: tuple[bytes, ...] = (MAIN,)
         self._lock = threading.RLock()  # in Python 3.14 an interrupt may leave it taken
-        self._find: Find = tuple
-        self._imported = 0
-        """How many modules there were when that was last asked."""
         self._users: set[object] = set()
         self._taken: Set[str] = frozenset()
         self._registered: Set[str] = frozenset()
         """All that cloudpickle took by value the last time, with what users have told it themselves."""
 
-    def set(self, modules: Iterable[types.ModuleType], find: Find = tuple) -> None:
-        """Replace the modules that travel by value; ``find`` gives them again when more are imported."""
+    def set(self, modules: Iterable[types.ModuleType]) -> None:
+        """Replace the modules that travel by value."""
         self.names = by_name.REFUSED = {module.__name__: module for module in modules}
         # What lies in a package that is there too has its name within its own.
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))
-        self._find, self._imported = find, len(sys.modules)
-
-    def catch_up(self) -> None:
-        """Add those that were imported since: by name, an executor would stay with their first version."""
-        if (count := len(sys.modules)) != self._imported:
-            with self._lock:
-                self.set([*self.names.values(), *self._find()], self._find)
-                self._imported = count  # another thread may have gone on importing
 
     @contextlib.contextmanager
     def registered(self) -> Iterator[None]:

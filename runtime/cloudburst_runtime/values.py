@@ -174,7 +174,6 @@ def encode(value: object, same_bytes: bool = False) -> Value:
                 return packed
         raise  # a signal handler has raised it, which may be at any time
     if kinds:  # most arguments name nothing, and there may be hundreds of modules to look for
-        BY_VALUE.catch_up()
         data = file.getvalue()
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
@@ -298,7 +297,6 @@ def encode_by_value(value: object) -> Value:
 
 def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
-    BY_VALUE.catch_up()
     with BY_VALUE.registered():
         try:
             pickler: SlicingPickler = ValuePickler(file := File(), _collector(buffers), None)

@@ -113,18 +113,14 @@ def test_a_module_is_not_executed_there_only_to_return_something_of_it(told: Tol
     )
 
 
-@pytest.mark.parametrize("argument", ["lambda: late.f()", "late.f"])
-def test_a_module_that_is_imported_after_the_last_registration_travels_too(told: Told, argument: str) -> None:
+def test_an_object_of_a_module_that_only_functions_import_comes_back_as_it_was(told: Told) -> None:
     assert told(
-        f"""
-        call = cb.function(lambda f: f(), name="call")
-        call(lambda: 0).get(60)
-        write("late", "N = 1\\ndef f(): return N")
-        import late
-        late.N = 2
-        print(call({argument}).get(60))
         """
-    ) == ["2"]
+        write("theirs", "class Made: ...")
+        check = cb.function(lambda made: type(made) is __import__("theirs").Made, name="check")
+        print(check(run(lambda: __import__("theirs").Made())).get(60))
+        """
+    ) == ["True"]
 
 
 def test_a_folder_needs_no_init_file(told: Told) -> None:
