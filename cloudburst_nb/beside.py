@@ -95,7 +95,7 @@ def beside_modules() -> list[types.ModuleType]:
     >>> json in beside_modules()
     False
     """
-    sources, others = Sources(folders := roots()), _others(*folders)
+    sources, others = Sources(folders := roots()), _not_beside(*folders)
     found = {}
     for name, module in sys.modules.copy().items():
         if (others.get(name) is module and name not in _asked_for) or name == "__main__":
@@ -109,7 +109,7 @@ def beside_modules() -> list[types.ModuleType]:
 
 
 @functools.lru_cache(maxsize=1)
-def _others(*roots: str) -> dict[str, types.ModuleType]:
+def _not_beside(*roots: str) -> dict[str, types.ModuleType]:
     """Modules whose files were seen to be none of the user's under these roots: a notebook has thousands."""
     return {}
 

@@ -79,4 +79,5 @@ def forget_modules() -> None:
     """Forget which modules travel by value, and what their files looked like."""
     by_value.BY_VALUE.set([])
     beside._stamps.clear()
+    beside._not_beside.cache_clear()
     beside._asked_for.clear()

@@ -15,6 +15,7 @@ from tests.packing import cell, elsewhere, forget_modules
 from tests.test_definitions import told, usual
 from tests.test_growth import bytecodes
 
+FRAME = "type('', (), {'query': lambda text: eval(text.strip('@'), sys._getframe(1).f_globals)})"
 MODULES = {
     "kit": """
         import colorsys, other
@@ -24,9 +25,10 @@ MODULES = {
         class Model:
             def above(self, frame): return frame.query("@LIMIT"), frame.query("colorsys.ONE_THIRD")
         QUERY, QUERIES = "@LIMIT", {"above": "@LIMIT"}
-        def by_constant(frame): return frame.query(QUERY), 1 / 3
-        def by_table(frame): return frame.query(QUERIES["above"]), 1 / 3
-        def by_default(frame, text=QUERY): return frame.query(text), 1 / 3
+        def by_constant(frame): return frame.query(QUERY)
+        def by_table(frame): return frame.query(QUERIES["above"])
+        def by_default(frame, text=QUERY): return frame.query(text)
+        def by_keyword(frame, *, text=QUERY): return frame.query(text)
         def local():
             "Not @UNUSED."
             class Local: limit = LIMIT
@@ -134,21 +136,15 @@ def test_a_class_that_uses_a_module_is_not_pickled_again_with_each_object(kit):
     assert bytecodes(lambda: encode(value)) < bytecodes(lambda: encode(type(value).go)) / 2
 
 
-@pytest.mark.parametrize(
-    "text",
-    [
-        "kit.above",
-        "kit.Model().above",
-        "kit.other.above",
-        "kit.by_constant",
-        "kit.by_table",
-        "kit.by_default",
-    ],
-)
+@pytest.mark.parametrize("text", ["kit.above", "kit.Model().above", "kit.other.above"])
 def test_a_query_finds_imports_and_its_variables_in_its_callers_globals(kit, doing, text, tmp_path):
     kit.other.above = kit.above
-    frame = "type('', (), {'query': lambda text: eval(text.strip('@'), sys._getframe(1).f_globals)})"
-    assert elsewhere(usual(doing(f"return {text}")), f"f()({frame})", tmp_path) == (7, 1 / 3)
+    assert elsewhere(usual(doing(f"return {text}")), f"f()({FRAME})", tmp_path) == (7, 1 / 3)
+
+
+@pytest.mark.parametrize("how", ["constant", "table", "default", "keyword"])
+def test_the_text_of_a_query_need_not_be_in_the_code(doing, how, tmp_path):
+    assert elsewhere(usual(doing(f"return kit.by_{how}")), f"f()({FRAME})", tmp_path) == 7
 
 
 def test_a_registry_has_each_class_once(kit, doing, tmp_path):

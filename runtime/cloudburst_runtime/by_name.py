@@ -22,8 +22,8 @@ Collect = Callable[[pickle.PickleBuffer], Any]
 
 BEGUN_BYTES = 2 * FRAME_BYTES
 """Only a value that has filled so much is looked at for `marshalled`: the many others are not sampled."""
-REFUSED: Container[str] = ()
-"""Modules that travel by value: at their first class or function, to go on would be in vain."""
+travelling: Container[str] = ()
+"""Modules, as `by_value` sets them: at their first class or function, to go on would be in vain."""
 _write = io.BytesIO.write
 
 
@@ -46,18 +46,18 @@ class _File(File):
         return super().write(piece)
 
 
-def _class(cls: type) -> Any:
+def _check_class(cls: type) -> Any:
     """Of one that came by value, pickle would import the module, only to find another class there."""
     module = cls.__module__
-    if module in REFUSED or (module not in sys.modules and editions.has_come(cls)):
+    if module in travelling or (module not in sys.modules and editions.has_come(cls)):
         raise pickle.PicklingError
     return NotImplemented
 
 
-def _function(function: FunctionType) -> Any:
+def _check_function(function: FunctionType) -> Any:
     """The same of a function, whose globals are those of no import then."""
     module = function.__module__
-    if module in REFUSED or (module not in sys.modules and "__spec__" not in function.__globals__):
+    if module in travelling or (module not in sys.modules and "__spec__" not in function.__globals__):
         raise pickle.PicklingError
     return NotImplemented
 
@@ -71,10 +71,14 @@ class Pickler(pickle.Pickler):
     def reducer_override(self, obj: Any) -> Any:
         reducers, kind = self.reducers, type(obj)
         if reducers is None:
-            reducers = self.reducers = {type: _class}  # nearly each object names its class
+            reducers = self.reducers = {type: _check_class}  # nearly each object names its class
         if kind not in reducers:
             reducers[kind] = (
-                _function if kind is FunctionType else _class if issubclass(kind, type) else reducer(kind)
+                _check_function
+                if kind is FunctionType
+                else _check_class
+                if issubclass(kind, type)
+                else reducer(kind)
             )
         reduce = reducers[kind]
         return NotImplemented if reduce is None else reduce(obj)

@@ -68,7 +68,8 @@ class ByValueModules:
 
     def set(self, modules: Iterable[types.ModuleType]) -> None:
         """Replace the modules that travel by value."""
-        self.names = by_name.REFUSED = {module.__name__: module for module in modules}
+        self.names = {module.__name__: module for module in modules}
+        by_name.travelling = self.names
         # What lies in a package that is there too has its name within its own.
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))

@@ -57,7 +57,7 @@ class Sources:
         return "/".join(parts) in self._listed_in(folder)
 
 
-@functools.lru_cache(maxsize=65_536)  # a notebook has thousands of modules, and asks with each function
+@functools.lru_cache(maxsize=4_096)  # the user's are asked for with each function, folders with each import
 def _found_in(path: str, roots: tuple[str, ...], installed: tuple[str, ...]) -> tuple[str, str] | None:
     """The folder of a file, and which of the roots it lies in, unless it is installed there."""
     path = os.path.abspath(path)
