@@ -22,7 +22,7 @@ import importlib.util
 import os
 import sys
 import types
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.by_value import BY_VALUE
@@ -117,16 +117,16 @@ def _not_beside(*roots: str) -> dict[str, types.ModuleType]:
 def _folders_of(found: dict[str, types.ModuleType]) -> list[types.ModuleType]:
     """Packages without an ``__init__.py`` of which nothing else is imported: by name they would be empty."""
     above = {name.rsplit(".", up)[0] for name in found for up in range(1, name.count(".") + 1)}
-    return [
-        sys.modules[name]
-        for name in sorted(above - found.keys())
-        if _is_folder(name)
-        if all(each in found or _is_folder(each) for each in list(sys.modules) if each.startswith(name + "."))
-    ]
+    packages = [sys.modules[name] for name in sorted(above - found.keys()) if name in sys.modules]
+    return [package for package in packages if _is_folder_of(package, found)]
 
 
-def _is_folder(name: str) -> bool:
-    return type(_fact(sys.modules.get(name), "__loader__")) is importlib.machinery.NamespaceLoader
+def _is_folder_of(package: types.ModuleType, found: Container[str]) -> bool:
+    return type(_fact(package, "__loader__")) is importlib.machinery.NamespaceLoader and all(
+        inner in found or _is_folder_of(part, found)
+        for name, part in list(vars(package).items())
+        if (inner := f"{package.__name__}.{name}") == _fact(part, "__name__")
+    )
 
 
 def half_imported(variables: Iterable[Variable]) -> list[str]:

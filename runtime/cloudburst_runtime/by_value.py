@@ -169,6 +169,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
 
     def _filled(self, module: types.ModuleType, attributes: dict[str, Any]) -> Any:
         """Not in pickle's own way, which would ask a ``__getattr__`` that it has by then."""
+        if isinstance(path := attributes.get("__path__"), Iterable):  # a folder's would look for its parent
+            attributes = attributes | {"__path__": list(path)}
         empty = self._modules.setdefault(module, _EmptyModule(module.__name__))
         return inplace.identity, (empty,), attributes, None, None, inplace.complete
 

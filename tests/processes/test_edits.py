@@ -23,7 +23,7 @@ moments = itertools.count(10**18, 10**6)  # all in one second, which is all that
 
 def write(name, text):
     path = pathlib.Path(name + ".py")
-    path.parent.mkdir(exist_ok=True)
+    path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
     os.utime(path, ns=(next(moments),) * 2)
     importlib.invalidate_caches()
@@ -134,3 +134,13 @@ def test_a_folder_needs_no_init_file(told: Told) -> None:
         print(run(lambda whole: whole.helpers.N, folder))
         """
     ) == ["1", "2", "2", "2"]
+
+
+def test_a_folder_within_such_a_folder_knows_where_it_is(told: Told) -> None:
+    assert told(
+        """
+        write("outer/inner/helpers", "")
+        import outer.inner.helpers
+        print(run(lambda: os.path.relpath(*outer.inner.__path__)))
+        """
+    ) == ["outer/inner"]
