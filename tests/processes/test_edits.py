@@ -51,12 +51,20 @@ def told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Told:
 
 @pytest.mark.parametrize(
     ("edited", "statement"),
-    [("low", "import low"), ("low", "import high as low"), ("folder/low", "from folder import low")],
+    [
+        ("low", "import low"),
+        ("low", "import high as low"),
+        ("folder/low", "from folder import low"),
+        ("folder/low", "import folder.high as low"),
+        ("package/folder/low", "from package.folder import low"),
+    ],
 )
 def test_what_a_function_imports_itself_is_as_the_file_says(told: Told, edited: str, statement: str) -> None:
     assert told(
         f"""
         write("high", "from low import N")
+        write("folder/high", "from .low import N")
+        write("package/__init__", "")
         def read():
             {statement}
             return low.N
@@ -67,20 +75,21 @@ def test_what_a_function_imports_itself_is_as_the_file_says(told: Told, edited: 
     ) == ["1", "2", "3"]
 
 
-def test_it_keeps_its_state_until_an_edit_and_an_installed_one_beyond_that(told: Told) -> None:
+def test_it_keeps_its_state_until_an_edit_and_others_beyond_that(told: Told) -> None:
     assert told(
         """
-        for name in "own", "site-packages/library":
+        for name in "own", "other", "site-packages/library":
             write(name, "calls = []")
         sys.path.append(os.path.abspath("site-packages"))
         def count():
-            import library, own
-            return "/".join(each.calls.append(0) or str(len(each.calls)) for each in (own, library))
+            import library, other, own
+            return "/".join(each.calls.append(0) or str(len(each.calls)) for each in (own, other, library))
         print(run(count), run(count))
-        write("own", "calls = list()")
+        for name in "own", "site-packages/library":
+            write(name, "calls = list()")
         print(run(count))
         """
-    ) == ["1/1", "2/2", "1/3"]
+    ) == ["1/1/1", "2/2/2", "1/3/3"]
 
 
 @pytest.mark.parametrize("result", ["lambda: helpers.N", "Reader()"])
@@ -144,3 +153,21 @@ def test_a_folder_within_such_a_folder_knows_where_it_is(told: Told) -> None:
         print(run(lambda: os.path.relpath(*outer.inner.__path__)))
         """
     ) == ["outer/inner"]
+
+
+def test_a_broken_edit_can_be_mended_and_a_module_outlives_its_file(told: Told) -> None:
+    assert told(
+        """
+        def read():
+            try:
+                import helpers
+            except SyntaxError:
+                return "broken"
+            return helpers.N
+        for text in "N = 1", "N = (", "N = 3":
+            write("helpers", text)
+            print(run(read))
+        os.remove("helpers.py")
+        print(run(read))
+        """
+    ) == ["1", "broken", "3", "3"]

@@ -1,17 +1,22 @@
 """Modules beside the notebook that functions import themselves: after an edit, they are imported again.
 
 Law: it finds nothing for Python, and looks for edits only when a function is loaded, so a call does not come
-by here. All such modules are forgotten together, as if the executor were new: each may have names of the
-edited one. Code that has one of them keeps it.
+by here. What imports an edited module is forgotten with it, and each with its whole package, so that code
+which has one of them keeps it whole. All others keep their state.
 """
 
 from __future__ import annotations
 
+import ast
 import contextlib
+import importlib.util
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
+from itertools import accumulate
+from types import ModuleType
+from typing import Any
 
 from cloudburst_runtime.sources import Sources
 
@@ -45,19 +50,58 @@ class Edits:
             with contextlib.suppress(OSError):  # it cannot tell two versions of one size and second
                 os.remove(spec.cached or "")
         if edited:
-            self._forget()
+            for package in self._outdated_by(spec.name for spec in edited):
+                self._forget(package)
 
-    def _forget(self) -> None:
-        """Packages go before their modules, and so stay whole for who has them."""
-        for name in sorted(self._noted):
-            imported = getattr(sys.modules.get(name), "__spec__", None)
-            if getattr(imported, "_initializing", False):  # by a thread, or by a call that is suspended
-                continue
-            spec, _ = self._noted.pop(name)
-            if imported is not None and imported.origin == spec.origin:
-                del sys.modules[name]
-                package, _, part = name.rpartition(".")
-                getattr(sys.modules.get(package), "__dict__", {}).pop(part, None)
+    def _package_of(self, name: str) -> str:
+        """The outermost of the user's that a module is in, or itself."""
+        return next((each for each in _way_to(name) if each in self._noted), name)
+
+    def _outdated_by(self, edited: Iterable[str]) -> set[str]:
+        """The packages of these modules, and those that import them, also by way of others."""
+        uses = [
+            (self._package_of(name), self._package_of(used))
+            for name, (spec, _) in list(self._noted.items())
+            for used in _imports_of(spec)
+        ]
+        outdated = set(map(self._package_of, edited))
+        while more := {user for user, used in uses if used in outdated} - outdated:
+            outdated |= more
+        return outdated
+
+    def _forget(self, package: str) -> None:
+        names = [name for name in {*sys.modules, *self._noted} if f"{name}.".startswith(f"{package}.")]
+        specs = {name: _variables(name).get("__spec__") for name in names}
+        if any(getattr(spec, "_initializing", False) for spec in specs.values()):
+            return  # a thread imports it, or a call that is suspended
+        if getattr(specs[package], "origin", None) in (None, self._noted[package][0].origin):  # no namesake
+            for name in names:
+                sys.modules.pop(name, None)
+            folder, _, part = package.rpartition(".")
+            _variables(folder).pop(part, None)
+        for name in names:
+            self._noted.pop(name, None)
+
+
+def _way_to(name: str) -> Iterator[str]:
+    return accumulate(name.split("."), "{}.{}".format)
+
+
+def _variables(name: str) -> dict[str, Any]:
+    return getattr(sys.modules.get(name), "__dict__", {})
+
+
+def _imports_of(spec: ModuleSpec) -> Iterator[str]:
+    """The modules that one has, and all that its statements import."""
+    yield from (part.__name__ for part in list(_variables(spec.name).values()) if type(part) is ModuleType)
+    with contextlib.suppress(OSError, SyntaxError, ValueError), open(str(spec.origin), "rb") as file:
+        for node in ast.walk(ast.parse(file.read())):
+            if isinstance(node, ast.Import):
+                yield from (alias.name for alias in node.names)
+            elif isinstance(node, ast.ImportFrom):
+                with contextlib.suppress(ImportError):  # it is in no package
+                    source = importlib.util.resolve_name("." * node.level + (node.module or ""), spec.parent)
+                    yield from (f"{source}.{alias.name}" for alias in node.names)
 
 
 def _stamp(spec: ModuleSpec) -> Stamp:
