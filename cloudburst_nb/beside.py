@@ -29,7 +29,7 @@ from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.sources import Sources, libraries
 
-from .capturing import Variable, is_marked, survey
+from .capturing import Variable, global_names, is_marked, survey
 
 
 class _Stamp(NamedTuple):
@@ -186,6 +186,10 @@ def _reached(target: object, found: list[types.ModuleType]) -> list[types.Module
     """Those of the modules that what ``target`` carries along comes from, in the order of ``found``."""
     modules = {module.__name__: module for module in found}
     pending = [target, *(variable.value for variable in survey(target).variables)]
+    # What they import themselves, the notebook may have too: it reads their results with that.
+    own = [*pending, *(vars(target).values() if isinstance(target, type) else ())]
+    codes = [part.__code__ for part in own if isinstance(part, types.FunctionType)]
+    pending += [modules.get(name) for code in codes for name in global_names(code, ("IMPORT_NAME",))]
     reached: dict[str, None] = {}
     while pending:
         part = pending.pop()

@@ -171,3 +171,16 @@ def test_a_broken_edit_can_be_mended_and_a_module_outlives_its_file(told: Told) 
         print(run(read))
         """
     ) == ["1", "broken", "3", "3"]
+
+
+def test_the_notebook_reads_a_result_by_the_module_that_has_made_it(told: Told) -> None:
+    assert told(
+        """
+        def make():
+            import theirs
+            return theirs.Made()
+        for number in "1", "22":
+            write("theirs", "class Made: N = " + number)
+            print(run(make).N)
+        """
+    ) == ["1", "22"]
