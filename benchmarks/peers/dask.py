@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
+import operator
 from typing import Any, ClassVar
 
 from benchmarks import programs, work
 from benchmarks.clients import amid_map, close_all, shared
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe, timed
-from benchmarks.travelling import Define
+from benchmarks.travelling import Define, Mapper
 
 
 class Count:
@@ -94,8 +95,14 @@ cluster.close()
         return timed(lambda: submit(work.same, 1, pure=False).result(), expect=1)
 
     def definer(self) -> Define:
-        client = self.client
-        return lambda function: lambda items: client.gather(client.map(function, items, pure=False))
+        def define(function: Any) -> Mapper:
+            client = self.client
+            kept = client.scatter(function, broadcast=True, direct=True, hash=False)
+            return lambda items: client.gather(
+                client.map(operator.call, [kept] * len(items), items, pure=False)
+            )
+
+        return define
 
     def noop_with_own(self, kind: str) -> Probe:
         submit, item = self.client.submit, work.OWN[kind]()

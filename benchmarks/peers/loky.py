@@ -38,7 +38,10 @@ pool.shutdown()
         self.warm()
 
     def definer(self) -> Define:
-        return lambda function: lambda items: self._in_chunks(function, items)()
+        """A chunk for each worker, as the function goes with each."""
+        return lambda function: (
+            lambda items: list(self.pool.map(function, items, chunksize=-(-len(items) // self.workers)))
+        )
 
     def noop_with_own(self, kind: str) -> Probe:
         submit, item = self.pool.submit, work.OWN[kind]()
