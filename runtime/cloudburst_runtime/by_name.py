@@ -73,13 +73,10 @@ class Pickler(pickle.Pickler):
         if reducers is None:
             reducers = self.reducers = {type: _check_class}  # nearly each object names its class
         if kind not in reducers:
-            reducers[kind] = (
-                _check_function
-                if kind is FunctionType
-                else _check_class
-                if issubclass(kind, type)
-                else reducer(kind)
-            )
+            if kind is FunctionType:
+                reducers[kind] = _check_function
+            else:
+                reducers[kind] = _check_class if issubclass(kind, type) else reducer(kind)
         reduce = reducers[kind]
         return NotImplemented if reduce is None else reduce(obj)
 
