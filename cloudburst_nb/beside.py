@@ -27,6 +27,7 @@ from typing import Any, NamedTuple
 
 from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.imported import variables_of
 from cloudburst_runtime.sources import Sources, libraries
 
 from .capturing import Variable, global_names, is_marked, survey
@@ -149,7 +150,7 @@ def _leads_to_an_import(module: types.ModuleType) -> bool:
             continue
         if getattr(_fact(part, "__spec__"), "_initializing", False):
             return True
-        for inner in object.__getattribute__(part, "__dict__").values():
+        for inner in variables_of(part).values():
             if isinstance(inner, types.ModuleType) and id(inner) not in seen:
                 seen.add(id(inner))
                 pending.append(inner)
@@ -157,12 +158,7 @@ def _leads_to_an_import(module: types.ModuleType) -> bool:
 
 
 def _fact(module: object, name: str) -> Any:
-    """An attribute that a module surely has by now: asking a lazy module would import it."""
-    return (
-        object.__getattribute__(module, "__dict__").get(name)
-        if isinstance(module, types.ModuleType)
-        else None
-    )
+    return variables_of(module).get(name)
 
 
 def roots() -> list[str]:

@@ -6,6 +6,7 @@ Law: nothing is imported here.
 from __future__ import annotations
 
 import sys
+from types import ModuleType
 from typing import Any
 
 
@@ -23,3 +24,8 @@ def imported(module: str, part: str) -> Any:
     """
     found = sys.modules.get(module)
     return found if hasattr(found, part) else None
+
+
+def variables_of(module: object) -> dict[str, Any]:
+    """Those that a module has by now: to ask a lazy one would import it. What is no module has none."""
+    return object.__getattribute__(module, "__dict__") if isinstance(module, ModuleType) else {}

@@ -184,3 +184,20 @@ def test_the_notebook_reads_a_result_by_the_module_that_has_made_it(told: Told) 
             print(run(make).N)
         """
     ) == ["1", "22"]
+
+
+def test_an_edit_does_not_execute_another_module_that_is_imported_lazily(told: Told) -> None:
+    assert told(
+        """
+        import importlib.util
+        write("lazy", "raise RuntimeError")
+        def put_off():
+            spec = importlib.util.find_spec("lazy")
+            sys.modules["lazy"] = module = importlib.util.module_from_spec(spec)
+            importlib.util.LazyLoader(spec.loader).exec_module(module)
+        run(put_off)
+        for number in "12":
+            write("helpers", "N = " + number)
+            print(run(lambda: __import__("helpers").N))
+        """
+    ) == ["1", "2"]

@@ -18,6 +18,7 @@ from itertools import accumulate
 from types import ModuleType
 from typing import Any
 
+from cloudburst_runtime.imported import variables_of
 from cloudburst_runtime.sources import Sources
 
 Stamp = tuple[int, int] | None
@@ -88,7 +89,7 @@ def _way_to(name: str) -> Iterator[str]:
 
 
 def _variables(name: str) -> dict[str, Any]:
-    return getattr(sys.modules.get(name), "__dict__", {})
+    return variables_of(sys.modules.get(name))
 
 
 def _imports_of(spec: ModuleSpec) -> Iterator[str]:
