@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import builtins
 import contextlib
-import dis
 import functools
 import inspect
 import sys
@@ -21,7 +20,8 @@ import types
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from cloudburst_runtime import by_value, decorated, guards, slices
+from cloudburst_runtime import by_value, decorated, guards
+from cloudburst_runtime.slices import global_names
 
 GLOBAL_READS = ("LOAD_GLOBAL",)
 GLOBAL_WRITES = ("STORE_GLOBAL", "DELETE_GLOBAL")
@@ -217,12 +217,6 @@ def _of_function(function: types.FunctionType) -> Iterator[tuple[str, object]]:
     defaults = function.__defaults__ or ()
     yield from zip(named[len(named) - len(defaults) :], defaults, strict=True)
     yield from (function.__kwdefaults__ or {}).items()
-
-
-def global_names(code: types.CodeType, operations: tuple[str, ...]) -> list[str]:
-    """The names of globals that ``code``, or code nested in it, touches by one of ``operations``."""
-    steps = (step for each in slices.codes_in(code) for step in dis.get_instructions(each))
-    return list(dict.fromkeys(str(step.argval) for step in steps if step.opname in operations))
 
 
 def _absent(part: object) -> list[str]:

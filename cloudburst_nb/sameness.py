@@ -15,11 +15,12 @@ import types
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, global_names, raw_of
+from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, raw_of
 from cloudburst_nb.content import Tree, Walk, digest_of, pack_tree
 from cloudburst_nb.packaging import Packed
 from cloudburst_runtime import annotated, decorated
 from cloudburst_runtime.annotated import annotations_of
+from cloudburst_runtime.slices import global_names
 
 PARTS_MAX = 100_000
 """Of more parts than this, to look at which takes a second, nothing is known."""

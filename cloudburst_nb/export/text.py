@@ -24,11 +24,12 @@ import types
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, global_names, raw_of
+from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, raw_of
 from cloudburst_nb.pickling import dump
 from cloudburst_nb.reading import source_of
 from cloudburst_runtime.by_value import submodules
 from cloudburst_runtime.parted import Parts
+from cloudburst_runtime.slices import global_names
 
 LITERAL_CHARACTERS_MAX = 400
 FUTURE = "from __future__ import annotations\n\n"

@@ -113,8 +113,7 @@ def _sliced(part: Any, paths: Paths) -> Any:
 @functools.lru_cache(maxsize=CODES_MAX)
 def _in_class_bodies(code: CodeType) -> list[str]:
     """Globals that cloudpickle overlooks."""
-    steps = [step for each in codes_in(code) for step in dis.get_instructions(each)]
-    return [step.argval for step in steps if step.opname == "LOAD_NAME"]
+    return global_names(code, ("LOAD_NAME",))
 
 
 def _queried(function: FunctionType) -> list[str]:
@@ -157,6 +156,12 @@ def _paths(code: CodeType, name: str) -> Paths:
 
 def _texts(code: CodeType) -> str:
     return repr([part for each in codes_in(code) for part in each.co_consts if type(part) in (str, tuple)])
+
+
+def global_names(code: CodeType, operations: tuple[str, ...]) -> list[str]:
+    """The names of globals that ``code``, or code nested in it, touches by one of ``operations``."""
+    steps = (step for each in codes_in(code) for step in dis.get_instructions(each))
+    return list(dict.fromkeys(str(step.argval) for step in steps if step.opname in operations))
 
 
 def codes_in(code: CodeType) -> Iterator[CodeType]:
