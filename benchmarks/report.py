@@ -153,8 +153,8 @@ again, which is how it can be below that.
 """
 
 CODE_NOTE = """\
-The modules lie in the working directory. This project sends what is used of them, so that an edit counts at
-once and other hosts need no files; the peers' workers import them once, and have less to do. loky maps in
+The modules lie in the working directory. This project sends what is used of them, so that an edit needs no
+restart and other hosts no files; the peers' workers import them once, and have less to do. loky maps in
 one chunk for each worker; the others make a call for each item. Ray's actors get the function from its object
 store, and Dask's workers have it scattered. ipyparallel is not set up for closures here."""
 
