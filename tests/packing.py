@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import linecache
 import os
+import pickle
 import subprocess
 import sys
 import textwrap
@@ -18,6 +19,7 @@ from cloudburst_nb.expression import Composable
 from cloudburst_nb.packaging import pack
 from cloudburst_runtime import by_value
 from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.values import encode
 
 RUNTIME = Path(packaging.__file__).parent.parent / "runtime"
 
@@ -81,3 +83,13 @@ def forget_modules() -> None:
     beside._stamps.clear()
     beside._not_beside.cache_clear()
     beside._asked_for.clear()
+
+
+def usual(value: object) -> bytes:
+    """Its pickle, once it was sent a few times."""
+    return [encode(value).data for _ in range(3)][-1]
+
+
+def told(pickles: list[bytes], steps: str, folder: Path) -> Any:
+    """The last of some steps in another process, to which ``read(n)`` gives the value of a pickle."""
+    return elsewhere(pickle.dumps(pickles), f"(read := lambda n: pickle.loads(f[n]), {steps})[-1]", folder)

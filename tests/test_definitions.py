@@ -16,7 +16,7 @@ import pytest
 from cloudburst_runtime import definitions
 from cloudburst_runtime.by_value import BY_VALUE, dumps_by_value
 from cloudburst_runtime.values import decode, encode
-from tests.packing import MODEL, cell, elsewhere
+from tests.packing import MODEL, cell, told, usual
 from tests.test_growth import bytecodes
 
 CLASSES = """
@@ -83,16 +83,6 @@ def notebook() -> dict[str, Any]:
     return cell(CLASSES)
 
 
-def usual(value: object) -> bytes:
-    """Its pickle, once it was sent a few times."""
-    return [encode(value).data for _ in range(3)][-1]
-
-
-def told(pickles: list[bytes], steps: str, folder: Path) -> Any:
-    """The last of some steps in another process, to which ``read(n)`` gives the value of a pickle."""
-    return elsewhere(pickle.dumps(pickles), f"(read := lambda n: pickle.loads(f[n]), {steps})[-1]", folder)
-
-
 @pytest.mark.parametrize("text", [*VALUES, "Settings()"])
 def test_a_class_is_not_pickled_again_with_each_object(notebook: dict[str, Any], text: str) -> None:
     value = eval(text, notebook)
@@ -112,7 +102,7 @@ def test_who_has_never_seen_the_classes_reads_them_and_sends_them_on_as_they_cam
     shown, back = told([sent], f"{encoded}, (repr(read(0)), {encoded})", tmp_path)
     assert shown == repr(values)
     for value in values:
-        assert definitions.definition(type(value), pytest.fail) in back
+        assert definitions.definition(type(value), pytest.fail).data in back
 
 
 @pytest.mark.parametrize(
@@ -259,13 +249,13 @@ def test_a_class_that_another_thread_changes_meanwhile_is_not_remembered_so() ->
     cls: Any = type("Model", (), {"training": False})
     states = iter([True])
 
-    def dumps(value: object) -> bytes:
+    def dumps(*_: object) -> bytes:
         cls.training = next(states, False)
         data, cls.training = b"%r" % cls.training, False
         return data
 
     definitions.definition(cls, dumps)
-    assert definitions.definition(cls, dumps) == b"False"
+    assert definitions.definition(cls, dumps).data == b"False"
 
 
 def test_a_module_that_is_to_go_by_value_from_now_on_does(

@@ -10,11 +10,11 @@ import contextlib
 import copyreg
 import enum
 import io
+import operator
 import sys
 import threading
 import types
 from collections.abc import Iterable, Iterator, Set
-from functools import partial
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -31,7 +31,8 @@ from cloudpickle.cloudpickle import (
 from . import annotated, by_name, bytecode, decorated, definitions, guards, inplace, members, slices, structs
 from .by_name import Collect
 from .config import PYTHON
-from .makeup import Unsteady, travels_by_name
+from .makeup import travels_by_name
+from .mutables import Unsteady, has_met
 from .reducers import reducer
 
 MAIN = b"__main__"
@@ -41,7 +42,7 @@ STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
-) | {inplace.identity, inplace.new_module, inplace.complete}
+) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family}
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -235,27 +236,64 @@ class SlicingPickler(Pickler):
         return reduced
 
 
+class _DefinitionFile(io.BytesIO):
+    def write(self, piece: Any, /) -> int:
+        if self.tell() + memoryview(piece).nbytes > definitions.BYTES_MAX:
+            raise Unsteady
+        return super().write(piece)
+
+
 class ValuePickler(SlicingPickler):
     """The same for values, which are many: classes go as their `definitions`, and of the objects of a class
     the first alone is looked at.
 
     Other code may share functions and variables with those classes. So once there was some, classes go along
-    with it; and where it comes after a definition, or those are too long, `Unsteady` is raised.
+    with it; and where it comes after a definition, or those are too long, `Unsteady` is raised. So it is if
+    one of their `mutables` would arrive twice.
+
+    Parameters
+    ----------
+    own
+        The value is the definition of these classes.
+    defines
+        Whether any class may go as its definition.
     """
 
-    def __init__(self, file: io.BytesIO, collect: Collect | None, own: type | None) -> None:
+    def __init__(
+        self, file: io.BytesIO, collect: Collect | None, own: definitions.Classes = (), defines: bool = True
+    ) -> None:
         super().__init__(file, collect)
         self._own = own
+        self._defines = defines
         self._ordinary: set[type] = set()
-        self._has_code = False
-        self._defined_bytes = 0
+        self._lengths: list[int] = []
+        """Of the definitions so far."""
+        self._families: list[definitions.Definition] = []
 
     @classmethod
-    def dumps(cls, value: object, own: type | None = None) -> bytes:
-        """The pickle of a value; ``own``: it is the definition of this class."""
-        file = io.BytesIO()
+    def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
+        """The pickle of a value."""
+        file = _DefinitionFile() if own else io.BytesIO()
         cls(file, None, own).dump(value)
         return file.getvalue()
+
+    def dump(self, value: object) -> None:
+        try:
+            super().dump(value)
+            if self._families and has_met(self, self._mutables().values()):
+                raise Unsteady
+        except Unsteady:
+            for each in self._families:
+                definitions.pause(each.classes[0])
+            raise
+
+    def _mutables(self) -> dict[int, Any]:
+        found, *others = (each.makeup.mutables.all for each in self._families)
+        for more in others:
+            if not found.keys().isdisjoint(more):
+                raise Unsteady
+            found = found | more
+        return found
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
@@ -271,23 +309,35 @@ class ValuePickler(SlicingPickler):
             return reduced
         if kind is types.FunctionType and obj in _MAKERS:
             return NotImplemented
-        if not (self._has_code or obj is self._own or travels_by_name(obj)):
+        if self._defines and not (obj in self._own or travels_by_name(obj)):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
-            if is_apart and (data := definitions.definition(obj, partial(self.dumps, own=obj))):
-                self._defined_bytes += len(data)
-                if self._defined_bytes > definitions.BYTES_MAX:
-                    raise Unsteady
-                return definitions.defined, (data,)
+            if is_apart and (reduced := self._as_defined(obj)):
+                return reduced
             self._meet_code(obj)
         return super().reducer_override(obj)
 
+    def _as_defined(self, cls: type) -> Any:
+        """None if it has no definition."""
+        for each in self._families:
+            if cls in each.classes:
+                return operator.getitem, (each, each.classes.index(cls))
+        if (known := definitions.definition(cls, self.dumps)) is None:
+            return None
+        if known.makeup.mutables.all:
+            self._families.append(known)
+        self._lengths.append(len(known.data))
+        further = sum(self._lengths) - max(self._lengths)
+        if further > definitions.FURTHER_BYTES_MAX or (self._own and self._families):
+            raise Unsteady
+        return (operator.getitem, (known, 0)) if known.classes[1:] else (definitions.defined, (known.data,))
+
     def _meet_code(self, code: Any) -> None:
         """A function, class or whole module goes by value here and now."""
-        if self._own is not None and not isinstance(code, type):
+        if self._own and not isinstance(code, type):
             return  # it is a part of this definition
-        if self._own is not None or self._defined_bytes:
+        if self._own or self._lengths:
             raise Unsteady
-        self._has_code = True
+        self._defines = False
 
 
 def submodules(function: types.FunctionType) -> list[types.ModuleType]:

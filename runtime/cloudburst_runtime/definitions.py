@@ -1,11 +1,12 @@
 """Classes that travel by value, pickled and unpickled once rather than with each of their objects.
 
 Law: a value still has all of its classes in it, as they are when it is encoded, so nobody needs to know what
-the reader has seen. Pickles refer to `defined`, so it stays where it is.
+the reader has seen. Pickles refer to `defined` and `family`, so they stay where they are.
 
 A notebook's dataclass takes half a millisecond to pickle and as long to unpickle, its objects a microsecond.
 So its *definition* is a pickle of its own within theirs, which both ends remember for as long as the class
-stays as it is (`makeup`).
+stays as it is (`makeup`). The classes that it reaches are definitions within that one; but where there are
+`mutables`, which they may share, they are one *family* in one pickle.
 """
 
 from __future__ import annotations
@@ -13,23 +14,31 @@ from __future__ import annotations
 import pickle
 import weakref
 from collections.abc import Callable
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 from . import editions
-from .makeup import Makeup, Unsteady
+from .makeup import Makeup
+from .mutables import Unsteady
 
-KEPT_MAX = 256
-"""So many definitions are known at a time."""
+KEPT_MAX, KEPT_BYTES_MAX = 256, 1 << 24
+"""So many definitions are known at a time, and so long together."""
 EDITIONS_MAX = 8
 """And so many of one class that has come, which is now in one of its `editions` and now in another."""
-BYTES_MAX = 32_768
-"""How long those in one value may be together: each has its own copy of bases and constants."""
+BYTES_MAX = 1 << 22
+"""How long one may be."""
+FURTHER_BYTES_MAX = 32_768
+"""And those in one value together, but for the longest: each has its own copy of bases and constants."""
 TRIES_MAX, AGAIN_AFTER = 4, 64
 """A class that was looked through so often in vain is left alone, but for once in so many times."""
 
+Classes = tuple[type, ...]
 
-class _Definition(NamedTuple):
-    cls: type
+
+class Definition(NamedTuple):
+    """In a pickle it stands for its ``classes``: the one that it is of, and the rest of its family."""
+
+    classes: Classes
     data: bytes
     makeup: Makeup
     is_sure: bool
@@ -38,55 +47,71 @@ class _Definition(NamedTuple):
     attributes: dict[type, dict[str, Any]]
     """What those of its classes have in it that came from another process."""
 
+    def __reduce__(self) -> Any:
+        return family, (self.data,)
 
-_sent: dict[int, dict[int, list[_Definition]]] = {}
+
+_name = attrgetter("__name__", "__module__")
+_ANYBODY, _NOBODY = 0, 1
+_sent: dict[int, dict[int, list[Definition]]] = {}
 """By the identities of a class and of an edition; the newest first."""
-_read: dict[bytes, _Definition] = {}
+_read: dict[tuple[bytes, int], Definition] = {}
+"""By their pickle, and who may be given them for it. Mutables are for the edition alone that has unpickled
+them from it: others are not to see what that does to them."""
 _in_vain: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
+_paused: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 
 
-def definition(cls: type, dumps: Callable[[object], bytes]) -> bytes | None:
-    """What `defined` makes the class of; None if it has to be pickled together with what refers to it.
+def definition(cls: type, dumps: Callable[[object, Classes], bytes]) -> Definition | None:
+    """That of a class; None if it has to be pickled together with what refers to it.
 
-    ``dumps`` pickles a value with this class in it, by value.
+    ``dumps`` pickles a value with these classes in it, by value, or raises `Unsteady`.
     """
-    known = next(filter(_holds, _sent.get(id(cls), {}).get(id(editions.running), ())), None)
-    if known is not None:
-        if known.is_sure:
-            return known.data
-        makeup: Makeup | None = known.makeup
-    else:
-        makeup = _makeup(cls)
+    if left := _paused.get(cls):
+        _paused[cls] = left - 1
+        return None
+    known = _last_sent(cls)
+    if known is not None and known.is_sure:
+        _in_vain.pop(cls, None)
+        return known
+    makeup = _makeup(cls) if known is None else known.makeup
     if makeup is None:
         return None
+    classes = tuple(makeup.classes) if makeup.mutables.all else (cls,)
     try:
-        data = dumps((cls, sorted(makeup.names)))
+        data = dumps((cls, sorted(makeup.names), *classes[1:]), classes)
     except Unsteady:
         return None
-    if len(data) > BYTES_MAX:
-        return None
-    is_sure = known is not None and known.makeup is makeup and known.data == data and makeup.holds()
-    _keep(_Definition(cls, data, makeup, is_sure, _attributes(makeup)), sends=True)
-    return data
+    is_sure = known is not None and known.data == data and known is _last_sent(cls)
+    new = Definition(classes, data, makeup, is_sure, _attributes(makeup))
+    _keep(new, _NOBODY, sends=True)
+    return new
 
 
 def defined(data: bytes) -> type:
     """The class of a definition, as that says it: what was done to it here since is undone."""
-    known = _read.get(data)
-    if known is not None and all(map(editions.arrives, known.attributes)):
-        if _holds(known):
-            return known.cls
-        for each, attributes in known.attributes.items():  # that is quicker than to unpickle it
-            editions.lay_over(each, attributes)
-        if _holds(known):
-            return known.cls
-    read: tuple[type, list[str]] = pickle.loads(data)
-    cls, names = read
-    makeup = _makeup(cls)
+    return family(data)[0]
+
+
+def family(data: bytes) -> Classes:
+    """The same with the rest of its family."""
+    reader = id(editions.running)
+    known = _read.get((data, _ANYBODY)) or _read.get((data, reader))
+    if known is not None and _is_restored(known):
+        return known.classes
+    if (stale := _read.pop((data, reader), None)) is not None:
+        _stop_sending(stale)
+    cls, names, *others = pickle.loads(data)
+    classes, makeup = (cls, *others), _makeup(cls)
     if makeup is not None:
         as_it_came = editions.has_come(cls) and makeup.names.issubset(names)
-        _keep(_Definition(cls, data, makeup, True, _attributes(makeup, set(names))), sends=as_it_came)
-    return cls
+        _keep(Definition(classes, data, makeup, True, _attributes(makeup, set(names))), reader, as_it_came)
+    return classes
+
+
+def pause(cls: type) -> None:
+    """Its definition was of no use for a value, which is pickled again: the next ones are spared that."""
+    _paused[cls] = AGAIN_AFTER
 
 
 def forget() -> None:
@@ -95,11 +120,35 @@ def forget() -> None:
     _read.clear()
 
 
-def _holds(known: _Definition) -> bool:
-    holds = known.makeup.holds()
-    if holds:
-        _in_vain.pop(known.cls, None)
-    return holds
+def _last_sent(cls: type) -> Definition | None:
+    """One that the class is still as."""
+    for known in _sent.get(id(cls), {}).get(id(editions.running), ()):
+        if known.makeup.holds():
+            if known.makeup.mutables.are_unchanged():
+                return known
+            _stop_sending(known)
+    return None
+
+
+def _stop_sending(known: Definition) -> None:
+    by_edition = _sent.get(id(known.classes[0]), {})
+    for edition, sent in list(by_edition.items()):
+        by_edition[edition] = [each for each in sent if each is not known]
+
+
+def _is_restored(known: Definition) -> bool:
+    """Make its classes as it says, if that takes no unpickling. Where they were defined, they stay."""
+    if not known.attributes:
+        return True
+    if not (all(map(editions.arrives, known.attributes)) and known.makeup.mutables.are_unchanged()):
+        return False
+    if not known.makeup.holds():
+        for each, attributes in known.attributes.items():
+            editions.lay_over(each, attributes)
+        if not known.makeup.holds():
+            return False
+    _in_vain.pop(known.classes[0], None)
+    return True
 
 
 def _makeup(cls: type) -> Makeup | None:
@@ -122,19 +171,26 @@ def _attributes(makeup: Makeup, names: set[str] | None = None) -> dict[type, dic
     }
 
 
-def _keep(new: _Definition, sends: bool) -> None:
+def _keep(new: Definition, reader: int, sends: bool) -> None:
     """What it replaces is let go, but for a few editions: the globals of a class's methods may be large."""
-    cls, room = new.cls, EDITIONS_MAX - 1 if new.attributes else 0
-    name = cls.__name__, cls.__module__
-    namesakes = [old for old in list(_read.values()) if (old.cls.__name__, old.cls.__module__) == name]
-    for age, old in enumerate(reversed(namesakes)):
-        if old.cls is not cls:
-            _sent.pop(id(old.cls), None)
-        if old.cls is not cls or not (age < room or old.makeup.holds()):
-            _read.pop(old.data, None)
-    if len(_read) >= KEPT_MAX:
+    cls, room = new.classes[0], EDITIONS_MAX - 1 if new.attributes else 0
+    namesakes = [(key, old) for key, old in _read.copy().items() if _name(old.classes[0]) == _name(cls)]
+    for age, (key, old) in enumerate(reversed(namesakes)):
+        if old.classes[0] is not cls:
+            _sent.pop(id(old.classes[0]), None)
+            _read.pop(key, None)
+        elif age >= room and not _is_current(old, age):
+            _read.pop(key, None)
+            if old.makeup.mutables.all:
+                _stop_sending(old)
+    if len(_read) >= KEPT_MAX or sum(len(data) for data, _ in _read.copy()) > KEPT_BYTES_MAX:
         forget()
-    _read[new.data] = new
+    _read[new.data, reader if new.attributes and new.makeup.mutables.all else _ANYBODY] = new
     if sends:
         sent = _sent.setdefault(id(cls), {}).setdefault(id(editions.running), [])
         sent[:] = [new, *[old for old in sent if old.makeup is not new.makeup][:room]]
+
+
+def _is_current(known: Definition, age: int) -> bool:
+    """To look into the mutables of each would take long: of those that have some, the latest count."""
+    return known.makeup.holds() and (age < EDITIONS_MAX or not known.makeup.mutables.all)

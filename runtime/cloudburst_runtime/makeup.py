@@ -1,8 +1,7 @@
 """What a class is made of, so that some microseconds tell whether its pickle would still be the same.
 
 Law: in doubt there is no `Makeup`. One is had only of a class that reaches nothing but constants, what is
-imported, and functions, classes and `slices` of which the same is true. A list, an array or any other object
-may be changed in place, and may be a part of the value that the class travels with: the two are to stay one.
+imported, and `mutables`, functions, classes and `slices` of which the same is true.
 Texts and tuples may become two, as they do with any class that is imported; unless its code asks with ``is``.
 """
 
@@ -10,6 +9,7 @@ from __future__ import annotations
 
 import abc
 import builtins
+import copyreg
 import dataclasses
 import dis
 import enum
@@ -27,6 +27,7 @@ from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, 
 
 from . import annotated, slices
 from .alike import MISSING, WRAPPERS, is_special
+from .mutables import CONTAINERS, Mutables, Unsteady
 
 PARTS_MAX = 5_000
 """To look at more takes about as long as to pickle them."""
@@ -67,11 +68,21 @@ _OF_ANNOTATIONS = ("typing", "types", "collections.abc")
 _NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__", "_abc_impl"))
 _SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
 _SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
+_HOOKS = frozenset(
+    (
+        *(
+            "__reduce__",
+            "__reduce_ex__",
+            "__getstate__",
+            "__setstate__",
+            "__getnewargs__",
+            "__getnewargs_ex__",
+        ),
+        *("__new__", "__del__", "__getattr__", "__getattribute__"),
+    )
+)
+"""With one of these, the copy of an object may be more than its attributes, or less."""
 _name = attrgetter("__name__")
-
-
-class Unsteady(Exception):
-    """A class cannot be pickled by itself and remembered: it has to go with all else that a value has."""
 
 
 def travels_by_name(part: Any) -> bool:
@@ -96,6 +107,8 @@ class Makeup:
         Of the attributes that users have given to it, and to the classes that it reaches.
     classes
         Itself and these.
+    mutables
+        What they reach that can be changed in place; `holds` does not look into it.
 
     Raises
     ------
@@ -116,6 +129,7 @@ class Makeup:
 
     def __init__(self, cls: type) -> None:
         self.names: set[str] = set()
+        self.mutables = Mutables()
         self._holders: list[Any] = []
         self._tables: list[Iterable[Any]] = []
         self._spaces: list[dict[str, Any]] = []
@@ -132,6 +146,9 @@ class Makeup:
         self._parts = self._look()
         if len(self._parts) > PARTS_MAX:
             raise Unsteady
+        if self.mutables.all and any("__init_subclass__" in vars(each) for each in self.classes):
+            raise Unsteady  # it may write to them while they are unpickled
+        self.mutables.remember()
 
     def holds(self) -> bool:
         """Whether each of the places still has the very same object in it."""
@@ -161,8 +178,8 @@ class Makeup:
 
     def _one(self, part: Any) -> None:
         kind = type(part)
-        if kind is tuple or kind is frozenset:
-            self._all(part)
+        if kind in CONTAINERS:
+            self._all(self.mutables.add_container(part, _CONSTANTS))
         elif kind is _FROZEN_DICT:
             self._all(chain(part, part.values()))
         elif issubclass(kind, type):
@@ -186,7 +203,7 @@ class Makeup:
             self._object(part, kind)
 
     def _object(self, part: Any, kind: type) -> None:
-        """Of a class in the standard library, or in NumPy."""
+        """Of a class in the standard library or in NumPy, or a plain one."""
         if kind.__name__ in _CONSTANTS_OF.get(str(kind.__module__).partition(".")[0], ()):
             self._all([getattr(part, "tzinfo", None)])
         elif kind is cached_property:
@@ -196,6 +213,10 @@ class Makeup:
             self._all([part.__bound__, part.__constraints__])
         elif kind.__module__ in _OF_ANNOTATIONS and typing.get_origin(part) is not None:
             self._all([getattr(part, name, None) for name in ("__origin__", "__args__", "__metadata__")])
+        elif (kind.__module__, kind.__name__) == ("numpy", "ndarray"):
+            self.mutables.add_array(part)
+        elif _is_plain(kind):
+            self._all(self.mutables.add_object(part))
         else:
             raise Unsteady
 
@@ -260,6 +281,14 @@ class Makeup:
             self._holders.append(cell)
             take = self._books if name == "repr_running" else self._all  # of each dataclass's `__repr__`
             take(gc.get_referents(cell))
+
+
+def _is_plain(kind: type) -> bool:
+    """Whether its objects are pickled as their attributes, and made of nothing else."""
+    bases = set(kind.__mro__) - {object, abc.ABC, typing.Generic, types.SimpleNamespace}
+    return kind not in copyreg.dispatch_table and all(
+        _HOOKS.isdisjoint(vars(base)) and not travels_by_name(base) for base in bases
+    )
 
 
 def _tells_copies(code: types.CodeType, has_closure: bool) -> bool:

@@ -22,10 +22,10 @@ from typing import Any
 import msgspec
 
 from . import arrays, by_name, mutators, parted, streams
-from .by_value import BY_VALUE, MAIN, SlicingPickler, ValuePickler, captured, dumps_by_value
+from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
-from .makeup import Unsteady
+from .mutables import Unsteady
 from .named import refers_to
 from .parted import Parts
 from .segments import HUGE_BYTES, SHARED_BYTES_MIN
@@ -299,11 +299,11 @@ def _encoded_by_value(value: object) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            pickler: SlicingPickler = ValuePickler(file := File(), _collector(buffers), None)
+            pickler = ValuePickler(file := File(), _collector(buffers))
             pickler.dump(value)
         except Unsteady:
             buffers.clear()
-            pickler = SlicingPickler(file := File(), _collector(buffers))
+            pickler = ValuePickler(file := File(), _collector(buffers), defines=False)
             pickler.dump(value)
     return _written(file, buffers, pickler.kinds)
 
