@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from cloudburst_nb.calling import Caller
     from cloudburst_nb.function import CloudFunction
     from cloudburst_runtime.client.calls import OwnedCall
+    from cloudburst_runtime.definitions import Checked
 
 FILLED_IN = frozenset((CloudburstReference, CloudburstFuture, Part))
 """Arguments that become values only where the function runs."""
@@ -102,7 +103,11 @@ def _value_or_wait(
 
 
 def plain_arguments(
-    name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled = Value.copied
+    name: str,
+    args: tuple[Any, ...],
+    kwargs: dict[str, Any],
+    settled: Settled = Value.copied,
+    checked: Checked | None = None,
 ) -> Args | None:
     """Encode arguments; None if there is a future among them, or a part of one. A reference leaves a hole.
 
@@ -121,8 +126,8 @@ def plain_arguments(
     if CloudburstFuture in kinds or Part in kinds:
         return None
     if CloudburstReference in kinds:
-        return _with_holes(name, args, kwargs, settled)
-    return Args(encode_arguments(name, args, kwargs, settled), _NO_REFS, _NO_INLINE)
+        return _with_holes(name, args, kwargs, settled, checked)
+    return Args(encode_arguments(name, args, kwargs, settled, checked), _NO_REFS, _NO_INLINE)
 
 
 def rows_of(node_args: dict[str, Any]) -> dict[str, tuple[Any, ...]]:
@@ -147,7 +152,9 @@ def are_numbers(rows: dict[str, tuple[Any, ...]]) -> bool:
     return NUMBERS.issuperset(map(type, chain.from_iterable(rows.values())))
 
 
-def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled) -> Args:
+def _with_holes(
+    name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled, checked: Checked | None = None
+) -> Args:
     """Encode arguments with None in place of references and futures, and say where the references were."""
     own, refs, only_numbers = [*args], [], not kwargs
     for slot, arg in enumerate(args):
@@ -162,7 +169,7 @@ def _with_holes(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settle
         return Args(encode_numbers(tuple(own)), refs, [])
     refs += [Ref(slot, arg.key, arg.copy) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
     named = {slot: None if type(arg) in FILLED_IN else arg for slot, arg in kwargs.items()}
-    return Args(encode_arguments(name, tuple(own), named, settled), refs, [])
+    return Args(encode_arguments(name, tuple(own), named, settled, checked), refs, [])
 
 
 def keys_of(refs: list[Ref]) -> tuple[str, ...]:
@@ -177,14 +184,19 @@ def keys_of(refs: list[Ref]) -> tuple[str, ...]:
 
 
 def encode_arguments(
-    name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled = Value.copied
+    name: str,
+    args: tuple[Any, ...],
+    kwargs: dict[str, Any],
+    settled: Settled = Value.copied,
+    checked: Checked | None = None,
 ) -> Value:
     """The value of ``(args, kwargs)``, as they are now, whatever the caller does to its arrays afterwards.
 
     The argument that cannot travel is named in the error.
     """
     try:
-        value = encode((args, kwargs), same_bytes=True)  # what many calls get lies there once (`repeats`)
+        # what many calls get lies there once (`repeats`)
+        value = encode((args, kwargs), same_bytes=True, checked=checked)
         return settled(value) if value.buffers else value
     except SerializationError:
         known = runtimes.state.known.get(name)

@@ -196,7 +196,7 @@ def test_anybody_with_numpy_reads_it() -> None:
 def test_many_objects_of_the_notebook_beside_many_arrays_are_pickled_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda value: value)
+    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda value, _: value)
     monkeypatch.setattr("cloudburst_runtime.by_name.dumps", lambda *_: pytest.fail("pickle was tried first"))
     row = type("Row", (), {"__module__": "__main__"})
     value: Any = ([row() for _ in range(99)], [np.ones(2) for _ in range(99)])

@@ -173,6 +173,6 @@ def test_many_objects_of_the_notebook_are_pickled_once(monkeypatch: pytest.Monke
 
 
 def test_mere_data_are_not_searched_for_the_notebooks_code(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda _: pytest.fail("pickled again"))
+    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda *_: pytest.fail("pickled again"))
     files = [pickle.STACK_GLOBAL + b"__main__" * size for size in range(1_000)]
     assert decode(encode(files)) == files

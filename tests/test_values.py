@@ -288,7 +288,7 @@ def test_what_only_has_the_name_of_such_a_module_in_it_is_encoded_once(
     beside: types.ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     exec("class Row: pass", beside.__dict__)
-    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda value: value)
+    monkeypatch.setattr("cloudburst_runtime.values.encode_by_value", lambda value, _: value)
     name = beside.__name__
     for harmless in ({name: Fraction(1, 3)}, [f"{name}.csv", Counter("ab"), np.arange(2000)]):
         assert decode(encode(harmless))[name if type(harmless) is dict else 0]

@@ -255,15 +255,23 @@ class ValuePickler(SlicingPickler):
     ----------
     own
         The value is the definition of these classes.
+    checked
+        It is added to.
     defines
         Whether any class may go as its definition.
     """
 
     def __init__(
-        self, file: io.BytesIO, collect: Collect | None, own: definitions.Classes = (), defines: bool = True
+        self,
+        file: io.BytesIO,
+        collect: Collect | None,
+        own: definitions.Classes = (),
+        checked: definitions.Checked | None = None,
+        defines: bool = True,
     ) -> None:
         super().__init__(file, collect)
         self._own = own
+        self._checked = {} if checked is None else checked
         self._defines = defines
         self._ordinary: set[type] = set()
         self._lengths: list[int] = []
@@ -283,6 +291,7 @@ class ValuePickler(SlicingPickler):
             if self._families and has_met(self, self._mutables().values()):
                 raise Unsteady
         except Unsteady:
+            self._checked.clear()
             for each in self._families:
                 definitions.pause(each.classes[0])
             raise
@@ -321,8 +330,10 @@ class ValuePickler(SlicingPickler):
         for each in self._families:
             if cls in each.classes:
                 return operator.getitem, (each, each.classes.index(cls))
-        if (known := definitions.definition(cls, self.dumps)) is None:
+        if (known := self._checked.get(cls) or definitions.definition(cls, self.dumps)) is None:
             return None
+        if known.is_sure:
+            self._checked[cls] = known
         if known.makeup.mutables.all:
             self._families.append(known)
         self._lengths.append(len(known.data))

@@ -51,6 +51,9 @@ class Definition(NamedTuple):
         return family, (self.data,)
 
 
+Checked = dict[type, Definition]
+"""Of values between which no class is changed, as the rows of a map: those that need no look any more."""
+
 _name = attrgetter("__name__", "__module__")
 _ANYBODY, _NOBODY = 0, 1
 _sent: dict[int, dict[int, list[Definition]]] = {}

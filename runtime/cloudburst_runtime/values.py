@@ -23,6 +23,7 @@ import msgspec
 
 from . import arrays, by_name, mutators, parted, streams
 from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
+from .definitions import Checked
 from .errors import SerializationError, fails
 from .imported import imported
 from .mutables import Unsteady
@@ -132,10 +133,11 @@ def is_lost(value: Value | None) -> bool:
     return value is not None and value.shared is not None and value.shared.held is None
 
 
-def encode(value: object, same_bytes: bool = False) -> Value:
+def encode(value: object, same_bytes: bool = False, checked: Checked | None = None) -> Value:
     """Encode one value. Its buffers are the memory of its arrays: who does not send them at once copies them.
 
     ``same_bytes``: a large part of it may be in other values, too, and is to be recognised by its bytes.
+    ``checked``: one dict, empty at first, for values that are encoded one right after the other.
 
     Raises
     ------
@@ -158,13 +160,13 @@ def encode(value: object, same_bytes: bool = False) -> Value:
     is_notable = stands_out(value, KINDS, "__main__")
     if is_notable and (found := spelled(value)) is not None:
         return _whole(*found)
-    if is_notable and stands_out(value, (), "__main__"):
-        return encode_by_value(value)  # the notebook's objects: to try pickle doubles the time
+    if checked or (is_notable and stands_out(value, (), "__main__")):
+        return encode_by_value(value, checked)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
     try:
         file, kinds = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None, same_bytes)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
-        return encode_by_value(value)
+        return encode_by_value(value, checked)
     except Exception as error:
         packed = encode_by_value(value)  # it says so if the value is to blame
         with contextlib.suppress(*REFUSALS):
@@ -178,7 +180,7 @@ def encode(value: object, same_bytes: bool = False) -> Value:
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
                 if mark is MAIN or file.long or refers_to(data, BY_VALUE.tops):
-                    return encode_by_value(value)
+                    return encode_by_value(value, checked)
                 break  # modules are often called as something that is in many values
     return _written(file, buffers, kinds)
 
@@ -283,10 +285,10 @@ def size_of_number(number: object) -> int:
     return 21 if type(number) is float else len(encode(number).data)
 
 
-def encode_by_value(value: object) -> Value:
+def encode_by_value(value: object, checked: Checked | None = None) -> Value:
     """Encode with cloudpickle: functions and classes of the notebook travel with their code."""
     try:
-        return _encoded_by_value(value)
+        return _encoded_by_value(value, checked)
     except Exception as error:
         if not fails(_encoded_by_value, value):
             raise  # a signal handler's
@@ -295,11 +297,11 @@ def encode_by_value(value: object) -> Value:
         raise SerializationError(f"{type_name(value)} cannot be sent to another process: {error}") from error
 
 
-def _encoded_by_value(value: object) -> Value:
+def _encoded_by_value(value: object, checked: Checked | None = None) -> Value:
     buffers: list[memoryview] = []
     with BY_VALUE.registered():
         try:
-            pickler = ValuePickler(file := File(), _collector(buffers))
+            pickler = ValuePickler(file := File(), _collector(buffers), checked=checked)
             pickler.dump(value)
         except Unsteady:
             buffers.clear()

@@ -4,6 +4,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime import editions
+from cloudburst_runtime.mutables import Mutables
 from tests.packing import cell
 from tests.processes.test_short_dags import as_one_task
 from tests.processes.watching import PATIENCE
@@ -166,3 +167,20 @@ def test_a_class_that_uses_only_constants_is_shared(kind):
     notebook = cell(f"import dataclasses, math, typing, msgspec\n{text}", editions=editions, BY={"m": [2.5]})
     question = "lambda: len(editions._classes[Model].editions)"
     assert [made(notebook, name, question)().get(PATIENCE) for name in ("one", "other")] == [1, 2]
+
+
+def test_a_map_looks_once_at_the_tables_of_a_class_and_the_next_map_again(monkeypatch):
+    notebook = cell("RATES = [1]\nclass Model:\n    def rate(self): return RATES[0]")
+    rate, looks = made(notebook, "rate", "lambda model: model.rate()"), []
+    look = Mutables.are_unchanged
+    monkeypatch.setattr(Mutables, "are_unchanged", lambda self: looks.append(1) or look(self))
+    for notebook["RATES"][0] in (1, 2):
+        assert cb.gather(rate.map([notebook["Model"]()] * 100), timeout=PATIENCE) == notebook["RATES"] * 100
+    assert len(looks) < 10
+
+
+def test_no_call_of_a_map_sees_what_another_has_done_to_a_table():
+    notebook = cell("SEEN = []\nclass Model:\n    def see(self, x): return SEEN.append(x) or SEEN")
+    see = made(notebook, "see", "lambda model, x: model.see(x)")
+    seen = cb.gather(see.map([notebook["Model"]()] * 200, range(200)), timeout=PATIENCE)
+    assert seen == [[number] for number in range(200)]
