@@ -171,3 +171,14 @@ def test_no_more_bytes_are_kept_than_may_be() -> None:
         usual(type(f"Heavy{number}", (), {"table": [bytes(definitions.BYTES_MAX // 2)]})())
         kept = sum(len(known.data) for known in definitions._read.values())
         assert 0 < kept <= definitions.KEPT_BYTES_MAX + definitions.BYTES_MAX
+
+
+@pytest.mark.parametrize("cls", ["Reader", "Other"])
+def test_values_have_a_long_definition_as_their_one_buffer_so_that_calls_share_it(cls: str) -> None:
+    made = cell(READER % "[*range(9_999)]")
+    *_, one, other = (encode((made[cls](), number)) for number in range(4))
+    assert len(one.data) < 300
+    assert len(one.buffers) == 1
+    assert one.buffers == other.buffers
+    definitions.forget()
+    assert type(decode(one.copied(writable=True))[0]) is made[cls]

@@ -10,7 +10,6 @@ import contextlib
 import copyreg
 import enum
 import io
-import operator
 import sys
 import threading
 import types
@@ -329,7 +328,7 @@ class ValuePickler(SlicingPickler):
         """None if it has no definition."""
         for each in self._families:
             if cls in each.classes:
-                return operator.getitem, (each, each.classes.index(cls))
+                return each.reduced(cls)
         if (known := self._checked.get(cls) or definitions.definition(cls, self.dumps)) is None:
             return None
         if known.is_sure:
@@ -340,7 +339,7 @@ class ValuePickler(SlicingPickler):
         further = sum(self._lengths) - max(self._lengths)
         if further > definitions.FURTHER_BYTES_MAX or (self._own and self._families):
             raise Unsteady
-        return (operator.getitem, (known, 0)) if known.classes[1:] else (definitions.defined, (known.data,))
+        return known.reduced(cls)
 
     def _meet_code(self, code: Any) -> None:
         """A function, class or whole module goes by value here and now."""

@@ -14,7 +14,7 @@ from __future__ import annotations
 import pickle
 import weakref
 from collections.abc import Callable
-from operator import attrgetter
+from operator import attrgetter, getitem
 from typing import Any, NamedTuple
 
 from . import editions
@@ -29,6 +29,8 @@ BYTES_MAX = 1 << 22
 """How long one may be."""
 FURTHER_BYTES_MAX = 32_768
 """And those in one value together, but for the longest: each has its own copy of bases and constants."""
+BESIDE_BYTES_MIN = 1 << 14
+"""A longer one is a buffer beside the value's pickle: what many calls get so lies in shared memory once."""
 TRIES_MAX, AGAIN_AFTER = 4, 64
 """A class that was looked through so often in vain is left alone, but for once in so many times."""
 
@@ -48,7 +50,16 @@ class Definition(NamedTuple):
     """What those of its classes have in it that came from another process."""
 
     def __reduce__(self) -> Any:
-        return family, (self.data,)
+        return family, (self._argument(),)
+
+    def reduced(self, cls: type) -> Any:
+        """How a pickle has one of its classes."""
+        return (
+            (getitem, (self, self.classes.index(cls))) if self.classes[1:] else (defined, (self._argument(),))
+        )
+
+    def _argument(self) -> bytes | pickle.PickleBuffer:
+        return self.data if len(self.data) < BESIDE_BYTES_MIN else pickle.PickleBuffer(self.data)
 
 
 Checked = dict[type, Definition]
@@ -91,14 +102,14 @@ def definition(cls: type, dumps: Callable[[object, Classes], bytes]) -> Definiti
     return new
 
 
-def defined(data: bytes) -> type:
+def defined(data: bytes | memoryview) -> type:
     """The class of a definition, as that says it: what was done to it here since is undone."""
     return family(data)[0]
 
 
-def family(data: bytes) -> Classes:
+def family(data: bytes | memoryview) -> Classes:
     """The same with the rest of its family."""
-    reader = id(editions.running)
+    data, reader = bytes(data), id(editions.running)
     known = _read.get((data, _ANYBODY)) or _read.get((data, reader))
     if known is not None and _is_restored(known):
         return known.classes
