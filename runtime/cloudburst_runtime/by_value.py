@@ -37,6 +37,8 @@ from .reducers import reducer
 MAIN = b"__main__"
 ALONG = "_cloudpickle_submodules"
 """In the state of a function: modules that are unpickled with it, and put nowhere."""
+MAKERS_LOCALS = "__pydantic_parent_namespace__"
+"""Mostly None, as in its base, so cloudpickle leaves it out: then a model keeps those of the unpickler."""
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
@@ -157,6 +159,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 reduced[2][0].pop(name, None)
             reduced[2][0]["__annotations__"] = annotated.annotations_of(obj)
             make, parts, state, *_ = reduced
+            if MAKERS_LOCALS in vars(obj):
+                state[0][MAKERS_LOCALS] = vars(obj)[MAKERS_LOCALS]
             if issubclass(obj, enum.Enum):
                 make, parts = members.empty_enum, members.enum_parts(obj, parts, state)
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
@@ -333,7 +337,7 @@ class ValuePickler(SlicingPickler):
             return None
         if known.is_sure:
             self._checked[cls] = known
-        if known.makeup.mutables.all:
+        if known.makeup.is_family:
             self._families.append(known)
         self._lengths.append(len(known.data))
         further = sum(self._lengths) - max(self._lengths)

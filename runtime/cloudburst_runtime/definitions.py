@@ -5,8 +5,8 @@ the reader has seen. Pickles refer to `defined` and `family`, so they stay where
 
 A notebook's dataclass takes half a millisecond to pickle and as long to unpickle, its objects a microsecond.
 So its *definition* is a pickle of its own within theirs, which both ends remember for as long as the class
-stays as it is (`makeup`). The classes that it reaches are definitions within that one; but where there are
-`mutables`, which they may share, they are one *family* in one pickle.
+stays as it is (`makeup`). The classes that it reaches are definitions within that one; but where they may
+share something, such as `mutables`, they are one *family* in one pickle.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ def definition(cls: type, dumps: Callable[[object, Classes], bytes]) -> Definiti
     makeup = _makeup(cls) if known is None else known.makeup
     if makeup is None:
         return None
-    classes = tuple(makeup.classes) if makeup.mutables.all else (cls,)
+    classes = tuple(makeup.classes) if makeup.is_family else (cls,)
     try:
         data = dumps((cls, sorted(makeup.names), *classes[1:]), classes)
     except Unsteady:

@@ -9,8 +9,6 @@ from __future__ import annotations
 
 import abc
 import builtins
-import copyreg
-import dataclasses
 import dis
 import enum
 import gc
@@ -19,38 +17,20 @@ import types
 import typing
 from collections.abc import Iterable
 from functools import cached_property
-from itertools import chain, pairwise, repeat
+from itertools import chain, repeat
 from operator import attrgetter, is_
 from typing import Any
 
 from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, _should_pickle_by_reference
 
-from . import annotated, slices
+from . import annotated, kinds, slices
 from .alike import MISSING, WRAPPERS, is_special
+from .imported import variables_of
 from .mutables import CONTAINERS, Mutables, Unsteady
 
 PARTS_MAX = 5_000
 """To look at more takes about as long as to pickle them."""
 
-_CONSTANTS = frozenset(
-    (
-        *(type(None), type(...), type(NotImplemented), bool, int, float, complex, str, bytes, range),
-        *(types.GetSetDescriptorType, types.MemberDescriptorType),
-        *(types.WrapperDescriptorType, types.MethodDescriptorType),
-        *(typing.ForwardRef, type(typing.ClassVar), type(typing.Literal)),
-        type(dataclasses.MISSING),  # since Python 3.15 that of all sentinels, which go by their names
-    )
-)
-_CONSTANTS_OF = {
-    "re": ("Pattern",),
-    "pathlib": ("PosixPath", "PurePosixPath"),
-    "datetime": ("date", "datetime", "time", "timedelta", "timezone"),
-    "decimal": ("Decimal",),
-    "fractions": ("Fraction",),
-    "logging": ("Logger", "RootLogger"),
-    "numpy": ("ufunc", "_ArrayFunctionDispatcher", "float32", "float64", "int32", "int64"),
-}
-"""Further types, by packages that need not be imported: nobody can change these, or they go by name."""
 _FROZEN_DICT = getattr(builtins, "frozendict", None)
 """Since Python 3.15; each field of a dataclass has one."""
 _BOOKS = frozenset((dict, list, set, types.MappingProxyType))
@@ -68,20 +48,8 @@ _OF_ANNOTATIONS = ("typing", "types", "collections.abc")
 _NOT_SENT = frozenset(("__classdictcell__", "__annotate_func__", "_abc_impl"))
 _SETS_GLOBAL = frozenset((dis.opmap["STORE_GLOBAL"], dis.opmap["DELETE_GLOBAL"]))
 _SETS_CELL = frozenset((dis.opmap["STORE_DEREF"], dis.opmap["DELETE_DEREF"]))
-_HOOKS = frozenset(
-    (
-        *(
-            "__reduce__",
-            "__reduce_ex__",
-            "__getstate__",
-            "__setstate__",
-            "__getnewargs__",
-            "__getnewargs_ex__",
-        ),
-        *("__new__", "__del__", "__getattr__", "__getattribute__"),
-    )
-)
-"""With one of these, the copy of an object may be more than its attributes, or less."""
+_GENERATED = ("<string>", "<attrs generated")
+"""The files of methods that are written for a dataclass or the like."""
 _name = attrgetter("__name__")
 
 
@@ -109,11 +77,13 @@ class Makeup:
         Itself and these.
     mutables
         What they reach that can be changed in place; `holds` does not look into it.
+    is_family
+        Whether they have to be in one pickle: they have mutables, share a function, or reach each other.
 
     Raises
     ------
     Unsteady
-        If there can be none; also of classes that reach each other.
+        If there can be none.
 
     Examples
     --------
@@ -130,6 +100,7 @@ class Makeup:
     def __init__(self, cls: type) -> None:
         self.names: set[str] = set()
         self.mutables = Mutables()
+        self.is_family = False
         self._holders: list[Any] = []
         self._tables: list[Iterable[Any]] = []
         self._spaces: list[dict[str, Any]] = []
@@ -146,8 +117,9 @@ class Makeup:
         self._parts = self._look()
         if len(self._parts) > PARTS_MAX:
             raise Unsteady
-        if self.mutables.all and any("__init_subclass__" in vars(each) for each in self.classes):
-            raise Unsteady  # it may write to them while they are unpickled
+        self.is_family |= bool(self.mutables.all)
+        if self.is_family and any("__init_subclass__" in vars(each) for each in self.classes):
+            raise Unsteady  # it may change them while they are unpickled
         self.mutables.remember()
 
     def holds(self) -> bool:
@@ -170,7 +142,7 @@ class Makeup:
     def _all(self, parts: Iterable[Any]) -> None:
         for part in parts:
             place = (id(self._within[-1]), id(part))  # for each class anew: it may lead back to another
-            if type(part) not in _CONSTANTS and place not in self._seen:
+            if type(part) not in kinds.CONSTANTS and place not in self._seen:
                 self._seen[place] = part
                 if len(self._seen) > PARTS_MAX:
                     raise Unsteady
@@ -179,7 +151,7 @@ class Makeup:
     def _one(self, part: Any) -> None:
         kind = type(part)
         if kind in CONTAINERS:
-            self._all(self.mutables.add_container(part, _CONSTANTS))
+            self._all(self.mutables.add_container(part, kinds.CONSTANTS))
         elif kind is _FROZEN_DICT:
             self._all(chain(part, part.values()))
         elif issubclass(kind, type):
@@ -204,7 +176,7 @@ class Makeup:
 
     def _object(self, part: Any, kind: type) -> None:
         """Of a class in the standard library or in NumPy, or a plain one."""
-        if kind.__name__ in _CONSTANTS_OF.get(str(kind.__module__).partition(".")[0], ()):
+        if kinds.is_constant(kind):
             self._all([getattr(part, "tzinfo", None)])
         elif kind is cached_property:
             self._holders.append(vars(part))
@@ -215,7 +187,7 @@ class Makeup:
             self._all([getattr(part, name, None) for name in ("__origin__", "__args__", "__metadata__")])
         elif (kind.__module__, kind.__name__) == ("numpy", "ndarray"):
             self.mutables.add_array(part)
-        elif _is_plain(kind):
+        elif kinds.is_plain(kind):
             self._all(self.mutables.add_object(part))
         else:
             raise Unsteady
@@ -232,11 +204,12 @@ class Makeup:
                 self._all([part])
 
     def _class(self, cls: type) -> None:
-        if type(cls) not in (type, enum.EnumType, abc.ABCMeta) or cls in self._within:
+        if not kinds.is_plain_metaclass(type(cls)):
             raise Unsteady
+        self.is_family |= cls in self._within
         if cls in self.classes:
             return
-        if type(cls) is abc.ABCMeta:
+        if isinstance(cls, abc.ABCMeta):
             self._registrations = self._registrations or abc.get_cache_token()
             if abc._get_dump(cls)[0]:  # type: ignore[attr-defined]
                 raise Unsteady
@@ -268,9 +241,11 @@ class Makeup:
 
     def _function(self, function: types.FunctionType) -> None:
         code, space = function.__code__, function.__globals__
-        is_shared = self._owners.setdefault(function, self._within[-1]) is not self._within[-1]
+        if self._owners.setdefault(function, self._within[-1]) is not self._within[-1]:
+            self.is_family = True
+            return
         has_state = not all(map(is_special, vars(function))) or slices.searches(code)
-        if is_shared or has_state or _tells_copies(code, bool(code.co_freevars)):
+        if has_state or _tells_copies(function):
             raise Unsteady
         self._holders.append(function)
         self._variables(space, dict.fromkeys(_extract_code_globals(code)) | slices.globals_of(function))
@@ -283,23 +258,34 @@ class Makeup:
             take(gc.get_referents(cell))
 
 
-def _is_plain(kind: type) -> bool:
-    """Whether its objects are pickled as their attributes, and made of nothing else."""
-    bases = set(kind.__mro__) - {object, abc.ABC, typing.Generic, types.SimpleNamespace}
-    return kind not in copyreg.dispatch_table and all(
-        _HOOKS.isdisjoint(vars(base)) and not travels_by_name(base) for base in bases
-    )
-
-
-def _tells_copies(code: types.CodeType, has_closure: bool) -> bool:
-    """Whether some code could notice that other parts of a value have copies of what it uses: it assigns to
-    a variable outside of itself, or asks whether two things are one."""
-    operations = set(code.co_code[::2])
-    if operations & _SETS_GLOBAL or (has_closure and operations & _SETS_CELL):
-        return True
-    is_generated = code.co_filename == "<string>" and is_special(code.co_name)  # for a dataclass
-    if dis.opmap["IS_OP"] in operations and not is_generated:
-        for before, step in pairwise(dis.get_instructions(code)):
-            if step.opname == "IS_OP" and before.opname != "LOAD_CONST":
+def _tells_copies(function: types.FunctionType) -> bool:
+    """Whether it could notice that other parts of a value have copies of what it uses: it assigns to a
+    variable outside of itself, or asks whether two things are one that may be texts, tuples or functions."""
+    for code in slices.codes_in(function.__code__):
+        operations = set(code.co_code[::2])
+        if operations & _SETS_GLOBAL or (function.__closure__ and operations & _SETS_CELL):
+            return True
+        is_generated = code.co_filename.startswith(_GENERATED) and is_special(code.co_name)
+        if dis.opmap["IS_OP"] in operations and not is_generated:
+            steps = [*dis.get_instructions(code)]
+            asking = (at for at, step in enumerate(steps) if step.opname == "IS_OP")
+            if not all(_gives_no_copy(steps[:at], function.__globals__) for at in asking):
                 return True
-    return any(_tells_copies(part, has_closure) for part in code.co_consts if type(part) is types.CodeType)
+    return False
+
+
+def _gives_no_copy(steps: list[dis.Instruction], space: dict[str, Any]) -> bool:
+    """Whether they end with a constant, a class, an enum's member or a sentinel, which never arrive twice."""
+    path: list[str] = []
+    while (step := steps.pop()).opname == "LOAD_ATTR":
+        path.insert(0, step.argval)
+    if step.opname == "LOAD_CONST" or path[-1:] == ["__class__"]:
+        return True
+    if step.opname != "LOAD_GLOBAL":
+        return False
+    if step.argval not in space:  # a builtin
+        return True
+    part = space[step.argval]
+    for name in path:
+        part = (part.__members__ if type(part) is enum.EnumType else variables_of(part)).get(name)
+    return type(part) is object or issubclass(type(part), (type, enum.Enum))

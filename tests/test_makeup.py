@@ -1,0 +1,80 @@
+"""The classes that people write are pickled and unpickled once, and work as if they were not."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from cloudburst_runtime import definitions
+from cloudburst_runtime.values import encode
+from tests.packing import cell, told, usual
+
+HEAD = """
+import argparse, collections, dataclasses, enum, functools, typing
+RATE, NOTHING = 1, object()
+def rate(): return RATE
+class Colour(enum.Enum): RED = 1
+"""
+READS = "\nclass A:\n def get(self): return "
+CLASSES = {
+    "is a member": READS + "Colour(1) is Colour.RED and RATE",
+    "is a class": READS + "type(self) is A and type(1) is int and A is self.__class__ and RATE",
+    "is a sentinel": "class A:\n def get(self, x=NOTHING): return x is NOTHING and RATE",
+    "each other": "class B:\n def get(self): return A and RATE" + READS + "B().get()",
+    "one helper": "class B:\n def b(self): return rate()\nclass A(B):\n def get(self): return rate()",
+    "frozen slots": "@dataclasses.dataclass(frozen=True, slots=True)" + READS + "RATE\n x: int = 1",
+    "namespace": "T = argparse.Namespace(rate=rate)" + READS + "T.rate()",
+    "named tuple": "T = collections.namedtuple('Pair', 'a b')(rate, [])" + READS + "T.a()",
+    "partial": "T = functools.partial(rate)" + READS + "T()",
+    "dtype": "import numpy\nT = numpy.dtype('u1')" + READS + "T.itemsize * RATE",
+    "typed dict": "class T(typing.TypedDict): a: int" + READS + "T(a=RATE)['a']",
+    "protocol": "class T(typing.Protocol):\n def get(self): return RATE\nclass A(T): ...",
+    "new type": "T = typing.NewType('T', int)" + READS + "T(RATE)",
+    "attrs": "import attrs\n@attrs.define" + READS + "A().x\n x: int = attrs.field(factory=rate)",
+    "pydantic": """
+import pydantic
+class B(pydantic.BaseModel):
+    colour: Colour = Colour.RED
+class A(pydantic.BaseModel):
+    b: B = B()
+    x: int = pydantic.Field(1, gt=0)
+    @pydantic.field_validator("x")
+    @classmethod
+    def scaled(cls, x): return x * RATE
+    def get(self): return A(x="1").x
+""",
+}
+
+
+@pytest.mark.parametrize("text", CLASSES.values(), ids=CLASSES)
+def test_it_is_read_once_sent_on_as_it_came_and_follows_a_change(tmp_path: Path, text: str) -> None:
+    made = cell(HEAD + text)
+    usual(made["A"]())
+    first = usual(made["A"]())
+    known = definitions.definition(made["A"], pytest.fail)
+    made["RATE"] = 2
+    steps = """
+        encode := __import__('cloudburst_runtime.values').values.encode,
+        [(read(0).get(), encode(read(0))) for _ in range(3)],
+        is_kept := read(0).get.__func__ is read(0).get.__func__,
+        (is_kept, encode(read(0)).data, [read(n).get() for n in (0, 1, 0)])
+        """
+    is_kept, back, rates = told([first, encode(made["A"]()).data], steps, tmp_path)
+    assert is_kept
+    assert known.data in back
+    assert rates == [1, 2, 1]
+
+
+@pytest.mark.parametrize("other", ["A.unset", "self.unset", "[UNSET][0]", "SPACE.unset"])
+def test_a_text_that_is_asked_for_by_identity_stays_one(tmp_path: Path, other: str) -> None:
+    made = cell(f"""
+        import types
+        UNSET = "not set!"
+        SPACE = types.SimpleNamespace(unset=UNSET)
+        class A:
+            unset = UNSET
+            def __init__(self): self.held = UNSET
+            def has_it(self): return self.held is {other}
+        """)
+    assert told([usual(made["A"]())], "read(0).has_it()", tmp_path)
