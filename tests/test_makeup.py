@@ -78,3 +78,18 @@ def test_a_text_that_is_asked_for_by_identity_stays_one(tmp_path: Path, other: s
             def has_it(self): return self.held is {other}
         """)
     assert told([usual(made["A"]())], "read(0).has_it()", tmp_path)
+
+
+KEYED = """
+    class Cell:
+        def __init__(self, x): self.x = x
+        def key(self): return self.x
+        def __hash__(self): return hash(self.key())
+        def __eq__(self, other): return self.key() == other.key()
+        def is_wall(self): return self in WALLS
+    WALLS = {Cell(0), Cell(1)}
+    """
+
+
+def test_a_table_whose_keys_are_objects_of_the_class_finds_them(tmp_path: Path) -> None:
+    assert told([usual(cell(KEYED)["Cell"](1))], "[read(0).is_wall() for _ in 'ab']", tmp_path) == [True] * 2

@@ -74,6 +74,8 @@ _read: dict[tuple[bytes, int], Definition] = {}
 them from it: others are not to see what that does to them."""
 _in_vain: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 _paused: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
+_hashing: weakref.WeakSet[type] = weakref.WeakSet()
+"""Classes that have got a ``__hash__`` from a definition."""
 
 
 def definition(cls: type, dumps: Callable[[object, Classes], bytes]) -> Definition | None:
@@ -115,7 +117,7 @@ def family(data: bytes | memoryview) -> Classes:
         return known.classes
     if (stale := _read.pop((data, reader), None)) is not None:
         _stop_sending(stale)
-    cls, names, *others = pickle.loads(data)
+    cls, names, *others = _unpickled(data)
     classes, makeup = (cls, *others), _makeup(cls)
     if makeup is not None:
         as_it_came = editions.has_come(cls) and makeup.names.issubset(names)
@@ -132,6 +134,14 @@ def forget() -> None:
     """Know no definition any more."""
     _sent.clear()
     _read.clear()
+
+
+def _unpickled(data: bytes) -> Any:
+    """Twice if a class learns by it how to hash: its tables were filled before, perhaps with its objects."""
+    cls, _, *others = read = pickle.loads(data)
+    new = [each for each in (cls, *others) if vars(each).get("__hash__") and each not in _hashing]
+    _hashing.update(new)
+    return pickle.loads(data) if any(map(editions.has_come, new)) else read
 
 
 def _last_sent(cls: type) -> Definition | None:
