@@ -93,3 +93,9 @@ KEYED = """
 
 def test_a_table_whose_keys_are_objects_of_the_class_finds_them(tmp_path: Path) -> None:
     assert told([usual(cell(KEYED)["Cell"](1))], "[read(0).is_wall() for _ in 'ab']", tmp_path) == [True] * 2
+
+
+@pytest.mark.parametrize("other", ["UNSET or NOTHING", "UNSET if self else NOTHING", "UNSET or ..."])
+def test_each_branch_of_what_is_asked_for_by_identity_counts(tmp_path: Path, other: str) -> None:
+    made = cell(f"{HEAD}UNSET = 'not set!'\nclass A:\n def is_it(self, x): return x is ({other})")
+    assert told([usual((made["A"](), made["UNSET"]))], "v := read(0), v[0].is_it(v[1])", tmp_path)

@@ -17,7 +17,7 @@ import types
 import typing
 from collections.abc import Iterable
 from functools import cached_property
-from itertools import chain, repeat
+from itertools import chain, pairwise, repeat
 from operator import attrgetter, is_
 from typing import Any
 
@@ -269,15 +269,19 @@ def _tells_copies(function: types.FunctionType) -> bool:
         if dis.opmap["IS_OP"] in operations and not is_generated:
             steps = [*dis.get_instructions(code)]
             asking = (at for at, step in enumerate(steps) if step.opname == "IS_OP")
-            if not all(_gives_no_copy(steps[:at], function.__globals__) for at in asking):
+            if not all(_gives_no_copy(steps[: at + 1], function.__globals__) for at in asking):
                 return True
     return False
 
 
 def _gives_no_copy(steps: list[dis.Instruction], space: dict[str, Any]) -> bool:
-    """Whether they end with a constant, a class, an enum's member or a sentinel, which never arrive twice."""
+    """Whether the last one is given a constant, a class, an enum's member or a sentinel: none comes twice."""
     path: list[str] = []
-    while (step := steps.pop()).opname == "LOAD_ATTR":
+    for after, step in pairwise(reversed(steps)):
+        if after.is_jump_target:
+            return False
+        if step.opname != "LOAD_ATTR":
+            break
         path.insert(0, step.argval)
     if step.opname == "LOAD_CONST" or path[-1:] == ["__class__"]:
         return True
