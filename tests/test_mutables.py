@@ -182,3 +182,10 @@ def test_values_have_a_long_definition_as_their_one_buffer_so_that_calls_share_i
     assert one.buffers == other.buffers
     definitions.forget()
     assert type(decode(one.copied(writable=True))[0]) is made[cls]
+
+
+def test_what_moves_from_one_slot_to_another_is_noticed(tmp_path: Path) -> None:
+    made = cell(READER % "type('Two', (), {'__slots__': ('a', 'b')})(); T.a = 1")
+    usual(made["Reader"]())
+    exec("T.b = T.a; del T.a", made)
+    assert told([encode(made["Reader"]()).data], "read(0).table().b", tmp_path) == 1

@@ -6,6 +6,7 @@ equal is not enough: 1, 1.0 and True are. No code of the user's runs here.
 
 from __future__ import annotations
 
+import copyreg
 import gc
 import pickle
 import sys
@@ -87,6 +88,9 @@ class Mutables:
 
     def add_object(self, plain: object) -> list[Any]:
         """One that is nothing but its attributes; returns what it refers to."""
+        slots = copyreg._slotnames(type(plain))  # type: ignore[attr-defined]
+        if not all(hasattr(plain, name) for name in slots):
+            raise Unsteady  # its referents do not say which are empty
         self.all[id(plain)] = plain
         self._objects.append(plain)
         return [getattr(plain, "__dict__", None), *gc.get_referents(plain)]
