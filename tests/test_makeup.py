@@ -99,3 +99,11 @@ def test_a_table_whose_keys_are_objects_of_the_class_finds_them(tmp_path: Path) 
 def test_each_branch_of_what_is_asked_for_by_identity_counts(tmp_path: Path, other: str) -> None:
     made = cell(f"{HEAD}UNSET = 'not set!'\nclass A:\n def is_it(self, x): return x is ({other})")
     assert told([usual((made["A"](), made["UNSET"]))], "v := read(0), v[0].is_it(v[1])", tmp_path)
+
+
+@pytest.mark.parametrize(
+    "text", ["import pydantic\nclass %s(pydantic.BaseModel):", "import attrs\n@attrs.define\nclass %s:"]
+)
+def test_two_classes_of_one_library_are_pickled_once_in_one_value(text: str) -> None:
+    made = cell("".join(text % name + " x: int = 1\n" for name in "AB"))
+    assert definitions.__name__.encode() in usual((made["A"](), made["B"]()))

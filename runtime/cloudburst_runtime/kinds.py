@@ -40,7 +40,7 @@ _METACLASSES_OF = {
     "pydantic": ("ModelMetaclass",),
 }
 _PLAIN_OF = {
-    "builtins": ("object", "tuple", "method", "mappingproxy"),
+    "builtins": ("object", "tuple", "mappingproxy"),
     "types": ("SimpleNamespace",),
     "typing": ("Generic", "NewType"),
     "functools": ("partial",),

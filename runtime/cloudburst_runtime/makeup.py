@@ -166,6 +166,8 @@ class Makeup:
             self._variables(vars(part.module), part.attributes)
         elif kind is types.BuiltinFunctionType:
             self._all([] if type(part.__self__) is types.ModuleType else [part.__self__])
+        elif kind is types.MethodType:
+            self._all([part.__self__, part.__func__])
         elif issubclass(kind, enum.Enum):
             self._all([kind])
         elif kind in WRAPPERS or kind.__module__ == "dataclasses" or kind.__name__ == "_tuplegetter":
@@ -187,6 +189,8 @@ class Makeup:
             self._all([getattr(part, name, None) for name in ("__origin__", "__args__", "__metadata__")])
         elif (kind.__module__, kind.__name__) == ("numpy", "ndarray"):
             self.mutables.add_array(part)
+        elif kind is types.MappingProxyType and gc.get_referents(part) == [{}]:
+            self._books([part])  # all fields of attrs have the same
         elif kinds.is_plain(kind):
             self._all(self.mutables.add_object(part))
         else:
