@@ -189,3 +189,9 @@ def test_what_moves_from_one_slot_to_another_is_noticed(tmp_path: Path) -> None:
     usual(made["Reader"]())
     exec("T.b = T.a; del T.a", made)
     assert told([encode(made["Reader"]()).data], "read(0).table().b", tmp_path) == 1
+
+
+def test_an_array_that_two_classes_of_a_family_read_counts_once() -> None:
+    cls = cell(READER % f"numpy.zeros({mutables.ARRAY_BYTES_MAX}, 'u1')")["Reader"]
+    usual(cls())
+    assert definitions.definition(cls, pytest.fail)

@@ -141,7 +141,7 @@ class Makeup:
 
     def _all(self, parts: Iterable[Any]) -> None:
         for part in parts:
-            place = (id(self._within[-1]), id(part))  # for each class anew: it may lead back to another
+            place = (id(self._within[-1]), id(part))  # for each class anew: they may share a function
             if type(part) not in kinds.CONSTANTS and place not in self._seen:
                 self._seen[place] = part
                 if len(self._seen) > PARTS_MAX:
@@ -149,6 +149,8 @@ class Makeup:
                 self._one(part)
 
     def _one(self, part: Any) -> None:
+        if id(part) in self.mutables.all:
+            return
         kind = type(part)
         if kind in CONTAINERS:
             self._all(self.mutables.add_container(part, kinds.CONSTANTS))
