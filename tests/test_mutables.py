@@ -195,3 +195,10 @@ def test_an_array_that_two_classes_of_a_family_read_counts_once() -> None:
     cls = cell(READER % f"numpy.zeros({mutables.ARRAY_BYTES_MAX}, 'u1')")["Reader"]
     usual(cls())
     assert definitions.definition(cls, pytest.fail)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_function_in_a_table_is_the_one_that_another_class_has(tmp_path: Path, order: int) -> None:
+    made = cell("def relu(): ...\nclass Names: of = {relu: 'relu'}\nclass Layer: act = relu")
+    sent = usual([made["Names"], made["Layer"]][::order])
+    assert told([sent], f"v := read(0)[::{order}], v[0].of[v[1].act]", tmp_path) == "relu"

@@ -14,6 +14,7 @@ import sys
 import threading
 import types
 from collections.abc import Iterable, Iterator, Set
+from itertools import chain
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -31,7 +32,7 @@ from . import annotated, by_name, bytecode, decorated, definitions, guards, inpl
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import travels_by_name
-from .mutables import Unsteady, has_met
+from .mutables import Unsteady, clear_memo
 from .reducers import reducer
 
 MAIN = b"__main__"
@@ -277,8 +278,7 @@ class ValuePickler(SlicingPickler):
         self._checked = {} if checked is None else checked
         self._defines = defines
         self._ordinary: set[type] = set()
-        self._lengths: list[int] = []
-        """Of the definitions so far."""
+        self._defined: list[definitions.Definition] = []
         self._families: list[definitions.Definition] = []
 
     @classmethod
@@ -291,7 +291,7 @@ class ValuePickler(SlicingPickler):
     def dump(self, value: object) -> None:
         try:
             super().dump(value)
-            if self._families and has_met(self, self._mutables().values()):
+            if self._families and self._has_copies():
                 raise Unsteady
         except Unsteady:
             self._checked.clear()
@@ -299,13 +299,13 @@ class ValuePickler(SlicingPickler):
                 definitions.pause(each.classes[0])
             raise
 
-    def _mutables(self) -> dict[int, Any]:
-        found, *others = (each.makeup.mutables.all for each in self._families)
-        for more in others:
-            if not found.keys().isdisjoint(more):
-                raise Unsteady
-            found = found | more
-        return found
+    def _has_copies(self) -> bool:
+        """Whether something of a family's tables would arrive twice. Nothing can be dumped after this."""
+        families = [each.makeup for each in self._families]
+        others = [each.makeup for each in self._defined]
+        if any(one is not other and one.overlaps(other) for one in families for other in others):
+            return True
+        return clear_memo(self, [*chain.from_iterable(each.mutables.all.values() for each in families)])
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
@@ -339,9 +339,9 @@ class ValuePickler(SlicingPickler):
             self._checked[cls] = known
         if known.makeup.is_family:
             self._families.append(known)
-        self._lengths.append(len(known.data))
-        further = sum(self._lengths) - max(self._lengths)
-        if further > definitions.FURTHER_BYTES_MAX or (self._own and self._families):
+        self._defined.append(known)
+        lengths = [len(each.data) for each in self._defined]
+        if sum(lengths) - max(lengths) > definitions.FURTHER_BYTES_MAX:
             raise Unsteady
         return known.reduced(cls)
 
@@ -349,7 +349,7 @@ class ValuePickler(SlicingPickler):
         """A function, class or whole module goes by value here and now."""
         if self._own and not isinstance(code, type):
             return  # it is a part of this definition
-        if self._own or self._lengths:
+        if self._own or self._defined:
             raise Unsteady
         self._defines = False
 

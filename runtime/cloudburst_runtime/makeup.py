@@ -107,6 +107,8 @@ class Makeup:
         self._globals: list[str] = []
         self.classes: list[type] = []
         self._owners: dict[types.FunctionType, type] = {}
+        self._listed: set[types.FunctionType] = set()
+        """Functions in containers: they may be looked for there."""
         self._within: list[type] = []
         self._seen: dict[tuple[int, int], Any] = {}
         self._modules: int | None = None
@@ -132,6 +134,13 @@ class Makeup:
             and self._registrations in (None, abc.get_cache_token())
         )
 
+    def overlaps(self, other: Makeup) -> bool:
+        """Whether the other has something of its tables, too, of which two pickles would make two."""
+        return not (
+            self.mutables.all.keys().isdisjoint(other.mutables.all.keys())
+            and self._listed.isdisjoint(other._owners)
+        )
+
     def _look(self) -> list[Any]:
         parts = gc.get_referents(*self._holders)
         parts += chain.from_iterable(self._tables)  # keys that are texts are no referents
@@ -153,7 +162,11 @@ class Makeup:
             return
         kind = type(part)
         if kind in CONTAINERS:
-            self._all(self.mutables.add_container(part, kinds.CONSTANTS))
+            items = self.mutables.add_container(part, kinds.CONSTANTS)
+            self._all(items)
+            self._listed.update(
+                item for item in items if type(item) is types.FunctionType and item in self._owners
+            )
         elif kind is _FROZEN_DICT:
             self._all(chain(part, part.values()))
         elif issubclass(kind, type):

@@ -139,8 +139,8 @@ def _are_same(one: tuple[Any, ...], other: tuple[Any, ...]) -> bool:
     return ctypes.string_at(id(one) + start, size) == ctypes.string_at(id(other) + start, size)
 
 
-def has_met(pickler: pickle.Pickler, objects: Collection[Any]) -> bool:
-    """Whether a pickler that is done has written one of these: then its memo holds it, until it is cleared.
+def clear_memo(pickler: pickle.Pickler, objects: Collection[Any]) -> bool:
+    """Clear that of a pickler; returns whether it held one of these, as it does all that was written.
 
     To read the memo would take as long as it took to pickle.
     """
