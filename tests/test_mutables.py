@@ -84,7 +84,7 @@ def test_a_change_goes_with_the_next_object_and_a_readers_is_undone(
     second, new = encode(made["Reader"]()).data, repr(made["T"])
     # The first look at a long table imports a module, after which a class is read anew.
     steps = f"""read(0), read(0), [
-        read(0).table() is read(0).inherited(),
+        type(read(0)).table is type(read(0)).table and (v := read(0)).table() is v.inherited(),
         exec({change!r}, dict(T=(item := read(0)).table())),
         {RUNTIME}.values.encode(item).data,
         *(repr(read(n).table()) for n in (0, 1, 0)),
@@ -126,8 +126,8 @@ def test_objects_of_the_family_need_no_definitions_of_their_own() -> None:
 def test_a_function_does_not_see_what_another_does_to_a_table(tmp_path: Path) -> None:
     steps = f"""
         one := {RUNTIME}.editions.Edition(), other := type(one)(),
-        other.enter(), read(0), one.enter(), kept := read(0).table(),
-        other.enter(), read(0).table().append(1), kept"""
+        other.enter(), read(0), one.enter(), kept := read(0),
+        other.enter(), read(0).table().append(1), one.enter(), kept.table()"""
     assert told([usual(cell(READER % "[]")["Reader"]())], steps, tmp_path) == []
 
 
@@ -202,3 +202,9 @@ def test_a_function_in_a_table_is_the_one_that_another_class_has(tmp_path: Path,
     made = cell("def relu(): ...\nclass Names: of = {relu: 'relu'}\nclass Layer: act = relu")
     sent = usual([made["Names"], made["Layer"]][::order])
     assert told([sent], f"v := read(0)[::{order}], v[0].of[v[1].act]", tmp_path) == "relu"
+
+
+@pytest.mark.parametrize(("table", "part"), [("[0]", ""), ("[[0]]", "[0]"), ("numpy.zeros(1)", "[:]")])
+def test_a_table_that_a_reader_has_kept_is_its_own(tmp_path: Path, table: str, part: str) -> None:
+    steps = f"kept := [read(0).table(){part} for _ in 'abc'], kept[2].__setitem__(0, 1), int(kept[1][0])"
+    assert told([usual(cell(READER % table)["Reader"]())], steps, tmp_path) == 0

@@ -14,7 +14,7 @@ from __future__ import annotations
 import pickle
 import weakref
 from collections.abc import Callable
-from operator import attrgetter, getitem
+from operator import attrgetter, getitem, gt
 from typing import Any, NamedTuple
 
 from . import editions
@@ -48,6 +48,8 @@ class Definition(NamedTuple):
     changed it back."""
     attributes: dict[type, dict[str, Any]]
     """What those of its classes have in it that came from another process."""
+    references: list[int] | None = None
+    """To its mutables, when they were unpickled: with more, somebody has kept one."""
 
     def __reduce__(self) -> Any:
         return family, (self._argument(),)
@@ -121,7 +123,9 @@ def family(data: bytes | memoryview) -> Classes:
     classes, makeup = (cls, *others), _makeup(cls)
     if makeup is not None:
         as_it_came = editions.has_come(cls) and makeup.names.issubset(names)
-        _keep(Definition(classes, data, makeup, True, _attributes(makeup, set(names))), reader, as_it_came)
+        attributes = _attributes(makeup, set(names))
+        new = Definition(classes, data, makeup, True, attributes, makeup.mutables.references())
+        _keep(new, reader, as_it_came)
     return classes
 
 
@@ -171,6 +175,8 @@ def _is_restored(known: Definition) -> bool:
             editions.lay_over(each, attributes)
         if not known.makeup.holds():
             return False
+    if known.references and any(map(gt, known.makeup.mutables.references(), known.references)):
+        return False
     _in_vain.pop(known.classes[0], None)
     return True
 

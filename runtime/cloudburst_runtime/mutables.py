@@ -117,6 +117,11 @@ class Mutables:
             return True
         return self._measure() == self._measures and all(map(_are_same, self._look(), self._parts))
 
+    def references(self) -> list[int]:
+        """How many there are to each. The view of an array may refer to what that is a view of."""
+        bases = [each.base for each in self._arrays if each.base is not None]
+        return [*map(sys.getrefcount, chain(self.all.values(), bases))]
+
     def _measure(self) -> list[Any]:
         arrays = [(each.shape, each.dtype, each.flags.num, each.tobytes()) for each in self._arrays]
         return [*map(len, self._tables), *arrays]
