@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from cloudburst_runtime import definitions, mutables
-from cloudburst_runtime.by_value import dumps_by_value
+from cloudburst_runtime.by_value import ValuePickler, dumps_by_value
 from cloudburst_runtime.values import decode, encode
 from tests.packing import cell, told, usual
 from tests.test_growth import bytecodes
@@ -208,3 +208,12 @@ def test_a_function_in_a_table_is_the_one_that_another_class_has(tmp_path: Path,
 def test_a_table_that_a_reader_has_kept_is_its_own(tmp_path: Path, table: str, part: str) -> None:
     steps = f"kept := [read(0).table(){part} for _ in 'abc'], kept[2].__setitem__(0, 1), int(kept[1][0])"
     assert told([usual(cell(READER % table)["Reader"]())], steps, tmp_path) == 0
+
+
+def test_of_a_long_table_that_is_edited_both_ends_keep_one_version(tmp_path: Path) -> None:
+    definitions.forget()
+    made, sent = cell(READER % "[*range(9_999)]"), []
+    for made["T"][0] in range(3):
+        sent += [ValuePickler.dumps(made["Reader"]()) for _ in range(30)]
+    assert len(definitions._read) == 1
+    assert told(sent, f"[*map(read, range(90))], len({RUNTIME}.definitions._read)", tmp_path) == 1

@@ -69,6 +69,7 @@ Checked = dict[type, Definition]
 
 _name = attrgetter("__name__", "__module__")
 _ANYBODY, _NOBODY = 0, 1
+"""In place of the identity of an edition: for all of them; for none, as it was made to be sent."""
 _sent: dict[int, dict[int, list[Definition]]] = {}
 """By the identities of a class and of an edition; the newest first."""
 _read: dict[tuple[bytes, int], Definition] = {}
@@ -149,7 +150,7 @@ def _unpickled(data: bytes) -> Any:
 
 
 def _last_sent(cls: type) -> Definition | None:
-    """One that the class is still as."""
+    """A definition that still holds; those whose mutables have changed are dropped."""
     for known in _sent.get(id(cls), {}).get(id(editions.running), ()):
         if known.makeup.holds():
             if known.makeup.mutables.are_unchanged():
@@ -204,21 +205,29 @@ def _attributes(makeup: Makeup, names: set[str] | None = None) -> dict[type, dic
 def _keep(new: Definition, reader: int, sends: bool) -> None:
     """What it replaces is let go, but for a few editions: the globals of a class's methods may be large."""
     cls, room = new.classes[0], EDITIONS_MAX - 1 if new.attributes else 0
+    reader = reader if new.attributes and new.makeup.mutables.all else _ANYBODY
     namesakes = [(key, old) for key, old in _read.copy().items() if _name(old.classes[0]) == _name(cls)]
     for age, (key, old) in enumerate(reversed(namesakes)):
         if old.classes[0] is not cls:
             _sent.pop(id(old.classes[0]), None)
             _read.pop(key, None)
-        elif age >= room and not _is_current(old, age):
+        elif (key[1] == reader and _is_a_burden(old)) or (age >= room and not _is_current(old, age)):
             _read.pop(key, None)
             if old.makeup.mutables.all:
                 _stop_sending(old)
     if len(_read) >= KEPT_MAX or sum(len(data) for data, _ in _read.copy()) > KEPT_BYTES_MAX:
         forget()
-    _read[new.data, reader if new.attributes and new.makeup.mutables.all else _ANYBODY] = new
+    _read[new.data, reader] = new
     if sends:
         sent = _sent.setdefault(id(cls), {}).setdefault(id(editions.running), [])
         sent[:] = [new, *[old for old in sent if old.makeup is not new.makeup][:room]]
+
+
+def _is_a_burden(old: Definition) -> bool:
+    """Whether it keeps long tables alive beside those of a newer one."""
+    mutables = old.makeup.mutables
+    is_long = len(old.data) >= BESIDE_BYTES_MIN and bool(mutables.all)
+    return is_long and (bool(old.attributes) or not mutables.are_unchanged())
 
 
 def _is_current(known: Definition, age: int) -> bool:
