@@ -87,7 +87,7 @@ def forget_modules() -> None:
 
 def usual(value: object) -> bytes:
     """Its pickle, once it was sent a few times."""
-    return [encode(value).data for _ in range(3)][-1]
+    return [encode(value).data for _ in range(4)][-1]
 
 
 def told(pickles: list[bytes], steps: str, folder: Path) -> Any:

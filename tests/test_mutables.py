@@ -217,3 +217,26 @@ def test_of_a_long_table_that_is_edited_both_ends_keep_one_version(tmp_path: Pat
         sent += [ValuePickler.dumps(made["Reader"]()) for _ in range(30)]
     assert len(definitions._read) == 1
     assert told(sent, f"[*map(read, range(90))], len({RUNTIME}.definitions._read)", tmp_path) == 1
+
+
+@pytest.mark.parametrize(("uses", "pays"), [(3, False), (30, True)])
+def test_a_table_that_changes_is_remembered_only_if_that_pays(uses: int, pays: bool) -> None:
+    made, apart = cell(READER % "[0]"), []
+    for made["T"][0] in range(10):
+        checked: definitions.Checked = {}
+        apart.append([is_defined(encode(made["Reader"](), checked=checked).data) for _ in range(uses)])
+    assert (apart[0], apart[-1]) == ([True] * uses, [pays] * uses)
+
+
+def test_a_long_table_is_not_looked_through_for_a_class_that_is_sent_twice() -> None:
+    value = cell(READER % "[0] * 9_999")["Reader"]()
+    assert [is_defined(encode(value).data) for _ in range(3)] == [False, False, True]
+
+
+def test_after_a_row_without_a_definition_the_next_is_pickled_the_plain_way() -> None:
+    value, checked = cell(READER % "[]")["Reader"](), {}
+    for _ in range(4):
+        encode(value, checked=checked)
+    assert checked
+    encode({"plain": 1}, checked=checked)
+    assert not checked

@@ -39,7 +39,8 @@ MAIN = b"__main__"
 ALONG = "_cloudpickle_submodules"
 """In the state of a function: modules that are unpickled with it, and put nowhere."""
 MAKERS_LOCALS = "__pydantic_parent_namespace__"
-"""Mostly None, as in its base, so cloudpickle leaves it out: then a model keeps those of the unpickler."""
+"""Where pydantic notes the locals of whoever makes a model, be it the unpickler. The sender's None has to
+replace these, and cloudpickle would leave it out as inherited."""
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
@@ -298,6 +299,8 @@ class ValuePickler(SlicingPickler):
             for each in self._families:
                 definitions.pause(each.classes[0])
             raise
+        if not self._defined:
+            self._checked.clear()
 
     def _has_copies(self) -> bool:
         """Whether something of a family's tables would arrive twice. Nothing can be dumped after this."""
@@ -333,7 +336,7 @@ class ValuePickler(SlicingPickler):
         for each in self._families:
             if cls in each.classes:
                 return each.reduced(cls)
-        if (known := self._checked.get(cls) or definitions.definition(cls, self.dumps)) is None:
+        if (known := definitions.definition(cls, self.dumps, self._checked.get(cls))) is None:
             return None
         if known.is_sure:
             self._checked[cls] = known

@@ -11,6 +11,7 @@ share something, such as `mutables`, they are one *family* in one pickle.
 
 from __future__ import annotations
 
+import math
 import pickle
 import weakref
 from collections.abc import Callable
@@ -32,7 +33,12 @@ FURTHER_BYTES_MAX = 32_768
 BESIDE_BYTES_MIN = 1 << 14
 """A longer one is a buffer beside the value's pickle: what many calls get so lies in shared memory once."""
 TRIES_MAX, AGAIN_AFTER = 4, 64
-"""A class that was looked through so often in vain is left alone, but for once in so many times."""
+"""A class that was looked through so often in vain is left alone, but for once in so many times;
+a `pause` is as long."""
+USES_PER_TRY = 4
+"""To look through mutables takes longer than to pickle them: so many uses make up for it."""
+SHORT_TRIES, SHORT_ITEMS_MAX = 2, 2_000
+"""A sender's first tries end at so many items: the class may never be sent again."""
 
 Classes = tuple[type, ...]
 
@@ -65,7 +71,7 @@ class Definition(NamedTuple):
 
 
 Checked = dict[type, Definition]
-"""Of values between which no class is changed, as the rows of a map: those that need no look any more."""
+"""Definitions that held for one row of a map, and are taken for the next rows without another look."""
 
 _name = attrgetter("__name__", "__module__")
 _ANYBODY, _NOBODY = 0, 1
@@ -75,25 +81,28 @@ _sent: dict[int, dict[int, list[Definition]]] = {}
 _read: dict[tuple[bytes, int], Definition] = {}
 """By their pickle, and who may be given them for it. Mutables are for the edition alone that has unpickled
 them from it: others are not to see what that does to them."""
-_in_vain: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
+_in_vain: weakref.WeakKeyDictionary[type, float] = weakref.WeakKeyDictionary()
 _paused: weakref.WeakKeyDictionary[type, int] = weakref.WeakKeyDictionary()
 _hashing: weakref.WeakSet[type] = weakref.WeakSet()
 """Classes that have got a ``__hash__`` from a definition."""
 
 
-def definition(cls: type, dumps: Callable[[object, Classes], bytes]) -> Definition | None:
+def definition(
+    cls: type, dumps: Callable[[object, Classes], bytes], checked: Definition | None = None
+) -> Definition | None:
     """That of a class; None if it has to be pickled together with what refers to it.
 
     ``dumps`` pickles a value with these classes in it, by value, or raises `Unsteady`.
+    ``checked``: one that is known to hold.
     """
     if left := _paused.get(cls):
         _paused[cls] = left - 1
         return None
-    known = _last_sent(cls)
+    known = checked or _last_sent(cls)
     if known is not None and known.is_sure:
-        _in_vain.pop(cls, None)
+        _credit(known)
         return known
-    makeup = _makeup(cls) if known is None else known.makeup
+    makeup = _makeup(cls, SHORT_TRIES) if known is None else known.makeup
     if makeup is None:
         return None
     classes = tuple(makeup.classes) if makeup.is_family else (cls,)
@@ -178,16 +187,23 @@ def _is_restored(known: Definition) -> bool:
             return False
     if known.references and any(map(gt, known.makeup.mutables.references(), known.references)):
         return False
-    _in_vain.pop(known.classes[0], None)
+    _credit(known)
     return True
 
 
-def _makeup(cls: type) -> Makeup | None:
-    tries = _in_vain[cls] = _in_vain.get(cls, 0) + 1  # until it is of use
+def _credit(used: Definition) -> None:
+    """It was of use, which makes up for tries."""
+    cls = used.classes[0]
+    if (tries := _in_vain.pop(cls, 0)) and used.makeup.mutables.all:
+        _in_vain[cls] = min(tries, TRIES_MAX + 1) - 1 / USES_PER_TRY
+
+
+def _makeup(cls: type, short_tries: int = 0) -> Makeup | None:
+    tries = _in_vain[cls] = math.ceil(_in_vain.get(cls, 0)) + 1  # until it is of use
     if tries > TRIES_MAX and tries % AGAIN_AFTER:
         return None
     try:
-        return Makeup(cls)
+        return Makeup(cls, SHORT_ITEMS_MAX) if tries <= short_tries else Makeup(cls)
     except (Unsteady, RecursionError):
         return None
 

@@ -26,7 +26,7 @@ from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, 
 from . import annotated, kinds, slices
 from .alike import MISSING, WRAPPERS, is_special
 from .imported import variables_of
-from .mutables import CONTAINERS, Mutables, Unsteady
+from .mutables import CONTAINERS, ITEMS_MAX, Mutables, Unsteady
 
 PARTS_MAX = 5_000
 """To look at more takes about as long as to pickle them."""
@@ -97,9 +97,9 @@ class Makeup:
     False
     """
 
-    def __init__(self, cls: type) -> None:
+    def __init__(self, cls: type, items_max: int = ITEMS_MAX) -> None:
         self.names: set[str] = set()
-        self.mutables = Mutables()
+        self.mutables = Mutables(items_max)
         self.is_family = False
         self._holders: list[Any] = []
         self._tables: list[Iterable[Any]] = []

@@ -50,7 +50,8 @@ class Mutables:
     False
     """
 
-    def __init__(self) -> None:
+    def __init__(self, items_max: int = ITEMS_MAX) -> None:
+        self._items_max = items_max
         self.all: dict[int, Any] = {}
         self._tables: list[Any] = []
         self._long: list[Any] = []
@@ -66,7 +67,7 @@ class Mutables:
         level, others = [container], []
         while level := [*{id(each): each for each in level if id(each) not in self.all}.values()]:
             self._items += sum(map(len, level))
-            if self._items > ITEMS_MAX:
+            if self._items > self._items_max:
                 raise Unsteady
             for each in level:
                 if type(each) in TABLES:

@@ -137,7 +137,8 @@ def encode(value: object, same_bytes: bool = False, checked: Checked | None = No
     """Encode one value. Its buffers are the memory of its arrays: who does not send them at once copies them.
 
     ``same_bytes``: a large part of it may be in other values, too, and is to be recognised by its bytes.
-    ``checked``: one dict, empty at first, for values that are encoded one right after the other.
+    ``checked``: one dict, empty at first, for values that are encoded one right after the other. After one
+    with definitions in it, the next goes by value at once.
 
     Raises
     ------

@@ -176,7 +176,7 @@ def test_a_map_looks_once_at_the_tables_of_a_class_and_the_next_map_again(monkey
     monkeypatch.setattr(Mutables, "are_unchanged", lambda self: looks.append(1) or look(self))
     for notebook["RATES"][0] in (1, 2):
         assert cb.gather(rate.map([notebook["Model"]()] * 100), timeout=PATIENCE) == notebook["RATES"] * 100
-    assert len(looks) < 10
+    assert 0 < len(looks) < 10
 
 
 def test_no_call_of_a_map_sees_what_another_has_done_to_a_table():
