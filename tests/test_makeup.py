@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from cloudburst_nb.packaging import pack
 from cloudburst_runtime import definitions
 from cloudburst_runtime.values import encode
-from tests.packing import cell, told, usual
+from tests.packing import cell, elsewhere, told, usual
 
 HEAD = """
 import argparse, collections, dataclasses, enum, functools, typing
@@ -81,10 +82,11 @@ def test_a_text_that_is_asked_for_by_identity_stays_one(tmp_path: Path, other: s
 
 
 KEYED = """
+    def key_of(cell): return cell.key()
     class Cell:
         def __init__(self, x): self.x = x
         def key(self): return self.x
-        def __hash__(self): return hash(self.key())
+        def __hash__(self): return hash(key_of(self))
         def __eq__(self, other): return self.key() == other.key()
         def is_wall(self): return self in WALLS
     WALLS = {Cell(0), Cell(1)}
@@ -107,3 +109,29 @@ def test_each_branch_of_what_is_asked_for_by_identity_counts(tmp_path: Path, oth
 def test_two_classes_of_one_library_are_pickled_once_in_one_value(text: str) -> None:
     made = cell("".join(text % name + " x: int = 1\n" for name in "AB"))
     assert definitions.__name__.encode() in usual((made["A"](), made["B"]()))
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "pass",
+        "def __hash__(self): return hash(self.x)",
+        "def __hash__(self): return hash(dataclasses.astuple(self))",
+        "def __hash__(self): return hash(str(self))",
+        "BY = 2; key = property(lambda self: self.x * self.BY); __hash__ = lambda self: self.key",
+    ],
+)
+def test_a_function_finds_the_objects_of_a_class_in_a_table_that_this_reads(
+    tmp_path: Path, body: str
+) -> None:
+    made = cell(f"""
+        import dataclasses
+        @dataclasses.dataclass(frozen=True)
+        class Cell:
+            x: int
+            def is_wall(self): return self in WALLS
+            {body}
+        WALLS = frozenset(map(Cell, range(0, 9, 2)))
+        def walls(): return [x for x in range(4) if Cell(x).is_wall()]
+        """)
+    assert elsewhere(pack(made["walls"]).spec.payload, "f()", tmp_path) == [0, 2]

@@ -28,7 +28,19 @@ from cloudpickle.cloudpickle import (
     subimport,
 )
 
-from . import annotated, by_name, bytecode, decorated, definitions, guards, inplace, members, slices, structs
+from . import (
+    annotated,
+    by_name,
+    bytecode,
+    decorated,
+    definitions,
+    guards,
+    hashing,
+    inplace,
+    members,
+    slices,
+    structs,
+)
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import travels_by_name
@@ -165,6 +177,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 state[0][MAKERS_LOCALS] = vars(obj)[MAKERS_LOCALS]
             if issubclass(obj, enum.Enum):
                 make, parts = members.empty_enum, members.enum_parts(obj, parts, state)
+            else:
+                state = hashing.with_hash_first(obj, state[0]), state[1]
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         return reduced

@@ -151,7 +151,7 @@ def forget() -> None:
 
 
 def _unpickled(data: bytes) -> Any:
-    """Twice if a class learns by it how to hash: its tables were filled before, perhaps with its objects."""
+    """Twice if a class learns by it how to hash: that may take more of it than `hashing` has sent ahead."""
     cls, _, *others = read = pickle.loads(data)
     new = [each for each in (cls, *others) if vars(each).get("__hash__") and each not in _hashing]
     _hashing.update(new)

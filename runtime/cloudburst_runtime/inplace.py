@@ -179,6 +179,11 @@ def fill_class(cls: type, state: Any) -> type:
     return cls
 
 
+def is_empty(cls: type) -> bool:
+    """Whether a class in a pickle is new to this process, and yet to be filled."""
+    return cls not in _defined_here and not editions.has_come(cls)
+
+
 def leaves(cls: type) -> None:
     """A class is about to travel by value."""
     if not editions.has_come(cls):
