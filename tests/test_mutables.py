@@ -142,9 +142,10 @@ def test_after_a_value_that_was_pickled_twice_the_class_is_left_alone_for_a_whil
     "table",
     [
         f"[0] * {mutables.ITEMS_MAX + 1}",
-        f"[bytes({definitions.BYTES_MAX})]",
+        f"[bytes({definitions.BYTES_MAX // 64}) for _ in range(64)]",
         f"numpy.zeros({mutables.ARRAY_BYTES_MAX + 1}, 'u1')",
         "numpy.array([{}])",
+        "numpy.frombuffer(bytes(8))",
         "[bytearray()]",
         "type('Own', (), {'__getstate__': lambda self: None})()",
         "type('Own', (bytearray,), {})()",
@@ -168,7 +169,8 @@ def test_tables_that_were_replaced_are_let_go() -> None:
 
 def test_no_more_bytes_are_kept_than_may_be() -> None:
     for number in range(20):
-        usual(type(f"Heavy{number}", (), {"table": [bytes(definitions.BYTES_MAX // 2)]})())
+        table = [bytes(definitions.BYTES_MAX // 64) for _ in range(32)]
+        usual(type(f"Heavy{number}", (), {"table": table})())
         kept = sum(len(known.data) for known in definitions._read.values())
         assert 0 < kept <= definitions.KEPT_BYTES_MAX + definitions.BYTES_MAX
 
@@ -240,3 +242,17 @@ def test_after_a_row_without_a_definition_the_next_is_pickled_the_plain_way() ->
     assert checked
     encode({"plain": 1}, checked=checked)
     assert not checked
+
+
+def test_a_long_text_is_in_no_definition() -> None:
+    assert not is_defined(usual(cell(READER % f"['a' * {definitions.TEXT_BYTES_MAX + 1}]")["Reader"]()))
+
+
+def test_what_a_hook_adds_to_a_table_as_a_class_is_unpickled_does_not_stay(tmp_path: Path) -> None:
+    made = cell("""
+        class Base:
+            names = []
+            def __init_subclass__(cls): Base.names.append(cls.__name__)
+        class Sub(Base): ...
+        """)
+    assert told([usual(made["Sub"]())], "[[*read(0).names] for _ in 'ab'][-1]", tmp_path) == ["Sub"]

@@ -257,7 +257,8 @@ class SlicingPickler(Pickler):
 
 class _DefinitionFile(io.BytesIO):
     def write(self, piece: Any, /) -> int:
-        if self.tell() + memoryview(piece).nbytes > definitions.BYTES_MAX:
+        size = memoryview(piece).nbytes
+        if size > definitions.TEXT_BYTES_MAX or self.tell() + size > definitions.BYTES_MAX:
             raise Unsteady
         return super().write(piece)
 

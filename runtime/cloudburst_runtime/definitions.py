@@ -28,8 +28,10 @@ EDITIONS_MAX = 8
 """And so many of one class that has come, which is now in one of its `editions` and now in another."""
 BYTES_MAX = 1 << 22
 """How long one may be."""
+TEXT_BYTES_MAX = 1 << 18
+"""And a text in it: that is sooner read than recognised."""
 FURTHER_BYTES_MAX = 32_768
-"""And those in one value together, but for the longest: each has its own copy of bases and constants."""
+"""The definitions in one value together, but for the longest: each has its own bases and constants."""
 BESIDE_BYTES_MIN = 1 << 14
 """A longer one is a buffer beside the value's pickle: what many calls get so lies in shared memory once."""
 TRIES_MAX, AGAIN_AFTER = 4, 64
