@@ -309,3 +309,13 @@ def test_no_cache_outlasts_the_object_that_it_came_with(tmp_path: Path) -> None:
             def go(self): return set_up() or self.weights
         """
     assert told([usual(cell(text)["Job"]())], "[read(0).go() for _ in range(3)]", tmp_path) == [6, 6, 6]
+
+
+def test_a_notebook_that_only_reads_objects_of_its_class_goes_on_remembering_it(
+    notebook: dict[str, Any],
+) -> None:
+    sent = usual(notebook["Item"](1))
+    for _ in range(2 * definitions.TRIES_MAX):
+        definitions.forget()
+        first, second = (bytecodes(lambda: pickle.loads(sent)) for _ in range(2))
+        assert second < first / 10

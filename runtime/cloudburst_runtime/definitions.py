@@ -128,6 +128,7 @@ def family(data: bytes | memoryview) -> Classes:
     data, reader = bytes(data), id(editions.running)
     known = _read.get((data, _ANYBODY)) or _read.get((data, reader))
     if known is not None and _is_restored(known):
+        _credit(known)
         return known.classes
     if (stale := _read.pop((data, reader), None)) is not None:
         _stop_sending(stale)
@@ -187,10 +188,7 @@ def _is_restored(known: Definition) -> bool:
             editions.lay_over(each, attributes)
         if not known.makeup.holds():
             return False
-    if known.references and any(map(gt, known.makeup.mutables.references(), known.references)):
-        return False
-    _credit(known)
-    return True
+    return not (known.references and any(map(gt, known.makeup.mutables.references(), known.references)))
 
 
 def _credit(used: Definition) -> None:
