@@ -295,7 +295,6 @@ class ValuePickler(SlicingPickler):
         self._defines = defines
         self._ordinary: set[type] = set()
         self._defined: list[definitions.Definition] = []
-        self._families: list[definitions.Definition] = []
 
     @classmethod
     def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
@@ -307,19 +306,24 @@ class ValuePickler(SlicingPickler):
     def dump(self, value: object) -> None:
         try:
             super().dump(value)
-            if self._families and self._has_copies():
+            if self._has_copies():
                 raise Unsteady
         except Unsteady:
             self._checked.clear()
-            for each in self._families:
+            for each in self._families():
                 definitions.pause(each.classes[0])
             raise
         if not self._defined:
             self._checked.clear()
 
+    def _families(self) -> list[definitions.Definition]:
+        return [each for each in self._defined if each.makeup.is_family]
+
     def _has_copies(self) -> bool:
         """Whether something of a family's tables would arrive twice. Nothing can be dumped after this."""
-        families = [each.makeup for each in self._families]
+        families = [each.makeup for each in self._families()]
+        if not families:
+            return False
         others = [each.makeup for each in self._defined]
         if any(one is not other and one.overlaps(other) for one in families for other in others):
             return True
@@ -348,15 +352,13 @@ class ValuePickler(SlicingPickler):
 
     def _as_defined(self, cls: type) -> Any:
         """None if it has no definition."""
-        for each in self._families:
+        for each in self._defined:
             if cls in each.classes:
                 return each.reduced(cls)
         if (known := definitions.definition(cls, self.dumps, self._checked.get(cls))) is None:
             return None
         if known.is_sure:
             self._checked[cls] = known
-        if known.makeup.is_family:
-            self._families.append(known)
         self._defined.append(known)
         lengths = [len(each.data) for each in self._defined]
         if sum(lengths) - max(lengths) > definitions.FURTHER_BYTES_MAX:
