@@ -439,6 +439,6 @@ def captured(function: types.FunctionType) -> Iterator[tuple[str, object]]:
     for name, cell in cells:
         with contextlib.suppress(ValueError):  # an empty cell
             yield name, cell.cell_contents
-    for name in dict.fromkeys(name for code in slices.codes_in(function.__code__) for name in code.co_names):
+    for name in slices.names_in(function.__code__):
         if name in function.__globals__:
             yield name, function.__globals__[name]

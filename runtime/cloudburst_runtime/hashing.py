@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from . import inplace
 from .alike import WRAPPERS
-from .slices import codes_in
+from .slices import names_in
 
 _IMPLIED = {
     "str": ("__str__", "__repr__"),
@@ -42,15 +42,14 @@ def with_hash_first(cls: type, attributes: dict[str, Any]) -> dict[str, Any]:
         names += _IMPLIED.get(name, ())
         if name in attributes and name not in needed:
             needed[name] = attributes[name]
-            names += _names_in(attributes[name])
+            names += _named_by(attributes[name])
     first = {"__hash__": _Ahead(cls, needed)}
     return first | attributes | first
 
 
-def _names_in(part: Any) -> list[str]:
+def _named_by(part: Any) -> list[str]:
     function = getattr(part, WRAPPERS[type(part)][0]) if type(part) in WRAPPERS else part
-    codes = codes_in(function.__code__) if type(function) is FunctionType else ()
-    return [name for code in codes for name in code.co_names]
+    return names_in(function.__code__) if type(function) is FunctionType else []
 
 
 def begin(cls: type, needed: dict[str, Any]) -> Any:

@@ -164,6 +164,11 @@ def global_names(code: CodeType, operations: tuple[str, ...]) -> list[str]:
     return list(dict.fromkeys(str(step.argval) for step in steps if step.opname in operations))
 
 
+def names_in(code: CodeType) -> list[str]:
+    """Those of all globals and attributes that ``code``, or code nested in it, touches."""
+    return list(dict.fromkeys(name for each in codes_in(code) for name in each.co_names))
+
+
 def codes_in(code: CodeType) -> Iterator[CodeType]:
     """Itself, and that of the functions, classes and comprehensions within it."""
     yield code
