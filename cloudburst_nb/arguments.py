@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from cloudburst_nb.calling import Caller
     from cloudburst_nb.function import CloudFunction
     from cloudburst_runtime.client.calls import OwnedCall
-    from cloudburst_runtime.definitions import Checked
+    from cloudburst_runtime.series import Series
 
 FILLED_IN = frozenset((CloudburstReference, CloudburstFuture, Part))
 """Arguments that become values only where the function runs."""
@@ -107,7 +107,7 @@ def plain_arguments(
     args: tuple[Any, ...],
     kwargs: dict[str, Any],
     settled: Settled = Value.copied,
-    checked: Checked | None = None,
+    series: Series | None = None,
 ) -> Args | None:
     """Encode arguments; None if there is a future among them, or a part of one. A reference leaves a hole.
 
@@ -126,8 +126,8 @@ def plain_arguments(
     if CloudburstFuture in kinds or Part in kinds:
         return None
     if CloudburstReference in kinds:
-        return _with_holes(name, args, kwargs, settled, checked)
-    return Args(encode_arguments(name, args, kwargs, settled, checked), _NO_REFS, _NO_INLINE)
+        return _with_holes(name, args, kwargs, settled, series)
+    return Args(encode_arguments(name, args, kwargs, settled, series), _NO_REFS, _NO_INLINE)
 
 
 def rows_of(node_args: dict[str, Any]) -> dict[str, tuple[Any, ...]]:
@@ -153,7 +153,7 @@ def are_numbers(rows: dict[str, tuple[Any, ...]]) -> bool:
 
 
 def _with_holes(
-    name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled, checked: Checked | None = None
+    name: str, args: tuple[Any, ...], kwargs: dict[str, Any], settled: Settled, series: Series | None = None
 ) -> Args:
     """Encode arguments with None in place of references and futures, and say where the references were."""
     own, refs, only_numbers = [*args], [], not kwargs
@@ -169,7 +169,7 @@ def _with_holes(
         return Args(encode_numbers(tuple(own)), refs, [])
     refs += [Ref(slot, arg.key, arg.copy) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
     named = {slot: None if type(arg) in FILLED_IN else arg for slot, arg in kwargs.items()}
-    return Args(encode_arguments(name, tuple(own), named, settled, checked), refs, [])
+    return Args(encode_arguments(name, tuple(own), named, settled, series), refs, [])
 
 
 def keys_of(refs: list[Ref]) -> tuple[str, ...]:
@@ -188,7 +188,7 @@ def encode_arguments(
     args: tuple[Any, ...],
     kwargs: dict[str, Any],
     settled: Settled = Value.copied,
-    checked: Checked | None = None,
+    series: Series | None = None,
 ) -> Value:
     """The value of ``(args, kwargs)``, as they are now, whatever the caller does to its arrays afterwards.
 
@@ -196,7 +196,7 @@ def encode_arguments(
     """
     try:
         # what many calls get lies there once (`repeats`)
-        value = encode((args, kwargs), same_bytes=True, checked=checked)
+        value = encode((args, kwargs), same_bytes=True, series=series)
         return settled(value) if value.buffers else value
     except SerializationError:
         known = runtimes.state.known.get(name)

@@ -35,12 +35,12 @@ from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Ref
 from cloudburst_runtime.seconds import limit
+from cloudburst_runtime.series import Series
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.values import Value
 
 if TYPE_CHECKING:
     from cloudburst_runtime.client.session import ClientSession
-    from cloudburst_runtime.definitions import Checked
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.shell.client import ClientShell
 
@@ -187,15 +187,15 @@ class Caller(Connection):
         if (session and session.level == "atomic") or not all(map(_is_at_hand, iterables)):
             return [self._call_plain("function", name, row, {}, _NO_NODES) for row in rows]
         futures: list[CloudburstFuture] = []
-        checked: Checked = {}
+        series = Series()
         count = TOGETHER_MIN
-        while made := self._call_together(name, islice(rows, count), session, checked):
+        while made := self._call_together(name, islice(rows, count), session, series):
             futures += made
             count = min(2 * count, TOGETHER_MAX)
         return futures
 
     def _call_together(
-        self, name: str, rows: Iterable[tuple[Any, ...]], session: ClientSession | None, checked: Checked
+        self, name: str, rows: Iterable[tuple[Any, ...]], session: ClientSession | None, series: Series
     ) -> list[CloudburstFuture]:
         """Some calls that are sent in one piece; those that wait for futures are submitted by themselves."""
         calls: list[OwnedCall] = []
@@ -204,7 +204,7 @@ class Caller(Connection):
         now, new_number, settled = now_ms(), self._shell.new_number, self._shell.settled
         for row in rows:
             call = OwnedCall(new_number(), "function", name, {}, True, True, submitted=now)
-            packed = plain_arguments(name, row, {}, settled, checked)
+            packed = plain_arguments(name, row, {}, settled, series)
             packed = call.args[None] = packed or with_futures(self, name, row, {}, call)
             future = CloudburstFuture(self, call.number, name, _NO_NODES, now)
             futures.append(future)

@@ -12,6 +12,7 @@ import pytest
 
 from cloudburst_runtime import definitions, mutables
 from cloudburst_runtime.by_value import ValuePickler, dumps_by_value
+from cloudburst_runtime.series import Series
 from cloudburst_runtime.values import decode, encode
 from tests.packing import cell, told, usual
 from tests.test_growth import bytecodes
@@ -225,8 +226,8 @@ def test_of_a_long_table_that_is_edited_both_ends_keep_one_version(tmp_path: Pat
 def test_a_table_that_changes_is_remembered_only_if_that_pays(uses: int, pays: bool) -> None:
     made, apart = cell(READER % "[0]"), []
     for made["T"][0] in range(10):
-        checked: definitions.Checked = {}
-        apart.append([is_defined(encode(made["Reader"](), checked=checked).data) for _ in range(uses)])
+        series = Series()
+        apart.append([is_defined(encode(made["Reader"](), series=series).data) for _ in range(uses)])
     assert (apart[0], apart[-1]) == ([True] * uses, [pays] * uses)
 
 
@@ -236,12 +237,12 @@ def test_a_long_table_is_not_looked_through_for_a_class_that_is_sent_twice() -> 
 
 
 def test_after_a_row_without_a_definition_the_next_is_pickled_the_plain_way() -> None:
-    value, checked = cell(READER % "[]")["Reader"](), {}
+    value, series = cell(READER % "[]")["Reader"](), Series()
     for _ in range(4):
-        encode(value, checked=checked)
-    assert checked
-    encode({"plain": 1}, checked=checked)
-    assert not checked
+        encode(value, series=series)
+    assert series.checked
+    encode({"plain": 1}, series=series)
+    assert not series.checked
 
 
 def test_a_long_text_is_in_no_definition() -> None:

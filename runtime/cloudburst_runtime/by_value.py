@@ -211,8 +211,16 @@ def flat_table() -> dict[type, Any]:
     return table
 
 
+def place_of(function: types.FunctionType) -> tuple[int, int]:
+    """The same for all functions that one ``def`` or ``lambda`` makes."""
+    return id(function.__code__), id(function.__globals__)
+
+
 class SlicingPickler(Pickler):
     """With `slices`. All those of a module fill one object, as does the module if it goes whole."""
+
+    memo: Any
+    globals_ref: dict[int, dict[str, Any]]
 
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
         self.dispatch_table = flat_table()
@@ -222,6 +230,12 @@ class SlicingPickler(Pickler):
         self._globals: dict[tuple[int, int], dict[str, Any]] = {}
         """A loop makes many functions of one code."""
         self._may_slice = True
+
+    def go_on_from(self, other: SlicingPickler) -> None:
+        """Refer to all that the other has written, as if this one had."""
+        self.memo, self.globals_ref, self.kinds = other.memo, other.globals_ref.copy(), other.kinds.copy()
+        self._modules, self._imports = other._modules.copy(), other._imports.copy()
+        self._may_slice = other._may_slice
 
     def reducer_override(self, obj: Any) -> Any:
         if type(obj) is slices.Slice:
@@ -237,7 +251,7 @@ class SlicingPickler(Pickler):
         return self._filled(module, attributes)
 
     def _globals_of(self, function: types.FunctionType) -> dict[str, Any]:
-        place = id(function.__code__), id(function.__globals__)
+        place = place_of(function)
         if place not in self._globals:
             imports = self._imports.pop(function.__globals__.get("__name__", ""), {})
             self._globals[place] = imports | slices.globals_of(function)
@@ -278,7 +292,7 @@ class ValuePickler(SlicingPickler):
     checked
         It is added to.
     defines
-        Whether any class may go as its definition.
+        Whether any class may go as its definition; as an attribute, False once there was other code.
     """
 
     def __init__(
@@ -292,7 +306,7 @@ class ValuePickler(SlicingPickler):
         super().__init__(file, collect)
         self._own = own
         self._checked = {} if checked is None else checked
-        self._defines = defines
+        self.defines = defines
         self._ordinary: set[type] = set()
         self._defined: list[definitions.Definition] = []
 
@@ -343,7 +357,7 @@ class ValuePickler(SlicingPickler):
             return reduced
         if kind is types.FunctionType and obj in _MAKERS:
             return NotImplemented
-        if self._defines and not (obj in self._own or travels_by_name(obj)):
+        if self.defines and not (obj in self._own or travels_by_name(obj)):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
             if is_apart and (reduced := self._as_defined(obj)):
                 return reduced
@@ -371,7 +385,7 @@ class ValuePickler(SlicingPickler):
             return  # it is a part of this definition
         if self._own or self._defined:
             raise Unsteady
-        self._defines = False
+        self.defines = False
 
 
 def submodules(function: types.FunctionType) -> list[types.ModuleType]:

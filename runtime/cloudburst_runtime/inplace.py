@@ -123,6 +123,21 @@ def code(filename: str, *parts: Any) -> types.CodeType:
     return made.replace(co_filename=filename)
 
 
+def cast(mould: types.FunctionType) -> types.FunctionType:
+    """A function with the code and the globals of another; it has no defaults, and its cells are empty."""
+    cells = tuple(types.CellType() for _ in mould.__code__.co_freevars)
+    return types.FunctionType(mould.__code__, mould.__globals__, None, None, cells or None)
+
+
+def fill_function(function: Any, state: tuple[dict[int, Any], dict[str, Any], dict[str, Any]]) -> None:
+    """Give one that was `cast` what is its own: in cells, in slots such as its defaults, and attributes."""
+    cells, slots, attributes = state
+    for at, contents in cells.items():
+        function.__closure__[at].cell_contents = contents
+    complete(function, slots)
+    vars(function).update(attributes)
+
+
 def base_in_c(cls: type) -> Any:
     """Its first base whose ``__new__`` is not written in Python: that makes its objects in the end."""
     return next(base for base in cls.__mro__ if type(vars(base).get("__new__")) is types.BuiltinFunctionType)

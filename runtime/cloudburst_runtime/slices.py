@@ -119,7 +119,7 @@ def _in_class_bodies(code: CodeType) -> list[str]:
 def _queried(function: FunctionType) -> list[str]:
     """Those as in ``df.query("a > @LIMIT")``, also where the text is a default, a global, or in one."""
     code = function.__code__
-    if not _may_query(code):
+    if not may_query(code):
         return []
     parts = [_texts(code), function.__defaults__, function.__kwdefaults__]
     parts += map(function.__globals__.get, _extract_code_globals(code))
@@ -127,7 +127,8 @@ def _queried(function: FunctionType) -> list[str]:
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
-def _may_query(code: CodeType) -> bool:
+def may_query(code: CodeType) -> bool:
+    """Whether it may name globals in texts, as for pandas."""
     return any({"query", "eval"}.intersection(each.co_names) for each in codes_in(code))
 
 

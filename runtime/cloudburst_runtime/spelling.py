@@ -12,6 +12,7 @@ there are many, pickle writes them, and is told how by `REDUCERS`.
 from __future__ import annotations
 
 import pickle
+from collections.abc import Callable
 from functools import lru_cache, partial
 from itertools import chain
 from typing import Any
@@ -157,3 +158,19 @@ def _end(elements: Any, shape: tuple[int, ...]) -> bytes:
 def _bare(value: object) -> bytes:
     """A pickle without its beginning and end. At this protocol it has no frames."""
     return pickle.dumps(value, 3)[2:-1]
+
+
+def collector(buffers: list[memoryview]) -> Callable[[pickle.PickleBuffer], bool]:
+    """The ``buffer_callback`` of a pickler, which adds the large ones to a list."""
+
+    def collect(buffer: pickle.PickleBuffer) -> bool:
+        try:
+            raw = buffer.raw()
+        except BufferError:  # not contiguous: the pickle takes a copy
+            return True
+        if raw.nbytes < OUT_OF_BAND_BYTES_MIN:
+            return True
+        buffers.append(raw)
+        return False
+
+    return collect

@@ -71,6 +71,11 @@ class File(io.BytesIO):
         self.long.append((self.tell(), piece))
         return len(piece)
 
+    def begin_with(self, data: bytes, long: list[tuple[int, Any]] | None) -> None:
+        """Take the value of another, and what that has left out."""
+        _write(self, data)
+        self.long = long and long.copy()
+
     def _announces(self, size: int) -> bool:
         """Whether the last that was written is the length of a text or bytes object; else a frame follows."""
         if self.long and self.long[-1][0] == self.tell():

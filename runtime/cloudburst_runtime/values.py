@@ -23,15 +23,15 @@ import msgspec
 
 from . import arrays, by_name, mutators, parted, streams
 from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
-from .definitions import Checked
 from .errors import SerializationError, fails
 from .imported import imported
 from .mutables import Unsteady
 from .named import refers_to
 from .parted import Parts
 from .segments import HUGE_BYTES, SHARED_BYTES_MIN
+from .series import Series
 from .shared import Shared
-from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, learn, spelled
+from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
 from .streams import LONG_BYTES_MIN, File, stands_out
 
 Numbers = tuple[float | None, ...]
@@ -133,12 +133,12 @@ def is_lost(value: Value | None) -> bool:
     return value is not None and value.shared is not None and value.shared.held is None
 
 
-def encode(value: object, same_bytes: bool = False, checked: Checked | None = None) -> Value:
+def encode(value: object, same_bytes: bool = False, series: Series | None = None) -> Value:
     """Encode one value. Its buffers are the memory of its arrays: who does not send them at once copies them.
 
     ``same_bytes``: a large part of it may be in other values, too, and is to be recognised by its bytes.
-    ``checked``: one dict, empty at first, for values that are encoded one right after the other. After one
-    with definitions in it, the next goes by value at once.
+    ``series``: the same for values that are encoded one right after the other. After one with code by value
+    in it, the next goes by value at once.
 
     Raises
     ------
@@ -161,13 +161,13 @@ def encode(value: object, same_bytes: bool = False, checked: Checked | None = No
     is_notable = stands_out(value, KINDS, "__main__")
     if is_notable and (found := spelled(value)) is not None:
         return _whole(*found)
-    if checked or (is_notable and stands_out(value, (), "__main__")):
-        return encode_by_value(value, checked)  # the notebook's objects: to try pickle doubles the time
+    if (series and (series.checked or series.has_code)) or (is_notable and stands_out(value, (), "__main__")):
+        return encode_by_value(value, series)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
     try:
-        file, kinds = by_name.dumps(value, _collector(buffers), REDUCERS if is_notable else None, same_bytes)
+        file, kinds = by_name.dumps(value, collector(buffers), REDUCERS if is_notable else None, same_bytes)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
-        return encode_by_value(value, checked)
+        return encode_by_value(value, series)
     except Exception as error:
         packed = encode_by_value(value)  # it says so if the value is to blame
         with contextlib.suppress(*REFUSALS):
@@ -181,7 +181,7 @@ def encode(value: object, same_bytes: bool = False, checked: Checked | None = No
         for mark in BY_VALUE.marks:
             if data.find(mark) >= 0:  # in a third less time than with `in`, which tries the mark as a number
                 if mark is MAIN or file.long or refers_to(data, BY_VALUE.tops):
-                    return encode_by_value(value, checked)
+                    return encode_by_value(value, series)
                 break  # modules are often called as something that is in many values
     return _written(file, buffers, kinds)
 
@@ -286,10 +286,10 @@ def size_of_number(number: object) -> int:
     return 21 if type(number) is float else len(encode(number).data)
 
 
-def encode_by_value(value: object, checked: Checked | None = None) -> Value:
+def encode_by_value(value: object, series: Series | None = None) -> Value:
     """Encode with cloudpickle: functions and classes of the notebook travel with their code."""
     try:
-        return _encoded_by_value(value, checked)
+        return _encoded_by_value(value, series)
     except Exception as error:
         if not fails(_encoded_by_value, value):
             raise  # a signal handler's
@@ -298,16 +298,21 @@ def encode_by_value(value: object, checked: Checked | None = None) -> Value:
         raise SerializationError(f"{type_name(value)} cannot be sent to another process: {error}") from error
 
 
-def _encoded_by_value(value: object, checked: Checked | None = None) -> Value:
+def _encoded_by_value(value: object, series: Series | None = None) -> Value:
     buffers: list[memoryview] = []
+    file = File()
     with BY_VALUE.registered():
         try:
-            pickler = ValuePickler(file := File(), _collector(buffers), checked=checked)
+            pickler = (
+                series.pickler(value, file, buffers) if series else ValuePickler(file, collector(buffers))
+            )
             pickler.dump(value)
         except Unsteady:
             buffers.clear()
-            pickler = ValuePickler(file := File(), _collector(buffers), defines=False)
+            pickler = ValuePickler(file := File(), collector(buffers), defines=False)
             pickler.dump(value)
+    if series:
+        series.has_code = not pickler.defines
     return _written(file, buffers, pickler.kinds)
 
 
@@ -362,20 +367,6 @@ def _copy(buffer: memoryview) -> Any:
     """A writable copy. NumPy has large ones in huge pages, which takes a fifth of the time."""
     numpy = imported("numpy", "array") if buffer.nbytes >= HUGE_BYTES else None
     return bytearray(buffer) if numpy is None else memoryview(numpy.array(buffer))
-
-
-def _collector(buffers: list[memoryview]) -> Callable[[pickle.PickleBuffer], bool]:
-    def collect(buffer: pickle.PickleBuffer) -> bool:
-        try:
-            raw = buffer.raw()
-        except BufferError:  # not contiguous: the pickle takes a copy
-            return True
-        if raw.nbytes < OUT_OF_BAND_BYTES_MIN:
-            return True
-        buffers.append(raw)
-        return False
-
-    return collect
 
 
 def explain(value: object, name: str) -> str:

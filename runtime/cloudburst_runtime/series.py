@@ -1,0 +1,150 @@
+"""Values that are encoded one right after the other, as the rows of a map are: their code is pickled once.
+
+Law: each is a whole pickle all the same, and what is one object in it arrives as one. The reader remembers
+nothing. What a function reaches is taken to stay as it is while the series lasts.
+
+Rows with the same functions begin with the same *preamble*: a pickle of these, which ends by dropping what
+it has made. The pickler of a row starts with the memo that this has left, so it only refers to all of that.
+A loop makes many functions of one code; so the preamble has a *mould* of each, without closure and defaults.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import gc
+import pickle
+from types import CellType, FunctionType, MethodType, ModuleType
+from typing import Any
+
+from . import annotated, decorated, inplace, kinds, slices
+from .by_value import ValuePickler, place_of
+from .definitions import Checked
+from .makeup import travels_by_name
+from .spelling import collector
+from .streams import File
+
+PARTS_MAX = 100
+"""So many of a row are looked at. Code that lies deeper is pickled with each."""
+PREAMBLES_MAX, PREAMBLES_BYTES_MAX = 256, 1 << 26
+"""No further ones are made when there are so many, or they are so long together."""
+SEEN_MIN = 3
+"""Of so many rows with the same code, the last is the first to have a preamble."""
+
+_CONTAINERS = frozenset((tuple, list, dict))
+_WRAPPERS = frozenset((functools.partial, MethodType, CellType))
+_SLOTS = ("__name__", "__qualname__", "__module__", "__doc__", "__defaults__", "__kwdefaults__")
+
+Code = dict[object, Any]
+"""Functions by their `place_of`, and classes by their identities."""
+
+
+class Series:
+    """What the values so far have taught.
+
+    Attributes
+    ----------
+    checked
+        The definitions that hold.
+    has_code
+        Whether the last one had some apart from definitions.
+    """
+
+    def __init__(self) -> None:
+        self.checked: Checked = {}
+        self.has_code = False
+        self._seen: dict[tuple[object, ...], int] = {}
+        self._preambles: dict[tuple[object, ...], _Preamble] = {}
+        self._bytes = 0
+        self._plain: dict[type, bool] = {}
+
+    def pickler(self, value: object, file: File, buffers: list[memoryview]) -> ValuePickler:
+        """The one that is to dump the next value; ``file`` and ``buffers`` get its preamble, if any."""
+        preamble = self._preamble(self._code_in(value)) if self.has_code else None
+        if preamble is None:
+            return ValuePickler(file, collector(buffers), checked=self.checked)
+        file.begin_with(preamble.data, preamble.long)
+        buffers += preamble.buffers
+        return _RowPickler(file, buffers, preamble)
+
+    def _preamble(self, code: Code) -> _Preamble | None:
+        key = (*code,)
+        if (known := self._preambles.get(key)) is not None:
+            return known
+        is_full = len(self._preambles) >= PREAMBLES_MAX or self._bytes >= PREAMBLES_BYTES_MAX
+        if is_full or FunctionType not in map(type, code.values()):  # classes alone may get definitions
+            return None
+        seen = self._seen[key] = self._seen.get(key, 0) + 1
+        if seen < SEEN_MIN:
+            return None
+        new = self._preambles[key] = _Preamble(code)
+        self._bytes += new.nbytes
+        return new
+
+    def _code_in(self, value: object) -> Code:
+        """Only such as its pickle is sure to have by value."""
+        code: Code = {}
+        parts: list[Any] = [value]
+        for part in parts:  # which grows
+            if (kind := type(part)) in kinds.CONSTANTS:
+                continue
+            if kind is FunctionType:
+                if not _can_be_cast(part):
+                    continue
+                code[place_of(part)] = part
+                inner = [*(part.__closure__ or ()), part.__defaults__]
+            elif kind in _WRAPPERS or (kind in _CONTAINERS and len(part) < PARTS_MAX // 4):
+                inner = gc.get_referents(part)
+            elif self._is_plain_by_value(kind):
+                code[id(kind)] = kind
+                inner = [getattr(part, "__dict__", None)]
+            else:
+                continue
+            if len(parts) < PARTS_MAX:
+                parts += inner
+        return code
+
+    def _is_plain_by_value(self, kind: type) -> bool:
+        if kind not in self._plain:
+            self._plain[kind] = not travels_by_name(kind) and kinds.is_plain(kind)
+        return self._plain[kind]
+
+
+def _can_be_cast(function: FunctionType) -> bool:
+    """The globals of one that queries depend on its defaults."""
+    return not (
+        travels_by_name(function) or decorated.is_dispatcher(function) or slices.may_query(function.__code__)
+    )
+
+
+class _Preamble:
+    def __init__(self, code: Code) -> None:
+        self.moulds = {key: inplace.cast(part) for key, part in code.items() if type(part) is FunctionType}
+        self.buffers: list[memoryview] = []
+        self.pickler = ValuePickler(file := File(), collector(self.buffers), defines=False)
+        self.pickler.dump([inplace.cast, inplace.fill_function, *(code | self.moulds).values()])
+        self.data, self.long = file.getvalue().removesuffix(pickle.STOP) + pickle.POP, file.long
+        self.nbytes = sum(map(len, file.pieces() + self.buffers))
+        file.close()
+
+
+class _RowPickler(ValuePickler):
+    def __init__(self, file: File, buffers: list[memoryview], preamble: _Preamble) -> None:
+        super().__init__(file, collector(buffers), defines=False)
+        self.go_on_from(preamble.pickler)
+        self._moulds = preamble.moulds
+
+    def reducer_override(self, obj: Any) -> Any:
+        mould = self._moulds.get(place_of(obj)) if type(obj) is FunctionType else None
+        if mould is None or travels_by_name(obj):
+            return super().reducer_override(obj)
+        cells = {}
+        for at, cell in enumerate(obj.__closure__ or ()):
+            with contextlib.suppress(ValueError):  # an empty one
+                cells[at] = cell.cell_contents
+                if isinstance(cells[at], ModuleType):  # its submodules have to go along
+                    return super().reducer_override(obj)
+        slots = {name: own for name in _SLOTS if (own := getattr(obj, name)) is not getattr(mould, name)}
+        if annotations := annotated.sayable(obj).__annotations__:
+            slots["__annotations__"] = annotations
+        return inplace.cast, (mould,), (cells, slots, vars(obj).copy()), None, None, inplace.fill_function

@@ -1,0 +1,131 @@
+"""The rows of a map have their code pickled once, and each arrives as if it had been pickled by itself."""
+
+from __future__ import annotations
+
+import threading
+import types
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from cloudburst_runtime import series
+from cloudburst_runtime.errors import SerializationError
+from cloudburst_runtime.series import SEEN_MIN, Series
+from cloudburst_runtime.values import Value, decode, encode
+from tests.packing import cell, told
+
+ROWS = 12
+NOTEBOOK = """
+    import dataclasses, functools, numpy, xml.dom.minidom
+    class Counted:
+        times = 0
+        def __reduce__(self):
+            Counted.times += 1
+            return int, (100,)
+    BASE, SEEN, TEXT, WEIGHTS, total = Counted(), [], "a" * 200_000, numpy.ones(9_999), 0
+    def add(x, y=0): return BASE + x + y
+    def count():
+        global total
+        total += 1
+    def closure(n): return lambda: add(n)
+    def logged(f): return functools.wraps(f)(lambda *args: f(*args))
+    def recursive(n):
+        def down(left=n): return down(left - 1) + 1 if left else BASE
+        return down
+    def described(n):
+        def f(a: int = n, *, b=-n) -> str: return never
+        f.__name__, f.__qualname__, f.__doc__, f.__module__, f.tag = f"f{n}", f"q{n}", f"d{n}", f"m{n}", [n]
+        return f
+        never = 0
+    @dataclasses.dataclass
+    class Trial:
+        f: object
+        n: int
+        def __call__(self): return self.f(self.n)
+    """
+
+
+def mapped(row: str, made: dict[str, Any] | None = None) -> list[Value]:
+    rows, one = eval(f"[{row} for n in range({ROWS})]", made or cell(NOTEBOOK)), Series()
+    return [encode(each, series=one) for each in rows]
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        "closure(n)",
+        "lambda n=n: add(n)",
+        "functools.partial(add, 0, y=n)",
+        "logged(closure(n))",
+        "recursive(n)",
+        "Trial(add, n)",
+        "Trial(add, n).__call__",
+    ],
+)
+def test_what_the_functions_of_rows_reach_is_pickled_once(row: str, tmp_path: Path) -> None:
+    made = cell(NOTEBOOK)
+    sent = [each.data for each in mapped(row, made)]
+    assert made["Counted"].times == SEEN_MIN + 1
+    assert told(sent[::-1], f"[read(n)() for n in range({ROWS})]", tmp_path) == [*range(99 + ROWS, 99, -1)]
+
+
+def test_functions_that_take_turns_have_a_preamble_each_and_nothing_of_the_other() -> None:
+    sent = mapped("closure(n) if n % 2 else lambda: len(TEXT)", made := cell(NOTEBOOK))
+    assert [decode(each)() for each in sent[-2:]] == [200_000, 99 + ROWS]
+    assert made["Counted"].times == SEEN_MIN
+    assert sent[-1].nbytes < 2_000
+
+
+def test_a_function_keeps_all_that_is_its_own() -> None:
+    f = decode(mapped("described(n)")[9])
+    assert (f.__name__, f.__qualname__, f.__doc__, f.__module__, f.tag) == ("f9", "q9", "d9", "m9", [9])
+    assert (f.__defaults__, f.__kwdefaults__) == ((9,), {"b": -9})
+    assert f.__annotations__ == {"a": int, "return": str}
+    with pytest.raises(NameError, match="never"):
+        f()
+
+
+def test_what_is_one_within_a_row_arrives_as_one_and_calls_share_nothing() -> None:
+    last = mapped("(lambda: (SEEN, add, total), SEEN, add, {count})")[-1]
+    for _ in range(2):
+        look, seen, add, (count,) = decode(last)
+        seen.append(count())
+        assert look() == ([None], add, 1)
+
+
+def test_arrays_and_long_texts_of_preamble_and_row_stay_in_order() -> None:
+    sent = mapped("(lambda: (TEXT, WEIGHTS.sum()), numpy.full(999, n), str(n) * 200_000)")
+    for n, (f, own, text) in enumerate(map(decode, sent)):
+        assert (f(), own.sum(), text) == (("a" * 200_000, 9_999), 999 * n, str(n) * 200_000)
+
+
+def test_each_row_fills_up_the_module_that_the_preamble_has_sliced() -> None:
+    helpers = types.ModuleType("helpers")
+    exec("a, b = 1, 2", vars(helpers))
+    for f, module in map(decode, mapped("(lambda: helpers.a, helpers)", cell("", helpers=helpers))):
+        module.a += module.b
+        assert f() == 3
+
+
+def test_a_package_in_a_closure_brings_its_submodules(tmp_path: Path) -> None:
+    last = mapped("(lambda m: lambda: m.dom.minidom.__name__)(xml)")[-1]
+    assert told([last.data], "read(0)()", tmp_path) == "xml.dom.minidom"
+
+
+def test_the_next_map_has_what_was_changed_since() -> None:
+    mapped("closure(n)", made := cell(NOTEBOOK))
+    made["BASE"] = 0
+    assert decode(mapped("closure(n)", made)[9])() == 9
+
+
+def test_a_late_row_that_cannot_travel_says_why() -> None:
+    with pytest.raises(SerializationError, match="lock"):
+        mapped("closure(n if n < 9 else lock)", cell(NOTEBOOK, lock=threading.Lock()))
+
+
+@pytest.mark.parametrize("limit", ["PREAMBLES_MAX", "PREAMBLES_BYTES_MAX"])
+def test_beyond_a_limit_rows_are_pickled_by_themselves(limit: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(series, limit, 1)
+    mapped("count if n < 6 else closure(n)", made := cell(NOTEBOOK))
+    assert made["Counted"].times == ROWS - 6
