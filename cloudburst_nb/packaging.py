@@ -12,6 +12,7 @@ a large variable can be reported, and one that cannot travel be named.
 from __future__ import annotations
 
 import contextlib
+import functools
 import inspect
 import os
 import pickle
@@ -88,11 +89,16 @@ class CapturedGenerator(UserWarning):
 
 
 class Captured(NamedTuple):
-    """A variable that a function carries along: its name, the name of its type, its encoded size."""
+    """A variable that a function carries along: its name, the name of its type, what gives its size."""
 
     name: str
     type: str
-    nbytes: int
+    measure: Callable[[], int]
+
+    @property
+    def nbytes(self) -> int:
+        """Its encoded size; that of a module as of the first time that somebody asks."""
+        return self.measure()
 
 
 class Packed(msgspec.Struct, frozen=True):
@@ -203,9 +209,10 @@ def pack(
     found = survey(raw)
     payload, libraries = _payload(raw, arguments, found, label)
     captured = [_measured(variable) for variable in found.variables]
-    _report_large(label, name, raw, captured)
-    if bound and len(payload) > CAPTURED_LARGE_BYTES:
-        _report_bound(label, bound)
+    if len(payload) > CAPTURED_LARGE_BYTES:
+        _report_large(label, name, raw, captured)
+        if bound:
+            _report_bound(label, bound)
     _report_generators(label, captured)
     spec = FunctionSpec(
         name=name,
@@ -376,8 +383,12 @@ def _payload(raw: Any, init: Init, found: Survey, label: str) -> tuple[bytes, li
 
 
 def _measured(variable: Variable) -> Captured:
+    """A module later, for it is pickled with all that it imports. Data is not kept alive for that."""
     value = variable.value
-    return Captured(variable.name, type_name(value), _code_bytes(value) if walks(value) else size_of(value))
+    if isinstance(value, types.ModuleType):
+        return Captured(variable.name, type_name(value), functools.cache(lambda: size_of(value)))
+    nbytes = _code_bytes(value) if walks(value) else size_of(value)
+    return Captured(variable.name, type_name(value), lambda: nbytes)
 
 
 def _code_bytes(value: Any) -> int:
@@ -392,13 +403,13 @@ def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> 
     own = [each for each in captured if is_object and each.name.partition(".")[0] == "self"]
     if own:
         _report_object(label, name, raw, sum(each.nbytes for each in own))
-    for variable, kind, nbytes in (each for each in captured if each not in own):
+    for variable, kind, measure in (each for each in captured if each not in own):
         what, key = f"{label} captures `{variable}`", variable
         if variable.startswith("args["):  # of a partial
             key = "data" + variable.removeprefix("args").strip("[]")
             what += f", say `{key}`"
         ref = f"cb.ref({key!r})" if kind == "numpy.ndarray" else f"cb.ref({key!r}, copy=False)"
-        _warn_if_large(what, kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
+        _warn_if_large(what, kind, measure(), f"cb.put({key!r}, {key}), and pass {ref}")
 
 
 def _report_object(label: str, name: str, raw: Any, nbytes: int) -> None:

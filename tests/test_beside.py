@@ -338,3 +338,19 @@ def test_installed_modules_are_not_looked_at_with_each_registration(monkeypatch:
     monkeypatch.setattr(beside.Sources, "has", lambda *given: asked.append(given[1]) or has(*given))
     beside.beside_modules()
     assert "numpy" not in asked
+
+
+def test_a_registration_pickles_a_module_once(project: Any) -> None:
+    counted = """
+        class Counted:
+            times = 0
+            def __reduce__(self):
+                Counted.times += 1
+                return bytes, (bytes(50_000),)
+        TABLE = Counted()
+        """
+    project(tables=counted, helpers="import tables")
+    made = cell("import helpers, tables\ndef f(): return helpers, tables")
+    packed = pack(made["f"])
+    assert made["tables"].Counted.times == 1
+    assert [50_000 < each.nbytes < 55_000 for each in packed.captured] == [True, True]
