@@ -15,6 +15,7 @@ import threading
 import types
 from collections.abc import Iterable, Iterator, Set
 from itertools import chain
+from operator import getitem
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -129,6 +130,15 @@ class _EmptyModule(NamedTuple):
         return inplace.new_module, (self.name, None)
 
 
+class _Last(NamedTuple):
+    """Stands for the last of some objects, so that the others are unpickled before."""
+
+    objects: list[Any]
+
+    def __reduce__(self) -> Any:
+        return getitem, (self.objects, -1)
+
+
 class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     """cloudpickle, keeping the file that code came from (since 3.1.3 it leaves that out), structs, what
     classes are annotated with, what `functools` makes, and what exceptions say."""
@@ -177,8 +187,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 state[0][MAKERS_LOCALS] = vars(obj)[MAKERS_LOCALS]
             if issubclass(obj, enum.Enum):
                 make, parts = members.empty_enum, members.enum_parts(obj, parts, state)
-            else:
-                state = hashing.with_hash_first(obj, state[0]), state[1]
+            elif ahead := hashing.ahead(obj, state[0]):
+                state = _Last([*ahead, state])
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class
         return reduced
@@ -399,7 +409,7 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
     >>> [module.__name__ for module in submodules(lambda: [concurrent.futures.wait(x) for x in ()])]
     ['concurrent.futures']
     """
-    modules = [value for _, value in captured(function) if isinstance(value, types.ModuleType)]
+    modules = [value for _, value in slices.captured(function) if isinstance(value, types.ModuleType)]
     packages = [module.__name__ for module in modules if getattr(module, "__package__", None)]
     found: dict[str, types.ModuleType] = {}
     for code in slices.codes_in(function.__code__) if packages else ():
@@ -445,14 +455,3 @@ def dumps_by_value(value: object) -> bytes:
     file = io.BytesIO()
     Pickler(file, 5).dump(value)
     return file.getvalue()
-
-
-def captured(function: types.FunctionType) -> Iterator[tuple[str, object]]:
-    """The variables that a function carries along: (name, value) of its closure and its globals."""
-    cells = zip(function.__code__.co_freevars, function.__closure__ or (), strict=False)
-    for name, cell in cells:
-        with contextlib.suppress(ValueError):  # an empty cell
-            yield name, cell.cell_contents
-    for name in slices.names_in(function.__code__):
-        if name in function.__globals__:
-            yield name, function.__globals__[name]

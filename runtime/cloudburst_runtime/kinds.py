@@ -81,12 +81,17 @@ def is_plain(kind: type) -> bool:
     return all(_is_among(_PLAIN_OF, base) or _adds_only_attributes(base) for base in kind.__mro__)
 
 
+def is_of_records(method: object) -> bool:
+    """Whether `dataclasses` or the like has given it to a class."""
+    return _package(method) in _OF_RECORDS
+
+
 def _adds_only_attributes(cls: type) -> bool:
     if cls.__flags__ & _IMMUTABLE_TYPE or cls in cloudpickle.Pickler.dispatch_table:
         return False
     own = vars(cls)
     of_named_tuple = ("__new__", "__getnewargs__") if "_field_defaults" in own else ()
-    return all(name in of_named_tuple or _package(own[name]) in _OF_RECORDS for name in _HOOKS if name in own)
+    return all(name in of_named_tuple or is_of_records(own[name]) for name in _HOOKS if name in own)
 
 
 def _is_among(names: Mapping[str, tuple[str, ...]], kind: type) -> bool:

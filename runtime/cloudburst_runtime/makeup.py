@@ -66,6 +66,11 @@ def travels_by_name(part: Any) -> bool:
     return bool(_should_pickle_by_reference(part) or part in _BUILTIN_TYPE_NAMES)
 
 
+def is_generated(code: types.CodeType) -> bool:
+    """Whether it is of a method that was written for a dataclass or the like."""
+    return code.co_filename.startswith(_GENERATED) and is_special(code.co_name)
+
+
 class Makeup:
     """All places that the pickle of a class is taken from, and what is in them now.
 
@@ -284,8 +289,7 @@ def _tells_copies(function: types.FunctionType) -> bool:
         operations = set(code.co_code[::2])
         if operations & _SETS_GLOBAL or (function.__closure__ and operations & _SETS_CELL):
             return True
-        is_generated = code.co_filename.startswith(_GENERATED) and is_special(code.co_name)
-        if dis.opmap["IS_OP"] in operations and not is_generated:
+        if dis.opmap["IS_OP"] in operations and not is_generated(code):
             steps = [*dis.get_instructions(code)]
             asking = (at for at, step in enumerate(steps) if step.opname == "IS_OP")
             if not all(_gives_no_copy(steps[: at + 1], function.__globals__) for at in asking):

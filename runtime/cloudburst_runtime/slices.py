@@ -8,6 +8,7 @@ A module of 500 lines takes 15 ms to pickle, and would for each argument with a 
 
 from __future__ import annotations
 
+import contextlib
 import dis
 import functools
 import re
@@ -157,6 +158,17 @@ def _paths(code: CodeType, name: str) -> Paths:
 
 def _texts(code: CodeType) -> str:
     return repr([part for each in codes_in(code) for part in each.co_consts if type(part) in (str, tuple)])
+
+
+def captured(function: FunctionType) -> Iterator[tuple[str, object]]:
+    """The variables that a function carries along: (name, value) of its closure and its globals."""
+    cells = zip(function.__code__.co_freevars, function.__closure__ or (), strict=False)
+    for name, cell in cells:
+        with contextlib.suppress(ValueError):  # an empty cell
+            yield name, cell.cell_contents
+    for name in names_in(function.__code__):
+        if name in function.__globals__:
+            yield name, function.__globals__[name]
 
 
 def global_names(code: CodeType, operations: tuple[str, ...]) -> list[str]:

@@ -22,7 +22,7 @@ from typing import Any
 import msgspec
 
 from . import arrays, by_name, mutators, parted, streams
-from .by_value import BY_VALUE, MAIN, ValuePickler, captured, dumps_by_value
+from .by_value import BY_VALUE, MAIN, ValuePickler, dumps_by_value
 from .errors import SerializationError, fails
 from .imported import imported
 from .mutables import Unsteady
@@ -31,6 +31,7 @@ from .parted import Parts
 from .segments import HUGE_BYTES, SHARED_BYTES_MIN
 from .series import Series
 from .shared import Shared
+from .slices import captured
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
 from .streams import LONG_BYTES_MIN, File, stands_out
 
