@@ -394,7 +394,7 @@ def _measured(variable: Variable) -> Captured:
 def _code_bytes(value: Any) -> int:
     """The size of a function's own code: what it captures is counted by itself."""
     functions = vars(value).values() if isinstance(value, type) else [inspect.unwrap(value)]
-    return sum(len(function.__code__.co_code) for function in functions if hasattr(function, "__code__"))
+    return sum(len(each.__code__.co_code) for each in functions if type(each) is types.FunctionType)
 
 
 def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> None:

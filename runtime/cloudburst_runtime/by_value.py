@@ -39,21 +39,20 @@ from . import (
     hashing,
     inplace,
     members,
+    models,
     slices,
     structs,
 )
 from .by_name import Collect
 from .config import PYTHON
 from .makeup import travels_by_name
+from .models import MAKERS_LOCALS
 from .mutables import Unsteady, clear_memo
 from .reducers import reducer
 
 MAIN = b"__main__"
 ALONG = "_cloudpickle_submodules"
 """In the state of a function: modules that are unpickled with it, and put nowhere."""
-MAKERS_LOCALS = "__pydantic_parent_namespace__"
-"""Where pydantic notes the locals of whoever makes a model, be it the unpickler. The sender's None has to
-replace these, and cloudpickle would leave it out as inherited."""
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
@@ -162,8 +161,12 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         if type(obj) is types.CodeType:
             _, parts = self.dispatch_table[types.CodeType](obj)
             return bytecode.code, (obj.co_name, PYTHON, obj.co_filename, *parts)
+        if issubclass(type(obj), type):
+            models.build(obj)
         reduced = super().reducer_override(obj)
         if reduced is NotImplemented:
+            if models.is_validated_call(type(obj)):
+                return models.validated_call(obj)
             if isinstance(obj, BaseException):
                 return _as_raised(obj)
             if isinstance(obj, types.ModuleType) and _is_imported(obj):  # as `torch.backends.cudnn`
@@ -187,7 +190,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
                 state[0][MAKERS_LOCALS] = vars(obj)[MAKERS_LOCALS]
             if issubclass(obj, enum.Enum):
                 make, parts = members.empty_enum, members.enum_parts(obj, parts, state)
-            elif ahead := hashing.ahead(obj, state[0]):
+            elif ahead := hashing.ahead(obj, state[0]) + models.ahead(state[0]):
                 state = _Last([*ahead, state])
             parts = (obj.__name__, PYTHON if bytecode.has_code(obj) else "", make, *parts)
             return bytecode.empty_class, parts, state, None, None, inplace.fill_class

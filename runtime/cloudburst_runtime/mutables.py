@@ -94,7 +94,7 @@ class Mutables:
             raise Unsteady  # its referents do not say which are empty
         self.all[id(plain)] = plain
         self._objects.append(plain)
-        return [getattr(plain, "__dict__", None), *gc.get_referents(plain)]
+        return [vars(plain) if type(plain).__dictoffset__ else None, *gc.get_referents(plain)]
 
     def add_array(self, array: Any) -> None:
         """One of NumPy's."""
