@@ -23,6 +23,7 @@ from cloudburst_nb.records.record import read
 from cloudburst_nb.records.recorder import WatchedShell
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.shell.client import ClientShell
+from cloudburst_runtime.shell.requests import Requests
 from tests.processes.recorded import fail, increment, recorded
 from tests.processes.recorded import seeded as seeded
 
@@ -179,11 +180,13 @@ def test_a_full_disk_ends_the_recording_and_not_the_run(tmp_path: Path) -> None:
 
 def test_each_way_out_of_a_client_is_watched() -> None:
     """Who adds a method to the shell decides here whether a recording has to know of it."""
-    known, watched = (
+    known, asked, watched = (
         {name for name, each in vars(shell).items() if callable(each) and not name.startswith("_")}
-        for shell in (ClientShell, WatchedShell)
+        for shell in (ClientShell, Requests, WatchedShell)
     )
-    assert known == watched | {
+    assert known | asked == watched | {
+        "answer",
+        "release_company",
         "abandon",
         "new_number",
         "settled",

@@ -17,7 +17,6 @@ import uuid
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
 from cloudburst_runtime import inplace
@@ -25,29 +24,23 @@ from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.client import dispatch
 from cloudburst_runtime.client.calls import (
     Answered,
-    Ask,
     CancelAll,
     CancelCall,
     Dispatched,
-    Forget,
     KeepResult,
     Observed,
     OwnedCall,
     Resolve,
     ResolveAll,
     SendNow,
-    Store,
     Stuck,
     Submit,
     SubmitAll,
 )
 from cloudburst_runtime.client.core import ClientCore
-from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.effects import Rouse, SetTimer, Told
-from cloudburst_runtime.errors import CallTimeout, ErrorKinds, RuntimeUnavailable
-from cloudburst_runtime.ids import NODE, Millis
-from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.lattices.wrap import detached
+from cloudburst_runtime.errors import RuntimeUnavailable
+from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
@@ -58,17 +51,16 @@ from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
 from cloudburst_runtime.shell.inlining import Waits
 from cloudburst_runtime.shell.interrupts import Interrupts
-from cloudburst_runtime.shell.leaving import Leaving
-from cloudburst_runtime.shell.loop import AMID, Loop
+from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import for_arguments, reach
 from cloudburst_runtime.shell.repeats import CROWD_MIN
+from cloudburst_runtime.shell.requests import Requests
 from cloudburst_runtime.shell.threads import NoThread
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import covers
-from cloudburst_runtime.wire import check_readable
 
 if TYPE_CHECKING:
     from cloudburst_runtime.shell.alarm import Alarm
@@ -121,6 +113,8 @@ class ClientShell:
         As given.
     address
         What another process gives to `connect`.
+    ask, store
+        Those of its `Requests`.
     trace
         The stamps of the calls' stages, if the runtime is traced and on this host.
 
@@ -144,11 +138,6 @@ class ClientShell:
         self._numbers = itertools.count(1)
         self._sinks: dict[int, Sink] = {}
         self._watching: weakref.WeakValueDictionary[int, Sink] = weakref.WeakValueDictionary()
-        self._answers: dict[int, Any] = {}
-        self._unheard: set[int] = set()
-        """Requests whose answers nobody waits for."""
-        self.looks = 0
-        """How often somebody has looked for what others may do: read keys, or asked the runtime."""
         hello = Hello(self.name, "client", os.getpid())
         self.hub, config = reach(where, hello)
         holding.install()
@@ -162,7 +151,7 @@ class ClientShell:
         carry: dict[type, Callable[[Any], None]] = {
             Resolve: self._resolve,
             ResolveAll: self._resolve_all,
-            Answered: self._answer,
+            Answered: lambda effect: self.requests.answer(effect),
             Observed: self._observe,
             Dispatched: self._stay_connected,
             Stuck: self._warn,
@@ -175,7 +164,6 @@ class ClientShell:
         self._interrupts = Interrupts(mark)
         self.loop = Loop(self.core, self.hub, carry, interrupts=self._interrupts)
         self._polling = Polling(self.loop, POLL_MS, lambda: time.sleep(0))
-        self._leaving = Leaving(self.loop, self.core.requests.store.own)
         self._interrupts.amid = self.loop.amid
         self.loop.before_waiting = self._before_waiting
         self._waiting = self.core.dispatcher.waiting
@@ -190,6 +178,8 @@ class ClientShell:
         self.core.requests.store.plain = not shares
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
+        self.requests: Requests = Requests(self, self._interrupts, self._seen_here and self._hear_executor)
+        self.ask, self.store = self.requests.ask, self.requests.store
         self.trace = _traced(self) if config.trace and near else None
         self.waits: Waits | None = None
         if self._seen_here is not None:
@@ -325,8 +315,7 @@ class ClientShell:
             self.core.awaiting.made(inplace.calls(), calls)
             self._hear_executor()
         self._part()
-        if self._company.calls:
-            self._submit_company()
+        self.release_company()
         try:
             for call, sink in zip(calls, sinks, strict=True):
                 self._sinks[call.number] = sink
@@ -337,6 +326,11 @@ class ClientShell:
         if self.core.leases.placing:
             self.loop.hurry()
         self._look(now_ms())
+
+    def release_company(self) -> None:
+        """Let no call wait for others."""
+        if self._company.calls:
+            self._submit_company()
 
     def _submit_company(self) -> None:
         """Start the calls that wait for company. They have futures already, so no interrupt comes between;
@@ -392,14 +386,12 @@ class ClientShell:
     def cancel(self, number: int) -> None:
         """Give a call up; its sink gets `CallCancelled` unless it has an outcome already."""
         if number in self._sinks and not self.closed_because:
-            if self._company.calls:
-                self._submit_company()
+            self.release_company()
             self.loop.post(CancelCall(number))
 
     def cancel_all(self, numbers: list[int]) -> None:
         """The same of several at once: who is interrupted may have waited for many thousands."""
-        if self._company.calls:
-            self._submit_company()
+        self.release_company()
         if not self.closed_because:
             self.loop.post(CancelAll(numbers))
 
@@ -452,110 +444,6 @@ class ClientShell:
             self._turned_at = now
         return due
 
-    # ------------------------------------------------------------ requests
-
-    def ask(self, make: Callable[[int], Any], timeout: float | None = 60.0) -> Any:
-        """Send the request that ``make(req)`` builds, wait for its answer.
-
-        Raises
-        ------
-        CloudburstError
-            What the runtime answered, as its own class.
-        CallTimeout
-            If there is no answer within ``timeout`` seconds.
-        TypeError
-            If the runtime could not read it: it would take this process for another's, and hang up.
-        """
-        timeout = to_wait(timeout)
-        self.check()
-        self.looks += 1
-        if self._company.calls:
-            self._submit_company()  # a call is of the function as it was when the call was made
-        req = self.core.next_req()
-        message = make(req)
-        check_readable(message)
-        return self._await(req, Ask(message), timeout)
-
-    def store(
-        self,
-        kind: str,
-        *arguments: Any,
-        timeout: float | None = 60.0,
-        session: ClientSession | None = None,
-    ) -> Any:
-        """A store operation: ``read`` keys, ``write`` key and lattice, ``delete`` key."""
-        timeout = to_wait(timeout)
-        self.check()
-        if self._seen_here is not None:
-            self._hear_executor()
-            inplace.asks(kind, arguments[0])
-        if self.loop.amid():
-            return self._store_amid(kind, arguments, session)
-        self.looks += kind == "read"
-        if kind == "read" and session is None:
-            found = None
-            if self.core.requests.store.holds(arguments[0]):
-                found = self.loop.known(lambda: self.core.held(*arguments), NODE)
-            if found is None:
-                found = self._leaving.read(arguments[0])
-            if found is not None:
-                return found
-        if kind != "write":
-            op = self.core.next_req()
-            return self._await(op, Store(op, kind, arguments, session), timeout)
-        guards = self._interrupts.guard()  # what was left in vain is put, and what was left is known
-        try:
-            return self._write(*arguments, timeout=timeout, session=session)
-        finally:
-            if guards:
-                self._interrupts.end()
-
-    def _write(
-        self,
-        key: str,
-        lattice: AnyLattice,
-        *waits: bool,
-        timeout: float | None,
-        session: ClientSession | None,
-    ) -> None:
-        store = self.core.requests.store
-        moved = self.arena.moved(lattice, lambda: self.loop.announce(store.store_of(key)))
-        known = partial(self.core.requests.sights.of, key)
-        if session is None and not any(waits) and self._leaving.write(key, moved, known):
-            return
-        op = self.core.next_req()
-        self._await(op, Store(op, "write", (key, moved, *waits), session), timeout)
-
-    def _store_amid(self, kind: str, arguments: tuple[Any, ...], session: ClientSession | None) -> None:
-        """A finalizer writes or deletes amid a transition (see `loop`): that is sent, and not waited for."""
-        if kind == "read":
-            raise RuntimeError(AMID)
-        if kind == "write":
-            arguments = (arguments[0], detached(arguments[1]), *arguments[2:])
-        op = self.core.next_req()
-        self._unheard.add(op)
-        self.loop.post(Store(op, kind, arguments, session))
-
-    def _await(self, req: int, event: Any, timeout: float | None) -> Any:
-        answers = self._answers
-        try:
-            self.loop.post(event)
-            deadline = None if timeout is None else now_ms() + timeout * 1000
-            if not self.loop.wait(lambda: req in answers, deadline):
-                self.check()
-                raise CallTimeout(f"the runtime at {self.address} gave no answer within {timeout:g} s")
-        except BaseException:
-            try:
-                if not self.closed_because:
-                    self.loop.post(Forget(req))
-            finally:  # until then there may be an answer
-                answers.pop(req, None)
-            raise
-        answer = answers.pop(req)
-        if isinstance(answer, Failure):
-            raise ErrorKinds.revive(answer.kind, answer.message)
-        return answer
-
     # ------------------------------------------------------------ effects
 
     def _resolve(self, effect: Resolve) -> None:
@@ -572,12 +460,6 @@ class ClientShell:
             sink = sinks.pop(result.number, None)
             if sink is not None and (then := sink.resolve(result, now)) is not None:
                 self.loop.afterwards.append(then)
-
-    def _answer(self, effect: Answered) -> None:
-        if effect.req in self._unheard:
-            self._unheard.remove(effect.req)
-        else:
-            self._answers[effect.req] = effect.answer
 
     def _observe(self, effect: Observed) -> None:
         sink = self._sinks.get(effect.number) or self._watching.get(effect.number)
@@ -605,8 +487,7 @@ class ClientShell:
     def _ring(self) -> None:
         """Calls have waited for company long enough, and nobody reads."""
         self.loop.fire_due()
-        if self._company.calls:
-            self._submit_company()
+        self.release_company()
 
     def _stay_connected(self, effect: Dispatched) -> None:
         for peer in dict.fromkeys(effect.schedule):

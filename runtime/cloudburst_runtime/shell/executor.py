@@ -601,7 +601,7 @@ class ExecutorProcess:
         hits = sum(task.hits for task in self.core.running)
         looks = self._looks + sum(task.misses for task in self.core.running)
         polls = self._polls.rate(looks, self._told, hits, started_ms())
-        looks += hits + sum(client.looks for client in list(inplace.clients))
+        looks += hits + sum(client.requests.looks for client in list(inplace.clients))
         looking, self._looks_known = looks != self._looks_known, looks
         share, loading, load_ms = self._usage.share(), self.sandbox.loading, self.sandbox.load_ms
         calling, called, keys = self._calling.has_calls(), self._calling.called(), self._polls.keys()
