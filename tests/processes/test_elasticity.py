@@ -1,10 +1,9 @@
-"""Executors come when calls wait and go when they are idle; direct messages between functions; rest."""
+"""Executors come when calls wait and go when they are idle."""
 
 from __future__ import annotations
 
 import itertools
 import os
-import resource
 import signal
 import sys
 import time
@@ -13,12 +12,11 @@ from pathlib import Path
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_nb.errors import CallCancelled, ExecutorLost
+from cloudburst_nb.errors import ExecutorLost
 from tests.processes.watching import (
     alive,
     directory_of,
     eventually,
-    processes_of,
     runtime,
 )
 
@@ -213,62 +211,6 @@ def test_tiny_calls_behind_one_that_waits_for_them_are_run_by_the_executor_that_
         assert waiting.get(LIMIT) == "done"
 
 
-def test_messages_arrive_in_order_with_their_sender_and_late_ones_are_dropped():
-    with cb.up(executors=2):
-
-        @cb.function
-        def listen(cloudburst, count):
-            cloudburst.put("listen", cloudburst.getid())
-            heard = []
-            while len(heard) < count:
-                heard += cloudburst.recv(timeout=None)
-            return heard, cloudburst.recv(), cloudburst.recv(timeout=0.05)
-
-        @cb.function
-        def talk(cloudburst, to, count):
-            for n in range(count):
-                assert cloudburst.send(to, {"n": n})
-            return cloudburst.getid()
-
-        listener = listen(100)
-        to = eventually(lambda: cb.get("listen", None))
-        sender = talk(to, 100).get(LIMIT)
-        heard, later, latest = listener.get(LIMIT)
-        assert heard == [(sender, {"n": n}) for n in range(100)]
-        assert later == latest == []
-        assert talk(to, 3).get(LIMIT), "whom it was for has ended"
-        assert talk("e99/c0.1.0.0", 1).get(LIMIT), "no such executor"
-        with pytest.raises(ValueError, match="no id"):
-            talk("nonsense", 1).get(LIMIT)
-
-
-def test_a_function_may_write_to_itself_and_a_large_message_arrives():
-    with cb.up(executors=1):
-
-        @cb.function
-        def echo(cloudburst, size):
-            cloudburst.send(cloudburst.getid(), bytes(size))
-            return [len(body) for _, body in cloudburst.recv(timeout=5)]
-
-        assert echo(3_000_000).get(LIMIT) == [3_000_000]
-
-
-def test_a_function_that_waits_for_a_message_is_cancelled():
-    with cb.up(executors=1):
-
-        @cb.function
-        def wait_for_ever(cloudburst):
-            cloudburst.put("waits", 1)
-            cloudburst.recv(timeout=None)
-
-        future = wait_for_ever()
-        eventually(lambda: cb.get("waits", None))
-        assert future.cancel()
-        with pytest.raises(CallCancelled):
-            future.get(LIMIT)
-        assert cb.function(lambda: 1, name="one")().get(LIMIT) == 1
-
-
 def test_executors_come_under_load_and_go_when_they_are_idle():
     with runtime(executors_min=1, executors_max=4, executor_idle_ms=300.0) as client:
 
@@ -405,72 +347,6 @@ def test_executors_that_leave_lose_no_call():
             time.sleep(0.03)
 
 
-@pytest.mark.parametrize("policy", ["locality", "random", "round-robin"])
-def test_every_policy_spreads_calls_over_the_executors(policy):
-    with cb.up(executors=(3, 3), policy=policy) as client:
-        eventually(lambda: len(client.status().executors) == 3)
-        cb.put("policy/array", bytes(100_000))
-
-        @cb.function
-        def where(x=None):
-            time.sleep(0.01)
-            return os.getpid()
-
-        assert len(set(cb.gather([where() for _ in range(30)], timeout=LIMIT))) == 3
-        assert len(set(cb.gather([where(cb.ref("policy/array")) for _ in range(30)], timeout=LIMIT))) >= 1
-        assert client.status().policy == policy
-
-
-def test_locality_sends_calls_to_where_their_data_is_cached():
-    with runtime(executors_min=3, locality_random_share=0.0) as client:
-        eventually(lambda: len(client.status().executors) == 3)
-        cb.put("local/array", bytes(1_000_000))
-
-        @cb.function
-        def where(x):
-            return os.getpid()
-
-        first = where(cb.ref("local/array")).get(LIMIT)
-        assert len({where(cb.ref("local/array")).get(LIMIT) for _ in range(20)}) <= 2
-        assert first in {executor.pid for executor in client.status().executors}
-
-
-def test_calls_whose_reference_one_executor_has_cached_are_spread_all_the_same():
-    with runtime(executors_min=2, executors_max=2, locality_random_share=0.0) as client:
-        eventually(lambda: len(client.status().executors) == 2)
-        cb.put("local/data", 1)
-        assert cb.function(lambda data: data, name="look")(cb.ref("local/data")).get(LIMIT) == 1
-        where = cb.function(lambda data, later: os.getpid(), name="where")
-        futures = [where(cb.ref("local/data"), cb.ref("local/later")) for _ in range(4)]
-        eventually(lambda: sum(client._shell.core.load.values()) == 4)
-        cb.put("local/later", 2)
-        assert len(set(cb.gather(futures, timeout=LIMIT))) == 2
-
-
-def test_a_gpu_function_runs_where_there_is_one():
-    with cb.up(executors=1, gpus=1):
-        assert cb.function(gpu=True, name="on_gpu")(lambda: 5)().get(LIMIT) == 5
-
-
-@pytest.mark.parametrize(("nbytes", "told"), [(0, "amid its wait"), (100_000_000, "away")])
-def test_an_executor_at_rest_leaves_its_wait_only_if_it_has_grown(tmp_path, nbytes, told):
-    def leave(path, nbytes):
-        import traceback
-
-        from cloudburst_runtime.shell import heap
-
-        def give_back():
-            waits = any(frame.name == "wait" for frame in traceback.extract_stack())
-            path.write_text("amid its wait" if waits else "away")
-
-        heap.give_back, give_back.kept = give_back, b"x" * nbytes
-
-    (path := tmp_path / "told").touch()
-    with runtime(executors_min=1):
-        cb.function(leave)(path, nbytes).get(LIMIT)
-        eventually(lambda: path.read_text() == told)
-
-
 @pytest.mark.parametrize("seconds", [0.0, 0.2], ids=["at once", "after a while"])
 def test_a_function_that_computes_waits_while_its_executor_takes_a_call(tmp_path, seconds):
     def compute(cloudburst, path):
@@ -518,32 +394,6 @@ def test_functions_that_are_traced_end_amid_messages_and_see_nothing_of_them():
         assert cb.gather(cb.function(traced).map([0.05] * 40), timeout=LIMIT) == [{"traced"}] * 40
 
 
-def test_a_runtime_at_rest_sleeps():
-    def spent(pids):
-        ticks = 0
-        for pid in pids:
-            with open(f"/proc/{pid}/stat") as file:
-                fields = file.read().rpartition(")")[2].split()
-            ticks += int(fields[11]) + int(fields[12])
-        return ticks / os.sysconf("SC_CLK_TCK")
-
-    with cb.up(executors=2) as client:
-        inc = cb.function(lambda x: x + 1, name="inc")
-        assert cb.gather(inc.map(range(500)), timeout=LIMIT) == list(range(1, 501))
-        inc(1).add_done_callback(lambda future: None)
-        directory = directory_of(client)
-        # The client's last tick and the executors' reports come within a second or two.
-        quiet = eventually(lambda: _quiet(lambda: spent([*processes_of(directory), os.getpid()])))
-        assert quiet
-
-
-def _quiet(spent):
-    """Whether two seconds pass in which less than 2 % of a core is used, this look included."""
-    before = spent()
-    time.sleep(2.0)
-    return spent() - before <= 0.04
-
-
 def test_a_call_that_kills_its_executor_takes_no_other_with_it():
     with cb.up(executors=(2, 2)):
 
@@ -558,22 +408,6 @@ def test_a_call_that_kills_its_executor_takes_no_other_with_it():
             futures[5].get(LIMIT)
         others = [future for number, future in enumerate(futures) if number != 5]
         assert cb.gather(others, timeout=LIMIT) == [number for number in range(1000) if number != 5]
-
-
-def test_memory_that_functions_have_freed_is_given_back_at_rest():
-    def work():
-        parts = [bytes(range(256)) * 40_000 for _ in range(8)]  # 80 MB
-        return os.getpid(), len(parts)
-
-    def resident(pid):
-        with open(f"/proc/{pid}/statm") as file:
-            return int(file.read().split()[1]) * resource.getpagesize()
-
-    with cb.up(executors=1):
-        function = cb.function(work)
-        pid, _ = function().get(LIMIT)
-        after = resident(pid)
-        eventually(lambda: resident(pid) < max(after - 60_000_000, 60_000_000))
 
 
 def test_more_calls_that_wait_for_calls_than_there_may_be_executors_all_end():

@@ -1,0 +1,71 @@
+"""Direct messages between functions."""
+
+from __future__ import annotations
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_nb.errors import CallCancelled
+from tests.processes.watching import (
+    eventually,
+)
+
+pytestmark = pytest.mark.usefixtures("alone")
+
+LIMIT = 30.0
+
+
+def test_messages_arrive_in_order_with_their_sender_and_late_ones_are_dropped():
+    with cb.up(executors=2):
+
+        @cb.function
+        def listen(cloudburst, count):
+            cloudburst.put("listen", cloudburst.getid())
+            heard = []
+            while len(heard) < count:
+                heard += cloudburst.recv(timeout=None)
+            return heard, cloudburst.recv(), cloudburst.recv(timeout=0.05)
+
+        @cb.function
+        def talk(cloudburst, to, count):
+            for n in range(count):
+                assert cloudburst.send(to, {"n": n})
+            return cloudburst.getid()
+
+        listener = listen(100)
+        to = eventually(lambda: cb.get("listen", None))
+        sender = talk(to, 100).get(LIMIT)
+        heard, later, latest = listener.get(LIMIT)
+        assert heard == [(sender, {"n": n}) for n in range(100)]
+        assert later == latest == []
+        assert talk(to, 3).get(LIMIT), "whom it was for has ended"
+        assert talk("e99/c0.1.0.0", 1).get(LIMIT), "no such executor"
+        with pytest.raises(ValueError, match="no id"):
+            talk("nonsense", 1).get(LIMIT)
+
+
+def test_a_function_may_write_to_itself_and_a_large_message_arrives():
+    with cb.up(executors=1):
+
+        @cb.function
+        def echo(cloudburst, size):
+            cloudburst.send(cloudburst.getid(), bytes(size))
+            return [len(body) for _, body in cloudburst.recv(timeout=5)]
+
+        assert echo(3_000_000).get(LIMIT) == [3_000_000]
+
+
+def test_a_function_that_waits_for_a_message_is_cancelled():
+    with cb.up(executors=1):
+
+        @cb.function
+        def wait_for_ever(cloudburst):
+            cloudburst.put("waits", 1)
+            cloudburst.recv(timeout=None)
+
+        future = wait_for_ever()
+        eventually(lambda: cb.get("waits", None))
+        assert future.cancel()
+        with pytest.raises(CallCancelled):
+            future.get(LIMIT)
+        assert cb.function(lambda: 1, name="one")().get(LIMIT) == 1
