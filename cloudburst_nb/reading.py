@@ -12,6 +12,7 @@ import linecache
 import os
 import re
 import textwrap
+import tokenize
 import types
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -37,7 +38,7 @@ def source_of(target: object) -> str:
         return found
     try:
         return textwrap.dedent(inspect.getsource(target))  # type: ignore[arg-type]
-    except (OSError, TypeError, SyntaxError, IndexError):
+    except (OSError, TypeError, SyntaxError, IndexError, tokenize.TokenError):
         return ""
 
 

@@ -354,3 +354,10 @@ def test_a_registration_pickles_a_module_once(project: Any) -> None:
     packed = pack(made["f"])
     assert made["tables"].Counted.times == 1
     assert [50_000 < each.nbytes < 55_000 for each in packed.captured] == [True, True]
+
+
+def test_a_function_whose_file_is_half_rewritten_is_registered_without_source(tmp_path: Path) -> None:
+    (file := tmp_path / "script.py").write_text("def f(): return (")
+    made: dict[str, Any] = {"__name__": "__main__"}
+    exec(compile("def f(): return 1", file, "exec"), made)
+    assert pack(made["f"]).spec.source == ""
