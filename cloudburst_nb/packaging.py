@@ -403,13 +403,15 @@ def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> 
     own = [each for each in captured if is_object and each.name.partition(".")[0] == "self"]
     if own:
         _report_object(label, name, raw, sum(each.nbytes for each in own))
-    for variable, kind, measure in (each for each in captured if each not in own):
+    for variable, kind, nbytes in (
+        (each.name, each.type, each.nbytes) for each in captured if each not in own
+    ):
         what, key = f"{label} captures `{variable}`", variable
         if variable.startswith("args["):  # of a partial
             key = "data" + variable.removeprefix("args").strip("[]")
             what += f", say `{key}`"
         ref = f"cb.ref({key!r})" if kind == "numpy.ndarray" else f"cb.ref({key!r}, copy=False)"
-        _warn_if_large(what, kind, measure(), f"cb.put({key!r}, {key}), and pass {ref}")
+        _warn_if_large(what, kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
 
 
 def _report_object(label: str, name: str, raw: Any, nbytes: int) -> None:

@@ -134,7 +134,7 @@ def _missing(made: CloudFunction) -> str:
 
 
 def _captured(made: CloudFunction) -> str:
-    """Variables that travel along; modules are only named on the way, and weigh nothing."""
+    """Variables that travel along; modules are measured only now."""
     found = sorted(made._packed.captured, key=lambda each: -each.nbytes)
     if not found:
         return ""

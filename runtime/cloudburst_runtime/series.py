@@ -24,15 +24,15 @@ from .makeup import travels_by_name
 from .spelling import collector
 from .streams import File
 
-PARTS_MAX = 100
-"""So many of a row are looked at. Code that lies deeper is pickled with each."""
+PARTS_MAX, ITEMS_MAX = 100, 24
+"""So many of a row are looked at, in containers of so many at most. Other code is pickled with each."""
 PREAMBLES_MAX, PREAMBLES_BYTES_MAX = 256, 1 << 26
 """No further ones are made when there are so many, or they are so long together."""
 SEEN_MIN = 3
 """Of so many rows with the same code, the last is the first to have a preamble."""
 
 _CONTAINERS = frozenset((tuple, list, dict))
-_WRAPPERS = frozenset((functools.partial, MethodType, CellType))
+_HOLDERS = frozenset((functools.partial, MethodType, CellType))
 _SLOTS = ("__name__", "__qualname__", "__module__", "__doc__", "__defaults__", "__kwdefaults__")
 
 Code = dict[object, Any]
@@ -93,7 +93,7 @@ class Series:
                     continue
                 code[place_of(part)] = part
                 inner = [*(part.__closure__ or ()), part.__defaults__]
-            elif kind in _WRAPPERS or (kind in _CONTAINERS and len(part) < PARTS_MAX // 4):
+            elif kind in _HOLDERS or (kind in _CONTAINERS and len(part) <= ITEMS_MAX):
                 inner = gc.get_referents(part)
             elif self._is_plain_by_value(kind):
                 code[id(kind)] = kind
