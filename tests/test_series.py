@@ -129,3 +129,13 @@ def test_beyond_a_limit_rows_are_pickled_by_themselves(limit: str, monkeypatch: 
     monkeypatch.setattr(series, limit, 1)
     mapped("count if n < 6 else closure(n)", made := cell(NOTEBOOK))
     assert made["Counted"].times == ROWS - 6
+
+
+def test_a_query_in_a_default_brings_the_global_that_it_names() -> None:
+    made = cell("LIMIT = 3\ndef over(frame, text='a > @LIMIT'): return frame.query(text)", __name__="helpers")
+    assert decode(mapped("over", made)[-1]).__globals__["LIMIT"] == 3
+
+
+def test_a_dispatcher_still_chooses() -> None:
+    made = cell("import functools\nf = functools.singledispatch(lambda x: 0)\nf.register(str, len)")
+    assert [*map(decode(mapped("f", made)[-1]), (5, "ab"))] == [0, 2]

@@ -5,6 +5,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_runtime import editions
 from cloudburst_runtime.mutables import Mutables
+from tests import test_series
 from tests.packing import cell
 from tests.processes.test_short_dags import as_one_task
 from tests.processes.watching import PATIENCE
@@ -184,3 +185,13 @@ def test_no_call_of_a_map_sees_what_another_has_done_to_a_table():
     see = made(notebook, "see", "lambda model, x: model.see(x)")
     seen = cb.gather(see.map([notebook["Model"]()] * 200, range(200)), timeout=PATIENCE)
     assert seen == [[number] for number in range(200)]
+
+
+@pytest.mark.parametrize("other", ["1", "cb.ref('one')"])
+def test_a_map_does_not_pickle_its_lambdas_with_each_row(other):
+    notebook = cell(test_series.NOTEBOOK, cb=cb)
+    cb.put("one", 1)
+    apply = made(notebook, "apply", "lambda f, x: f() + x")
+    futures = apply.map([*map(notebook["closure"], range(99))], [eval(other)] * 99)
+    assert cb.gather(futures, timeout=PATIENCE) == [*range(101, 200)]
+    assert notebook["Counted"].times < 9

@@ -502,3 +502,10 @@ def test_two_runs_differ_first_where_an_argument_does(tmp_path: Path) -> None:
     assert (found.call, found.what) == (1, "an argument is another (then → now)")
     assert found.details == ("[0][0]: 2 → 5",)
     assert first_divergence(records[0], records[0]) is None
+
+
+def test_a_map_over_lambdas_is_replayed(tmp_path: Path) -> None:
+    apply = cb.function(lambda f: f(), name="apply")
+    with cb.record(tmp_path / "r"):
+        assert cb.gather(apply.map([lambda n=n: n for n in range(9)])) == [*range(9)]
+    assert not replay_of(read(tmp_path / "r")).divergences
