@@ -83,3 +83,12 @@ def test_hooks_that_need_the_whole_class_do_not_run_before(tmp_path: Path) -> No
     class Metre(Unit): ...
     def f(): return [*Unit.ALL]"""
     assert results(text, tmp_path) == [["Metre"]] * 3
+
+
+def test_what_went_ahead_is_not_in_later_editions(tmp_path: Path) -> None:
+    made = cell(GRID % "pass" + "def f(): return Cell(1).key()")
+    sent = [pack(made["f"]).spec.payload]
+    del made["Cell"].key
+    sent.append(pack(made["f"]).spec.payload)
+    edition = "__import__('cloudburst_runtime.editions').editions.Edition()"
+    assert told(sent, f"[{edition}.load(each)() for each in f]", tmp_path) == [3, 7]

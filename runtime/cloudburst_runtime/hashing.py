@@ -109,7 +109,5 @@ def begin(cls: type, needed: dict[str, Any]) -> Any:
         except Exception:  # it lacks something yet; the table can at least be gone through
             return object.__hash__(self)
 
-    if inplace.is_empty(cls):
-        for name, part in (needed | {"__hash__": meanwhile} if own else needed).items():
-            setattr(cls, name, part)
+    inplace.lend(cls, needed | {"__hash__": meanwhile} if own else needed)
     return own

@@ -11,6 +11,7 @@ batches is called with a batch of one (`alone`).
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib
 import operator
@@ -27,6 +28,7 @@ _IN_C = types.WrapperDescriptorType
 """The type of an ``__init__`` that is not written in Python."""
 
 _defined_here: weakref.WeakSet[type] = weakref.WeakSet()
+_lent: weakref.WeakKeyDictionary[type, set[str]] = weakref.WeakKeyDictionary()
 
 captured: weakref.WeakSet[types.FunctionType] = weakref.WeakSet()
 """Cloud functions that came along with others, which call them as plain functions."""
@@ -188,15 +190,21 @@ def fill_class(cls: type, state: Any) -> type:
     if cls not in _defined_here:
         from cloudpickle.cloudpickle import _class_setstate
 
+        for name in _lent.pop(cls, ()):  # else all editions would have them
+            with contextlib.suppress(AttributeError):
+                delattr(cls, name)
         with editions.filling(cls, state[0]):
             _class_setstate(cls, state)
             editions.give_to_members(cls, state[1].get(editions.MEMBERS, {}))
     return cls
 
 
-def is_empty(cls: type) -> bool:
-    """Whether a class in a pickle is new to this process, and yet to be filled."""
-    return cls not in _defined_here and not editions.has_come(cls)
+def lend(cls: type, attributes: Mapping[str, Any]) -> None:
+    """A class in a pickle that is new to this process has these until it is filled."""
+    if cls not in _defined_here and not editions.has_come(cls):
+        _lent.setdefault(cls, set()).update(attributes.keys() - vars(cls).keys())
+        for name, part in attributes.items():
+            setattr(cls, name, part)
 
 
 def leaves(cls: type) -> None:
