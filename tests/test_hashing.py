@@ -92,3 +92,12 @@ def test_what_went_ahead_is_not_in_later_editions(tmp_path: Path) -> None:
     sent.append(pack(made["f"]).spec.payload)
     edition = "__import__('cloudburst_runtime.editions').editions.Edition()"
     assert told(sent, f"[{edition}.load(each)() for each in f]", tmp_path) == [3, 7]
+
+
+def test_a_metaclass_is_asked_for_nothing(tmp_path: Path) -> None:
+    text = """
+    class Meta(type):
+        def __getattr__(cls, name): raise (KeyError if name == "__setstate__" else AttributeError)(name)
+    class A(metaclass=Meta): x = 1
+    def f(): return A.x"""
+    assert results(text, tmp_path) == [1] * 3

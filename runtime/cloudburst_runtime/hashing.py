@@ -48,7 +48,7 @@ def ahead(cls: type, attributes: dict[str, Any]) -> list[Ahead]:
     hashes = type(cls.__hash__) is FunctionType
     sure = _named_by_hash(attributes) if hashes else {}
     further: list[str] = []
-    if kinds.is_of_records(getattr(cls, "__setstate__", None)):
+    if any(map(kinds.is_of_records, _among(cls.__mro__, ["__setstate__"])[:1])):
         further += ("__setstate__", "__dataclass_fields__")
     if hashes and not is_generated(cls.__hash__.__code__):
         further += _reached_by_hash(cls)
