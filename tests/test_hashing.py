@@ -101,3 +101,10 @@ def test_a_metaclass_is_asked_for_nothing(tmp_path: Path) -> None:
     class A(metaclass=Meta): x = 1
     def f(): return A.x"""
     assert results(text, tmp_path) == [1] * 3
+
+
+def test_an_inherited_comparison_has_what_it_uses_when_hashes_collide(tmp_path: Path) -> None:
+    text = GRID % "key = lambda self: 0; parts = lambda self: self.x"
+    assert (
+        results(text.replace("self.x == other.x", "self.parts() == other.parts()"), tmp_path) == [[0, 2]] * 3
+    )

@@ -73,8 +73,9 @@ def _reached_by_hash(cls: type) -> list[str]:
     """The names that it may use by way of bases, other functions and texts; the likelier ones first."""
     found: list[str] = []
     seen: set[FunctionType] = set()
-    for start in ("__hash__", *_UNNAMED):
-        found.append(start)
+    for start in ("__hash__", *_UNNAMED, "__eq__"):  # the last may be there already, in a base
+        if start in _UNNAMED:
+            found.append(start)
         parts = _among(cls.__mro__, [start])
         for part in map(_unwrapped, parts):  # which grows
             if type(part) is not FunctionType or part in seen:
