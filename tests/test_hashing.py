@@ -108,3 +108,18 @@ def test_an_inherited_comparison_has_what_it_uses_when_hashes_collide(tmp_path: 
     assert (
         results(text.replace("self.x == other.x", "self.parts() == other.parts()"), tmp_path) == [[0, 2]] * 3
     )
+
+
+def test_a_model_is_hashed_after_the_models_in_it_have_come(tmp_path: Path) -> None:
+    text = """
+    from pydantic import BaseModel, field_validator
+    class Inner(BaseModel, frozen=True):
+        def known(self): return KNOWN
+    class Outer(BaseModel, frozen=True):
+        inner: Inner
+        def __repr__(self): return str(self is USUAL)
+        @field_validator("inner")
+        def check(cls, inner): return inner or USUAL
+    KNOWN = {USUAL := Outer(inner=Inner())}
+    def f(): return Outer(inner=Inner()) in KNOWN"""
+    assert results(text, tmp_path) == [True] * 3

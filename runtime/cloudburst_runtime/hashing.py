@@ -50,7 +50,7 @@ def ahead(cls: type, attributes: dict[str, Any]) -> list[Ahead]:
     further: list[str] = []
     if any(map(kinds.is_of_records, _among(cls.__mro__, ["__setstate__"])[:1])):
         further += ("__setstate__", "__dataclass_fields__")
-    if hashes and not is_generated(cls.__hash__.__code__):
+    if hashes and not (is_generated(cls.__hash__.__code__) or kinds.is_of_records(cls.__hash__)):
         further += _reached_by_hash(cls)
     rest = {name: attributes[name] for name in further if name in attributes and name not in sure}
     return [Ahead(cls, some) for some in (sure, *({name: part} for name, part in rest.items())) if some]

@@ -39,11 +39,14 @@ def ahead(attributes: dict[str, Any]) -> list[Any]:
         if type(part) in CONSTANTS or id(part) in seen:
             continue
         seen.add(id(part))
-        if type(part) in (dict, list, tuple):
+        if type(part) is dict and type(kind := part.get("type")) is str and kind == "default":
+            leaves.append(part.get("default"))  # the user's, and perhaps large
+            parts += (inner for name, inner in part.items() if name != "default")
+        elif type(part) in (dict, list, tuple):
             parts += part.values() if type(part) is dict else part
         else:
             leaves.append(part)
-    return leaves
+    return sorted(leaves, key=lambda leaf: not issubclass(type(leaf), type))  # classes before their objects
 
 
 def is_validated_call(kind: type) -> bool:
