@@ -171,7 +171,7 @@ def carried(part: object) -> Iterator[tuple[str, object]]:
         yield from _of_function(part)
     elif isinstance(part, type):
         for name, value in vars(part).items():
-            if not name.startswith("__") and not _functions_in(value):
+            if not name.startswith(("__", "_abc_impl")) and not _functions_in(value):
                 yield f"{part.__name__}.{name}", value
     elif isinstance(part, functools.partial):
         yield from ((f"args[{index}]", value) for index, value in enumerate(part.args))

@@ -324,3 +324,13 @@ def test_a_generator_of_random_numbers_is_warned_of(maker: str) -> None:
     notebook = cell(f"import random, numpy as np\nrng = {maker}()\ndef draw(): return rng.random()")
     with pytest.warns(CapturedGenerator, match=f"captures `rng`.*same random numbers.*{maker}"):
         pack(notebook["draw"])
+
+
+def test_of_an_abstract_class_the_variable_is_blamed_that_cannot_travel() -> None:
+    made = cell("""
+        import abc
+        ROWS = (row for row in ())
+        class Source(abc.ABC):
+            def run(self): return ROWS
+        """)
+    assert "`ROWS`" in refused(made["Source"])
