@@ -23,7 +23,7 @@ _FOR_BUILDING = ("ns_resolver", "config_wrapper")
 def build(cls: Any) -> None:
     """Complete a model that names what was defined after it, as its first use would."""
     if vars(cls).get(IS_COMPLETE) is False and not travels_by_name(cls):
-        with contextlib.suppress(Exception):  # it may never be used; if it is, pydantic says what it lacks
+        with contextlib.suppress(Exception):  # it may never be used
             hasattr(cls.__pydantic_validator__, "validate_python")  # the stand-in builds when it is asked
 
 
