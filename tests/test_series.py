@@ -139,3 +139,9 @@ def test_a_query_in_a_default_brings_the_global_that_it_names() -> None:
 def test_a_dispatcher_still_chooses() -> None:
     made = cell("import functools\nf = functools.singledispatch(lambda x: 0)\nf.register(str, len)")
     assert [*map(decode(mapped("f", made)[-1]), (5, "ab"))] == [0, 2]
+
+
+def test_functions_of_one_code_bring_the_globals_that_each_one_queries() -> None:
+    text = "A, B = 1, 2\nboth = [lambda frame, text=text: frame.query(text) for text in ('x > @A', 'x > @B')]"
+    _, second = decode(encode(cell(text, __name__="helpers")["both"]))
+    assert second.__globals__["B"] == 2
