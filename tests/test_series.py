@@ -145,3 +145,8 @@ def test_functions_of_one_code_bring_the_globals_that_each_one_queries() -> None
     text = "A, B = 1, 2\nboth = [lambda frame, text=text: frame.query(text) for text in ('x > @A', 'x > @B')]"
     _, second = decode(encode(cell(text, __name__="helpers")["both"]))
     assert second.__globals__["B"] == 2
+
+
+def test_a_function_that_calls_a_models_eval_is_pickled_once_too() -> None:
+    mapped("lambda model, n=n: model.eval() and add(n)", made := cell(NOTEBOOK))
+    assert made["Counted"].times == SEEN_MIN + 1

@@ -265,7 +265,7 @@ class SlicingPickler(Pickler):
 
     def _globals_of(self, function: types.FunctionType) -> dict[str, Any]:
         place = place_of(function)
-        if place not in self._globals or slices.may_query(function.__code__):  # then its defaults count
+        if place not in self._globals or slices.defaults_count(function):
             imports = self._imports.pop(function.__globals__.get("__name__", ""), {})
             self._globals[place] = imports | slices.globals_of(function)
         return self._globals[place].copy()  # one that is shared might be read before it is full

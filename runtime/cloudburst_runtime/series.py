@@ -111,9 +111,8 @@ class Series:
 
 
 def _can_be_cast(function: FunctionType) -> bool:
-    """The globals of one that queries depend on its defaults."""
     return not (
-        travels_by_name(function) or decorated.is_dispatcher(function) or slices.may_query(function.__code__)
+        travels_by_name(function) or decorated.is_dispatcher(function) or slices.defaults_count(function)
     )
 
 

@@ -117,10 +117,16 @@ def _in_class_bodies(code: CodeType) -> list[str]:
     return global_names(code, ("LOAD_NAME",))
 
 
+def defaults_count(function: FunctionType) -> bool:
+    """Whether its `globals_of` may be others than those of the same code without defaults."""
+    has_some = bool(function.__defaults__ or function.__kwdefaults__)
+    return has_some and function.__globals__.get("__name__") != "__main__" and _may_query(function.__code__)
+
+
 def _queried(function: FunctionType) -> list[str]:
     """Those as in ``df.query("a > @LIMIT")``, also where the text is a default, a global, or in one."""
     code = function.__code__
-    if not may_query(code):
+    if not _may_query(code):
         return []
     parts = [_texts(code), function.__defaults__, function.__kwdefaults__]
     parts += map(function.__globals__.get, _extract_code_globals(code))
@@ -128,8 +134,7 @@ def _queried(function: FunctionType) -> list[str]:
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
-def may_query(code: CodeType) -> bool:
-    """Whether it may name globals in texts, as for pandas."""
+def _may_query(code: CodeType) -> bool:
     return any({"query", "eval"}.intersection(each.co_names) for each in codes_in(code))
 
 
