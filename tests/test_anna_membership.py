@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 import msgspec
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -142,6 +143,20 @@ def test_every_part_that_changes_hands_has_a_source_that_had_it(part: int, dies:
     for name in owners.keep(part):
         assert owners.has_all(name, part) == (name in was and set(was) <= set(live))
     assert owners.is_past("s2") == dies
+
+
+@pytest.mark.parametrize("estates", [{}, {"s4": Estate(sole=[*range(0, PARTITIONS, 7), "j"])}])
+@pytest.mark.parametrize("dies", [False, True])
+def test_a_store_compares_its_disputed_parts_with_their_other_sources(
+    dies: bool, estates: dict[str, Estate]
+) -> None:
+    before, after = Members(["node", "s2", "s3"], {"j": 1}), Members(["node", "s3", "s4"], {"j": 1, "k": 3})
+    live = [*after.names, *([] if dies else ["s2"])]
+    owners = Owners(Ring(5, after, 2, [before], live, born=4, estates=estates))
+    for name in live:
+        own = [part for part in owners.disputed() if name in owners.keep(part)]
+        expected = [(part, [each for each in owners.sources(part) if each != name]) for part in own]
+        assert list(owners.to_compare(name).items()) == expected
 
 
 @given(st.integers(0, PARTITIONS - 1))

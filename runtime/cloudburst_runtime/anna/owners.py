@@ -156,6 +156,24 @@ class Owners:
             arcs = compress(arcs, map(changed.__getitem__, self._arcs))
         return [*arcs, *filter(self.is_disputed, self.apart)]
 
+    def to_compare(self, name: PeerName) -> dict[Part, list[PeerName]]:
+        """The disputed parts that this store keeps, each with its other sources."""
+        found: dict[Part, list[PeerName]] = {}
+        alike: dict[Kept | Part, list[PeerName] | None] = {}
+        parts: list[tuple[Part, Kept]] = [
+            *enumerate(self._arcs),
+            *((key, self._kept(key)) for key in self.apart),
+        ]
+        for part, kept in parts:
+            if name in kept[0]:
+                kind = part if self._back and self._came(part) else kept
+                if kind not in alike:
+                    others = [each for each in self.sources(part) if each != name]
+                    alike[kind] = others if self.is_disputed(part) else None
+                if (sources := alike[kind]) is not None:
+                    found[part] = sources
+        return found
+
 
 def _keep(circle: Circle, part: Part) -> tuple[PeerName, ...]:
     return circle.owners(part) if isinstance(part, str) else circle.owners_of(part)

@@ -94,11 +94,7 @@ class Reconciler:
             self._unswept.clear()  # they may be ours again, or we may be asked for them
         self._owners = owners
         self._arcs.part(owners.apart)
-        todo = {
-            part: [name for name in owners.sources(part) if name != self._name]
-            for part in owners.disputed()
-            if self._name in owners.keep(part)
-        }
+        todo = owners.to_compare(self._name)
         dropped = [part for part in self._repair.begin(todo) if part not in todo]
         overdue = dict.fromkeys(dropped, 0.0)
         self._touched = {**overdue, **self._touched, **overdue}
@@ -220,7 +216,7 @@ class Reconciler:
     @property
     def due(self) -> Millis | None:
         """When something is to be compared, asked again, or dropped."""
-        dues = [] if self._repair.due is None else [self._repair.due]
+        dues = [] if (again := self._repair.due) is None else [again]
         if self._unswept:
             dues.append(self._sweeps_at)
         if self._touched and self._owners is not None and self._owners.is_settled:
