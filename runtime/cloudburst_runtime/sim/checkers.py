@@ -123,15 +123,17 @@ def results(history: History) -> list[str]:
     """Each result follows from the call's arguments by what was registered at that time."""
     operations = history.operations()
     by_name = {(o.session, o.op): o for o in operations}
+    registrations = [o for o in operations if o.act.kind == "register"]
+    definitions = [o for o in operations if o.act.kind == "define"]
     violations = []
     for operation in operations:
         if operation.act.kind == "call" and operation.kind == "ok":
-            oldest = {o.act.name: 0 for o in operations if o.act.kind == "register"}
-            for made in operations:
-                if made.act.kind == "register" and made.kind == "ok" and _before(made, operation):
+            oldest = {o.act.name: 0 for o in registrations}
+            for made in registrations:
+                if made.kind == "ok" and _before(made, operation):
                     oldest[made.act.name] = max(oldest[made.act.name], made.value)
             futures = {op: by_name[operation.session, op].value for op in _futures(operation)}
-            graphs = list(_definitions(operation, operations))
+            graphs = list(_definitions(operation, definitions))
             problems = [matches(operation.value, operation.act, graph, futures, oldest) for graph in graphs]
             if all(problems):
                 violations.append(f"results: {operation}: {'; '.join(dict.fromkeys(map(str, problems)))}")
@@ -142,12 +144,12 @@ def _before(one: Operation, other: Operation) -> bool:
     return one.end is not None and one.end < other.begin
 
 
-def _definitions(call: Operation, operations: list[Operation]) -> Iterable[list[Any]]:
+def _definitions(call: Operation, definitions: list[Operation]) -> Iterable[list[Any]]:
     """The graphs that the call may have run: those that were not replaced before it began."""
     if not call.act.dag:
         yield [[call.act.name], [], ["pick"]]
         return
-    made = [o for o in operations if o.act.kind == "define" and o.act.name == call.act.name]
+    made = [o for o in definitions if o.act.name == call.act.name]
     for definition in made:
         replaced = any(
             _before(definition, later) and later.kind == "ok" and _before(later, call) for later in made
@@ -361,11 +363,12 @@ def _times(operation: Operation) -> int:
 
 def _backwards(operations: list[Operation]) -> list[str]:
     violations = []
-    for reading in operations:
-        for key, value in [(a.key, a.value) for a in reversed(_counts(reading))]:
-            for earlier in operations:
+    readings = [(operation, counts) for operation in operations if (counts := _counts(operation))]
+    for reading, counts in readings:
+        for key, value in [(a.key, a.value) for a in reversed(counts)]:
+            for earlier, counted in readings:
                 if earlier.session == reading.session and _before(earlier, reading):
-                    before = [a.value for a in _counts(earlier) if a.key == key]
+                    before = [a.value for a in counted if a.key == key]
                     if before and before[-1] > value:
                         violations.append(f"counters: {reading} after {earlier} counted fewer")
     return violations

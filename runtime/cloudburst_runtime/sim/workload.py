@@ -127,7 +127,6 @@ class Session:
         self._blocks = 0
         self._ops = 0
         self._waits = False
-        self._paused = False
         self._unique = 0
 
     @property
@@ -140,14 +139,16 @@ class Session:
         self._next()
 
     def _next(self) -> None:
-        if not self.client.alive or not self.to_do:
-            return
-        if (self._waits and self.pending) or len(self.pending) >= OUTSTANDING_MAX:
-            self.world.after(3.0, self._next)
-            return
-        self._waits = False
-        self.to_do.pop(0)()
-        self._later()
+        if self._is_held_up():
+            self.world.put_off(self._next, self._is_held_up)
+        elif self.client.alive and self.to_do:
+            self._waits = False
+            self.to_do.pop(0)()
+            self._later()
+
+    def _is_held_up(self) -> bool:
+        is_full = len(self.pending) >= (1 if self._waits else OUTSTANDING_MAX)
+        return is_full and self.client.alive and bool(self.to_do)
 
     def _later(self) -> None:
         """The next operation follows at once, or after a while."""
@@ -179,9 +180,6 @@ class Session:
 
     def _end(self, op: int, kind: str, value: Any = None, attempt: int = 0) -> None:
         self.pending.pop(op, None)
-        if self._paused:
-            self._paused = False
-            self._later()
         self.world.history.end(self.world.now, self.label, op, kind, value, attempt)
 
     def _answered(self, op: int, answer: Any, show: Callable[[Any], Any] = lambda answer: None) -> None:

@@ -15,7 +15,7 @@ import heapq
 from collections import Counter
 from collections.abc import Callable
 from random import Random
-from typing import Any
+from typing import Any, TypeAlias
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received
@@ -33,6 +33,12 @@ from cloudburst_runtime.sim.serving import NodeProcess, StoreProcess, die_taking
 from cloudburst_runtime.wire import pack, unpack
 
 EVENTS_MAX = 400_000
+LOOK_MS = 3.0
+"""So often does one look who waits for something."""
+
+Condition: TypeAlias = Callable[[], bool]
+Entry: TypeAlias = tuple[Millis, int, Callable[..., None], tuple[Any, ...], Condition | None]
+"""When, its number, what with which arguments, and what puts it off."""
 
 
 class Livelock(AssertionError):
@@ -92,7 +98,7 @@ class World:
         self.timeouts: dict[str, float] = {}
         """Of the functions that have one, in seconds."""
         self.network = Network(faults, self.random("net"), self.met)
-        self._queue: list[tuple[Millis, int, Callable[..., None], tuple[Any, ...]]] = []
+        self._queue: list[Entry] = []
         self._entries = 0
         self.lives = 0
         """How often all has ended."""
@@ -133,23 +139,40 @@ class World:
     def at(self, due: Millis, what: Callable[..., None], *args: Any) -> None:
         """Do something at a time."""
         self._entries += 1
-        heapq.heappush(self._queue, (max(due, self.now), self._entries, what, args))
+        heapq.heappush(self._queue, (max(due, self.now), self._entries, what, args, None))
 
     def after(self, span: Millis, what: Callable[..., None], *args: Any) -> None:
         """Do something in a while."""
         self.at(self.now + span, what, *args)
 
-    def run(self, until: Millis, done: Callable[[], bool] = lambda: False) -> None:
+    def put_off(self, what: Callable[[], None], waits: Condition) -> None:
+        """Do something at the first look at which it ``waits`` no more."""
+        self._entries += 1
+        heapq.heappush(self._queue, (self.now + LOOK_MS, self._entries, what, (), waits))
+
+    def run(self, until: Millis, done: Condition = lambda: False) -> None:
         """Let happen what happens up to a time, or until ``done``."""
-        while self._queue and self._queue[0][0] <= until and not done():
-            self.now, entry, what, args = heapq.heappop(self._queue)
+        while not done():
+            if not self._step(until):
+                self.now = max(self.now, until)
+                return
+
+    def _step(self, until: Millis) -> bool:
+        """Do the next thing, if there is one by then. Most entries are looks in vain."""
+        queue = self._queue
+        while queue and queue[0][0] <= until:
+            self.now, entry, what, args, waits = queue[0]
             if entry > self.events_max:
                 raise Livelock(
                     f"{self.events_max} events by {self.now:.0f} ms: something goes round in circles"
                 )
-            what(*args)
-        if not done():
-            self.now = max(self.now, until)
+            if waits is None or not waits():
+                heapq.heappop(queue)
+                what(*args)
+                return True
+            self._entries += 1
+            heapq.heapreplace(queue, (self.now + LOOK_MS, self._entries, what, args, waits))
+        return False
 
     def record(self, who: PeerName, what: str, data: bytes = b"") -> None:
         """Add an event to the digest, and to the trace if there is one."""
