@@ -26,6 +26,8 @@ _package: contextvars.ContextVar[str] = contextvars.ContextVar("package", defaul
 
 DEPTH_MAX = 4
 """A condition of a queue of an object of a module has its lock so deep."""
+_CLOSED = {types.FunctionType, types.NoneType, bool, int, float, str, bytes, tuple, list, dict}
+"""What is not looked into: most of what a module has."""
 
 
 def is_lock(value: object) -> bool:
@@ -75,14 +77,14 @@ def _parts_of(module: object) -> Iterator[tuple[str, object]]:
     seen: set[int] = set()
     level: list[tuple[str, object]] = [("", module)]
     for _ in range(DEPTH_MAX):
-        inner = [(f"{path}.{name}", part) for path, whole in level for name, part in _inside(whole)]
-        level = []
-        for path, part in inner:
-            if id(part) not in seen:
-                seen.add(id(part))
-                yield path, part
-                if not isinstance(part, types.ModuleType | types.FunctionType):
-                    level.append((path, part))
+        outer, level = level, []
+        for path, whole in outer:
+            for name, part in _inside(whole):
+                if type(part) not in _CLOSED and id(part) not in seen:
+                    seen.add(id(part))
+                    yield f"{path}.{name}", part
+                    if not isinstance(part, types.ModuleType):
+                        level.append((f"{path}.{name}", part))
 
 
 def _inside(whole: object) -> list[tuple[str, object]]:
