@@ -176,6 +176,13 @@ def test_the_page_says_what_the_machine_leaves_of_goals_that_are_times() -> None
     assert "## What the machine leaves" not in latency_page.page(result_of(*STAGED))
 
 
+@pytest.fixture
+def no_picture(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It takes over a second each time, and other tests draw it."""
+    monkeypatch.setattr("benchmarks.picture.draw", lambda result, target: None)
+
+
+@pytest.mark.usefixtures("no_picture")
 def test_without_stages_there_is_no_such_page(tmp_path: Path) -> None:
     report.write(result_of(NOOP), tmp_path)
     assert not (tmp_path / "latency.md").exists()
@@ -207,6 +214,7 @@ def test_the_readme_has_the_place() -> None:
     assert text.index(digest.BEGIN) < text.index(digest.END)
 
 
+@pytest.mark.usefixtures("no_picture")
 def test_the_goals_stand_beside_those_of_the_latest_run_on_each_other_machine(tmp_path: Path) -> None:
     def on(date: str, system: str, us: float, quick: bool = False) -> dict[str, Any]:
         result = result_of(case("no-op call", ours=us * US, limit=40 * US), *STAGED)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import doctest
 import importlib
 import inspect
+import linecache
 import os
 import pkgutil
 import shutil
@@ -191,6 +192,7 @@ def modules() -> list[str]:
 @pytest.mark.parametrize("name", modules())
 def test_examples_that_need_no_runtime(name: str) -> None:
     module = importlib.import_module(name)
+    linecache.clearcache()  # for each docstring, doctest has all files looked at that were ever read
     assert not doctest.testmod(module, optionflags=OPTIONS).failed
     assert not cb.running()
 
