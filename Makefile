@@ -50,11 +50,14 @@ lint: $(VENV)/.test  ## style, types and import rules
 	$(BIN)/lint-imports
 
 # Chromium comes from the system's packages where we may install them; elsewhere the tests say what to install.
+# Where they have it without its windows, that takes a sixth less.
+APT := DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends fonts-dejavu-core
 $(VENV)/.chromium: $(VENV)/.browser
-	@command -v chromium chromium-browser google-chrome >/dev/null || test -n "$$CLOUDBURST_NB_CHROMIUM" \
+	@which chromium-headless-shell chromium chromium-browser google-chrome 2>/dev/null | grep -q . \
+	  || test -n "$$CLOUDBURST_NB_CHROMIUM" \
 	  || { command -v apt-get >/dev/null && test "$$(id -u)" = 0 \
 	       && echo "Installing Chromium …" && apt-get update -qq \
-	       && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends chromium fonts-dejavu-core >/dev/null; } \
+	       && { $(APT) chromium-headless-shell || $(APT) chromium; } >/dev/null; } \
 	  || echo "There is no Chromium, and it cannot be installed from here: the browser tests need it." >&2
 	@touch $@
 
@@ -63,7 +66,7 @@ ready: $(VENV)/.chromium lint
 
 # Three files at a time, as half of the tests wait for processes and kernels; in the order of their names, for by their
 # number of tests the slowest would be last, and one by one. A browser wants both processors, but not always: the
-# simulator, which only computes, takes what it leaves.
+# simulator's mutants, which only compute, take what it leaves.
 test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's need Chromium
 	@$(MAKE) --no-print-directory --jobs 2 ready
 	$(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder --ignore tests/browser --ignore tests/test_simulator.py

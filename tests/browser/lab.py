@@ -61,6 +61,12 @@ SETTINGS: dict[str, dict[str, Any]] = {
     "docmanager-extension/plugin": {"autosave": False},
 }
 
+PAGE = {
+    "buildCheck": False,
+    "disabledExtensions": {"@jupyterlab/notebook-extension:export": True},
+}
+"""For each page that is loaded, the server would ask Node.js for a new build, and search for exporters."""
+
 IDLE = """() => {
     const session = window.jupyterapp?.shell?.currentWidget?.sessionContext;
     const kernel = session?.session?.kernel;
@@ -109,7 +115,7 @@ class Address(NamedTuple):
 
 def chromium() -> str | None:
     """Where the browser is; ``CLOUDBURST_NB_CHROMIUM`` says it if it is not on the path."""
-    names = ("chromium", "chromium-browser", "google-chrome")
+    names = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
     return os.environ.get("CLOUDBURST_NB_CHROMIUM") or next(filter(None, map(shutil.which, names)), None)
 
 
@@ -165,7 +171,10 @@ def surroundings(folder: Path) -> dict[str, str]:
         path = Path(own["JUPYTERLAB_SETTINGS_DIR"], "@jupyterlab", f"{name}.jupyterlab-settings")
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(json.dumps(value))
-    sources = os.pathsep.join(str(ROOT / part) for part in (".", "runtime", "kernel_ext"))
+    page = Path(own["JUPYTER_CONFIG_DIR"], "labconfig", "page_config.json")
+    page.parent.mkdir(parents=True, exist_ok=True)
+    page.write_text(json.dumps(PAGE))
+    sources = os.pathsep.join(str(ROOT / part) for part in (".", "runtime", "kernel_ext", "tests/absent"))
     return {**os.environ, **own, "PYTHONPATH": sources}
 
 
