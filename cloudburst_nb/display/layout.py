@@ -16,6 +16,7 @@ from __future__ import annotations
 import itertools
 from bisect import bisect_right, insort
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from statistics import median
 from typing import Any, NamedTuple, TypeAlias
 
@@ -77,11 +78,23 @@ def layered(graph: Any, widths: Mapping[str, float]) -> Layout:
     >>> layout.boxes["a"].x < layout.boxes["b"].x, layout.boxes["a"].y == layout.boxes["b"].y
     (True, True)
     """
+    return _drawn(graph, *_arranged(tuple(graph), tuple(graph.edges)), widths)
+
+
+@lru_cache(maxsize=8)
+def _arranged(
+    nodes: tuple[str, ...], edges: tuple[tuple[str, str], ...]
+) -> tuple[list[list[Slot]], dict[Slot, float], dict[str, int]]:
+    """Rows, heights and layers, which no width changes: a picture is drawn anew after each edit."""
+    import networkx
+
+    graph: networkx.DiGraph[str] = networkx.DiGraph()
+    graph.add_nodes_from(nodes)
+    graph.add_edges_from(edges)
     layer_of = _layers(graph)
     rows, before, after = _with_bends(graph, layer_of)
     rows = _ordered(rows, before, after)
-    heights = _places(rows, before, after)
-    return _drawn(graph, rows, heights, layer_of, widths)
+    return rows, _places(rows, before, after), layer_of
 
 
 # ---------------------------------------------------------------- layers
@@ -124,8 +137,8 @@ def _with_bends(graph: Any, layer_of: dict[str, int]) -> tuple[list[list[Slot]],
     after: Neighbours = {node: [] for node in graph}
     bent = sum(layer_of[target] - layer_of[source] - 1 for source, target in graph.edges) <= BENDS_MAX
     for source, target in graph.edges:
-        bends = [Bend(source, target, at) for at in range(layer_of[source] + 1, layer_of[target])]
-        bends = bends if bent else []
+        passed = range(layer_of[source] + 1, layer_of[target]) if bent else ()
+        bends = [Bend(source, target, at) for at in passed]
         way: list[Slot] = [source, *bends, target]
         for bend in bends:
             rows[bend.layer].append(bend)
@@ -280,8 +293,9 @@ def _way(
     points = [(boxes[source].x + boxes[source].width / 2, at[source]), (columns.rights[first], at[source])]
     for layer in range(first + 1, last):
         height = at.get(Bend(source, target, layer))
-        if height is not None:
-            points += [(columns.lefts[layer], height), (columns.rights[layer], height)]
+        if height is None:
+            break
+        points += [(columns.lefts[layer], height), (columns.rights[layer], height)]
     return [
         *points,
         (columns.lefts[last], at[target]),

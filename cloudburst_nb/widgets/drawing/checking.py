@@ -88,7 +88,7 @@ def _mark_sinks(sketch: Sketch, found: dict[str, list[Mark]]) -> None:
     if len(sinks) < 2:
         return
     for sink in sinks:
-        others = [other for other in sinks if other != sink]
+        others = [other for other in sinks[: NAMES_SHOWN_MAX + 2] if other != sink]
         shown = ", ".join(others[:NAMES_SHOWN_MAX]) + (", …" if len(others) > NAMES_SHOWN_MAX else "")
         found[sink].append(
             Mark("error", f"{len(sinks)} sinks, and a DAG has one: its result. Others are {shown}")

@@ -112,11 +112,13 @@ def _duplicate(sketch: Sketch, known: Collection[str], nodes: Sequence[str]) -> 
     if len(sketch.nodes) + len(nodes) > NODES_MAX:
         raise Refused(f"a drawing has at most {NODES_MAX:,} nodes")
     named: dict[str, str] = {}
+    taken = {*sketch.nodes, *known}
     for name in _present(sketch, nodes):
         origin = sketch.nodes[name].copy_of or name
         if origin not in known:
             raise Refused(f"{origin!r} is not registered, so there is nothing to copy")
-        named[name] = _fresh_name(origin, {*sketch.nodes, *known, *named.values()})
+        named[name] = _fresh_name(origin, taken)
+        taken.add(named[name])
     new_nodes, new_inputs = dict(sketch.nodes), dict(sketch.inputs)
     for name, copied in named.items():
         node = sketch.nodes[name]
@@ -173,27 +175,22 @@ def refusals(sketch: Sketch, source: str) -> dict[str, str]:
     _present(sketch, [source])
     graph = sketch.graph
     refused = {source: f"{source!r} cannot feed itself: that is a cycle"}
-    onward: dict[str, str] = {}  # of each ancestor, the next node on a shortest way to the source
+    ways = {source: [source]}  # from each ancestor, a shortest one
     ahead = [source]
     for node in ahead:
         for before in graph.pred[node]:
-            if before not in onward and before != source:
-                onward[before] = node
+            if before not in ways:
+                ways[before] = _shortened([before, *ways[node]])
+                refused[before] = f"a cycle: {' → '.join(ways[before])} → {before}"
                 ahead.append(before)
-    for ancestor in onward:
-        refused[ancestor] = f"a cycle: {_cycle(ancestor, onward)}"
     for target in graph.succ[source]:
         refused[target] = f"there is an arrow from {source!r} to {target!r} already"
     return refused
 
 
-def _cycle(ancestor: str, onward: Mapping[str, str]) -> str:
-    way = [ancestor]
-    while way[-1] in onward:
-        way.append(onward[way[-1]])
-    if len(way) > PATH_SHOWN_MAX:
-        way = [*way[: PATH_SHOWN_MAX // 2], "…", *way[-PATH_SHOWN_MAX // 2 :]]
-    return " → ".join([*way, ancestor])
+def _shortened(way: list[str]) -> list[str]:
+    half = PATH_SHOWN_MAX // 2
+    return way if len(way) <= PATH_SHOWN_MAX else [*way[:half], "…", *way[-half:]]
 
 
 def _order(sketch: Sketch, known: Collection[str], target: str, sources: Sequence[str]) -> Sketch:

@@ -7,7 +7,9 @@ as its words.
 from __future__ import annotations
 
 import dataclasses
+from bisect import bisect_left
 from collections.abc import Collection, Mapping
+from itertools import pairwise
 
 from cloudburst_nb.display.layout import LAYER_GAP, NODE_GAP, NODE_HEIGHT, layered
 from cloudburst_nb.display.picture import width_of
@@ -36,9 +38,10 @@ def arranged(sketch: Sketch, words: Mapping[str, str]) -> Sketch:
     """The sketch with all its boxes in layers, wide enough apart for what is written at arrows and boxes."""
     layout = layered(sketch.graph, widths(sketch, words))
     columns = sorted({box.x for box in layout.boxes.values()})
+    borders = [(left + right) / 2 for left, right in pairwise(columns)]
 
     def place(x: float, y: float) -> Point:
-        column = min(range(len(columns)), key=lambda at: abs(columns[at] - x))
+        column = bisect_left(borders, x)
         return round(x + MORE_GAP * column, 1), round(y * STRETCH, 1)
 
     nodes = {}

@@ -109,11 +109,11 @@ def _expression(sketch: Sketch, variables: Collection[str]) -> str:
     names = set(sketch.nodes)
     if not all(name in variables or sketch.nodes[name].copy_of for name in names):
         return ""
+    fed_by: dict[tuple[str, ...], list[str]] = {}
+    for name in sketch.nodes:
+        fed_by.setdefault(sketch.inputs[name], []).append(name)
     rows = [sketch.sources]
-    while True:
-        row = [name for name in sketch.nodes if sketch.inputs[name] == tuple(rows[-1])]
-        if not row or len(rows) > len(names):
-            break
+    while row := fed_by.pop(tuple(rows[-1]), None):
         rows.append(row)
     flat = [name for row in rows for name in row]
     if flat != list(sketch.nodes) and sorted(flat) != sorted(names):
