@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import os
+import threading
 import time
 from collections.abc import Callable
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +16,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.client import Client
 from cloudburst_nb.errors import InvalidDag
+from cloudburst_nb.packaging import pack
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.widgets.drawing.editor import Editor
 from cloudburst_nb.widgets.drawing.measuring import Figures
@@ -302,8 +305,8 @@ def test_counting_takes_a_share_of_the_time_and_no_more(page: Page, monkeypatch:
         return figures()
 
     monkeypatch.setattr(book, "figures", counting)
-    monkeypatch.setattr("cloudburst_nb.widgets.drawing.runs.COUNTING_SHARE", 1e-12)  # as if it took long
-    monkeypatch.setattr("cloudburst_nb.widgets.drawing.runs.COUNTING_PAUSE_S_MAX", 1e6)
+    monkeypatch.setattr("cloudburst_nb.widgets.drawing.ticking.SHARE", 1e-12)  # as if it took long
+    monkeypatch.setattr(page.editor.runs._counting, "_pause_s_max", 1e6)
     page.do("arguments", node="load", text="5")
     page.run(times=10)
     page.until(lambda: page.seen["status"]["counted"] == 10)  # the last run does not wait for its turn
@@ -325,3 +328,49 @@ def test_what_a_cell_has_defined_is_not_defined_again_for_the_order_of_its_arrow
     cb.function(lambda: None, name="another")
     page.editor.catch_up()
     assert cb.get_dag("average")._spec == spec
+
+
+def test_the_runtime_is_not_asked_for_the_signatures_that_this_notebook_gave_it(
+    client: Client, page: Page
+) -> None:
+    for number in range(50):
+        cb.function(lambda x, y=1: x, name=f"offered{number}")
+    client.register(pack(lambda z: z, "offered0"))  # as another client would: the notebook has the old one
+    asked, ask = set(), client._shell.ask
+
+    def noted(make: Any, **more: Any) -> Any:
+        if threading.current_thread() is threading.main_thread():
+            asked.add(getattr(make(0), "name", ""))
+        return ask(make, **more)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(client._shell, "ask", noted)
+        known = Page(client, DagSpec("offering", [])).editor.known
+    assert (known["offered0"].signature, known["offered1"].signature) == ("(z)", "(x, y=1)")
+    assert {name for name in asked if name.startswith("offered")} == {"offered0"}
+
+
+def test_a_function_that_is_not_drawn_changes_the_palette_alone(page: Page) -> None:
+    rev = page.editor.rev
+    cb.function(lambda: 1, name="aside")
+    page.editor.catch_up()
+    assert "aside" in [each["name"] for each in page.seen["palette"]]
+    assert page.editor.rev == rev
+
+
+def test_what_a_run_comes_upon_first_is_shown_all_the_same(client: Client, page: Page) -> None:
+    page.do("arguments", node="load", text="3")
+    with page.editor._lock:  # the ticker comes too late
+        version = cb.function(lambda numbers: 0, name="add").version
+        page.do("run")
+    page.editor.catch_up()
+    assert page.seen["graph"]["nodes"][1]["words"] == f"v{version}"
+
+
+def test_registrations_wait_while_the_editor_pauses_and_are_shown_then(page: Page) -> None:
+    page.editor._looking._until = inf
+    cb.function(lambda: 1, name="belated")
+    assert page.editor._beat()
+    assert "belated" not in page.editor.known
+    page.editor._looking._until = 0.0
+    page.until(lambda: "belated" in [each["name"] for each in page.seen["palette"]])

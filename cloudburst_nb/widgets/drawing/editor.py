@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_nb import runtimes
 from cloudburst_nb.errors import CloudburstError
 from cloudburst_nb.widgets.drawing import placing, views
-from cloudburst_nb.widgets.drawing.checking import marks, obstacle
+from cloudburst_nb.widgets.drawing.checking import Known, marks, obstacle
 from cloudburst_nb.widgets.drawing.copying import register_copies
 from cloudburst_nb.widgets.drawing.editing import OPERATIONS, History, Refused, apply, refusals
 from cloudburst_nb.widgets.drawing.palette import Palette
 from cloudburst_nb.widgets.drawing.runs import Runs
 from cloudburst_nb.widgets.drawing.sketch import Sketch
-from cloudburst_nb.widgets.drawing.ticking import PERIOD_S, Ticker
+from cloudburst_nb.widgets.drawing.ticking import PERIOD_S, Chore, Ticker
 from cloudburst_runtime.messages import DagSpec
 
 if TYPE_CHECKING:
@@ -33,6 +33,8 @@ if TYPE_CHECKING:
 
 SETTLED_S = 1.0
 """After so long without an operation the drawing counts as settled."""
+LOOKING_PAUSE_S_MAX = 2.0
+"""So long may it take to show a function, while a cell registers one after the other."""
 
 Publish = Callable[[dict[str, Any]], None]
 
@@ -75,6 +77,9 @@ class Editor:
         self._lock = threading.RLock()
         self._begun = threading.Event()
         self.palette = Palette()
+        self._looking = Chore(LOOKING_PAUSE_S_MAX)
+        self._offered: dict[str, Known] = {}
+        self._drawn: list[Known | None] = []
         self.rev = 0
         self.message = ""
         self.runs = Runs()
@@ -218,22 +223,28 @@ class Editor:
     def refresh(self) -> None:
         """Look at the registered functions again."""
         with self._lock:
-            if self._refresh():
+            self._refresh()
+            if self.known != self._offered:
                 with contextlib.suppress(Refused, CloudburstError):  # said when it is to run
                     register_copies(self._client(), self.sketch)
                     self._define()
                 self.publish_palette()
+            if self._used() != self._drawn:
                 self.publish_graph()
 
-    def _refresh(self) -> bool:
-        before = self.palette.known
+    def _used(self) -> list[Known | None]:
+        """The functions that the drawing shows something of."""
+        return [
+            self.known.get(each) for name, node in self.sketch.nodes.items() for each in (name, node.copy_of)
+        ]
+
+    def _refresh(self) -> None:
+        before = self.known
         try:
-            changed = self.palette.refresh(self._client())
+            self.palette.refresh(self._client())
             self.runs.forget([name for name in before if self.known.get(name) != before[name]])
-            return changed
         except CloudburstError as error:
             self.message = str(error)
-            return False
 
     def hear(self, future: CloudburstFuture) -> None:
         """A cell has called the DAG: its times count (called by the client's loop, when it is done)."""
@@ -289,7 +300,9 @@ class Editor:
     def _beat(self) -> bool:
         """Publish what has come since; whether more is to be expected."""
         with self._lock:
-            self.catch_up()
+            if self._news and (any(self._news.copy()) or not self._looking.pauses):
+                with self._looking.doing():
+                    self.catch_up()
             before = self.runs.booked
             self._going_on = self.runs.follow()
             ended = self.runs.booked != before  # a short run ends before it was ever seen to go on
@@ -300,7 +313,7 @@ class Editor:
                 (ended and not self._going_on) or time.monotonic() >= self._published_at + PERIOD_S
             ):
                 self.publish_status()
-            return self._settle() or self._going_on or self._owed or self.runs.behind
+            return self._settle() or self._going_on or self._owed or self.runs.behind or bool(self._news)
 
     def _repeat(self) -> None:
         run = self.runs.another()
@@ -354,7 +367,7 @@ class Editor:
     def publish_graph(self) -> None:
         """The drawing, with all that is wrong with it, and its code."""
         self.rev += 1
-        self._drawn_at = time.monotonic()
+        self._drawn, self._drawn_at = self._used(), time.monotonic()
         self._ticker.wake()
         self._publish({"graph": views.graph(self.sketch, self.known, self.history, self.rev)})
         if self.runs.last is not None or self.runs.book:  # what is stale, or counts, may have changed
@@ -362,6 +375,7 @@ class Editor:
 
     def publish_palette(self) -> None:
         """The functions."""
+        self._offered = self.known
         self._publish({"palette": self.palette.published()})
 
     def publish_status(self) -> None:

@@ -1,13 +1,14 @@
 """The functions that a runtime has, as the editor offers and checks them.
 
-Law: names and versions are asked for each time, a function's signature once per version. Nothing here waits
-for long: a runtime that does not answer leaves the palette as it was.
+Law: names and versions are asked for each time, a function's signature once per version, unless it was
+registered here. Nothing here waits for long: a runtime that does not answer leaves the palette as it was.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cloudburst_nb import runtimes
 from cloudburst_nb.errors import CloudburstError
 from cloudburst_nb.widgets.drawing.checking import Known
 from cloudburst_runtime import messages
@@ -35,23 +36,24 @@ class Palette:
         self.dags: list[str] = []
         self._of: Client | None = None
 
-    def refresh(self, client: Client) -> bool:
-        """Ask the runtime; whether anything has changed."""
+    def refresh(self, client: Client) -> None:
+        """Ask the runtime."""
         try:
             reply: messages.StatusReply = client._shell.ask(messages.Status, timeout=PATIENCE_S)
             found = {
                 name: self._known(client, name, reply.functions[name]) for name in sorted(reply.functions)
             }
         except CloudburstError:
-            return False
-        changed = found != self.known
+            return
         self.known, self.dags, self._of = found, reply.dags, client
-        return changed
 
     def _known(self, client: Client, name: str, version: int) -> Known:
         before = self.known.get(name) if client is self._of else None  # each runtime counts from v1
         if before is not None and before.version == version:
             return before
+        own = runtimes.state.known.get(name)
+        if own is not None and own._home is client and own._version == version:
+            return Known(version, own._packed.spec.signature)
         said = client._shell.ask(lambda req: messages.Describe(req, "function", name), timeout=PATIENCE_S)
         return Known(version, said.function.signature)
 

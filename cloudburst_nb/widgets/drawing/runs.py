@@ -16,6 +16,7 @@ from cloudburst_nb.widgets.drawing.editing import Refused
 from cloudburst_nb.widgets.drawing.measuring import KEPT_MAX, Book, measured
 from cloudburst_nb.widgets.drawing.running import Run, WatchedFuture
 from cloudburst_nb.widgets.drawing.sketch import Sketch
+from cloudburst_nb.widgets.drawing.ticking import Chore
 from cloudburst_runtime.laps import unfolded
 from cloudburst_runtime.messages import Step
 
@@ -27,8 +28,6 @@ RUNS_MAX = 20
 TIMES_MAX = 1000
 LAST_WORDS_S = 2.0
 """How long values are waited for that come after the result."""
-COUNTING_SHARE = 0.05
-"""How much of the time may go into the figures: cells that call at full speed want the interpreter, too."""
 COUNTING_PAUSE_S_MAX = 10.0
 
 
@@ -52,7 +51,7 @@ class Runs:
         self.book = Book()
         self.left = 0
         self._uncounted: deque[tuple[list[Step], list[str]]] = deque(maxlen=KEPT_MAX)
-        self._count_at = 0.0
+        self._counting = Chore(COUNTING_PAUSE_S_MAX)
         self._count = 0
         self.booked = 0
         self._ended_at = 0.0
@@ -137,14 +136,13 @@ class Runs:
 
     def count(self, at_once: bool = False) -> bool:
         """Put what has ended into the book, if it is time for that; whether the book has changed."""
-        began = time.monotonic()
-        if not self._uncounted or (began < self._count_at and not at_once):
+        if not self._uncounted or (self._counting.pauses and not at_once):
             return False
-        for _ in range(len(self._uncounted)):  # more may come all the time
-            steps, names = self._uncounted.popleft()
-            self.book.add(measured(unfolded(steps), names))
-        self.book.figures()
-        self._count_at = began + min((time.monotonic() - began) / COUNTING_SHARE, COUNTING_PAUSE_S_MAX)
+        with self._counting.doing():
+            for _ in range(len(self._uncounted)):  # more may come all the time
+                steps, names = self._uncounted.popleft()
+                self.book.add(measured(unfolded(steps), names))
+            self.book.figures()
         return True
 
     def forget(self, names: Collection[str]) -> None:

@@ -2,12 +2,36 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
+import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 PERIOD_S = 0.1
+SHARE = 0.05
+"""How much of the time may go into one chore: cells that run at full speed want the interpreter, too."""
+
+
+class Chore:
+    """Something after which there is a pause: the longer, the longer it took."""
+
+    def __init__(self, pause_s_max: float) -> None:
+        self._pause_s_max = pause_s_max
+        self._until = 0.0
+
+    @property
+    def pauses(self) -> bool:
+        """Whether it is too early to do it again."""
+        return time.monotonic() < self._until
+
+    @contextlib.contextmanager
+    def doing(self) -> Iterator[None]:
+        """Within this block it is done."""
+        began = time.monotonic()
+        yield
+        self._until = began + min((time.monotonic() - began) / SHARE, self._pause_s_max)
 
 
 class Ticker:
