@@ -23,6 +23,8 @@ import os
 import sys
 import types
 from collections.abc import Container, Iterable
+from itertools import compress
+from operator import is_not
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.by_value import BY_VALUE
@@ -98,10 +100,11 @@ def beside_modules() -> list[types.ModuleType]:
     False
     """
     sources, others = Sources(folders := roots()), _not_beside(*folders)
-    found = {}
-    for name, module in sys.modules.copy().items():
-        if (others.get(name) is module and name not in _asked_for) or name == "__main__":
-            continue
+    for name in _asked_for:
+        others.pop(name, None)
+    found, loaded = {}, sys.modules.copy()
+    loaded.pop("__main__", None)
+    for name, module in compress(loaded.items(), map(is_not, map(others.get, loaded), loaded.values())):
         path = _fact(module, "__file__")
         if _fact(module, "__name__") == name and (name in _asked_for or sources.has(name, path)):
             found[name] = module

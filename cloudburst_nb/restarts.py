@@ -13,7 +13,9 @@ import json
 import os
 import sys
 import time
+from collections.abc import Collection
 from html import escape
+from itertools import islice
 from typing import Any
 
 from cloudburst_nb.display.html import code
@@ -38,20 +40,22 @@ def _path(app: Any) -> str:
     return f"{app.abs_connection_file}{SUFFIX}"
 
 
-def begin(names: list[str], state_dir: str) -> None:
+def begin(names: Collection[str], state_dir: str) -> None:
     """This kernel has a runtime of its own, with its state in a directory or, if that is empty, in memory."""
     if _kernel() is not None:
+        _state.clear()
         _state.update(
             owner=f"{os.getpid()}-{time.time_ns()}", pid=os.getpid(), state_dir=state_dir, restarted=False
         )
         note(names)
 
 
-def note(names: list[str]) -> None:
+def note(names: Collection[str]) -> None:
     """These functions are defined in this kernel, if it has a note."""
     app = _kernel() if _state.get("pid") == os.getpid() else None
-    if app is not None:
-        _state.update(names=names[:NAMES_MAX], more=len(names[NAMES_MAX:]))
+    told = {"names": [*islice(names, NAMES_MAX)], "more": max(0, len(names) - NAMES_MAX)}
+    if app is not None and not told.items() <= _state.items():  # a file takes a millisecond
+        _state.update(told)
         _write(app)
 
 

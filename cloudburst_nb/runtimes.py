@@ -148,7 +148,7 @@ def announce(made: CloudFunction) -> None:
     if "ipykernel" in sys.modules:
         from cloudburst_nb import restarts
 
-        restarts.note(list(state.known))
+        restarts.note(state.known)
     if running() and not made._packed.missing:
         client = state.current
         assert client is not None

@@ -178,8 +178,14 @@ def captured(function: FunctionType) -> Iterator[tuple[str, object]]:
 
 def global_names(code: CodeType, operations: tuple[str, ...]) -> list[str]:
     """The names of globals that ``code``, or code nested in it, touches by one of ``operations``."""
+    return list(dict.fromkeys(name for operation, name in _named(code) if operation in operations))
+
+
+@functools.lru_cache(maxsize=CODES_MAX)
+def _named(code: CodeType) -> tuple[tuple[str, str], ...]:
+    """Its operations on names: `dis` is slow, and one registration asks four times."""
     steps = (step for each in codes_in(code) for step in dis.get_instructions(each))
-    return list(dict.fromkeys(str(step.argval) for step in steps if step.opname in operations))
+    return tuple((step.opname, step.argval) for step in steps if step.opcode in dis.hasname)
 
 
 def names_in(code: CodeType) -> list[str]:
