@@ -367,3 +367,19 @@ def test_many_calls_can_be_cancelled_together() -> None:
     assert shell.cancelled == [1, 2]
     assert not card.over()
     assert "0 of 2 calls are done" in read(card.html())
+
+
+def test_a_result_is_freed_with_its_display_without_a_collection(shown: list[Handle]) -> None:
+    begun(Counter())
+    made = future()
+    card = cards.FutureCard(made)
+    kept = weakref.ref(card)
+    gc.disable()
+    try:
+        live: Any = begun(card)._live
+        made.resolve(Result(1, 0, None, [], Failure("CallCancelled", "the call was cancelled")), 1005.0)
+        del card, made
+        eventually(lambda: kept() is None)
+    finally:
+        gc.enable()
+    live._told(live, {"op": "cancel"}, [])  # one that comes late does no harm

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
+import weakref
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +15,7 @@ import anywidget
 import traitlets
 
 if TYPE_CHECKING:
-    from cloudburst_nb.widgets.cards import Card
+    from cloudburst_nb.widgets.cards import Action
     from cloudburst_nb.widgets.showing import Display
 
 
@@ -51,7 +52,7 @@ class Live(anywidget.AnyWidget):
         super().__init__(
             model_id=display.place, place=display.place, html=card.html(), actions=card.actions()
         )
-        self._display = display
+        self._display = weakref.ref(display)  # a widget is freed late, and a card may have large results
         self._lock = threading.Lock()
         self.on_msg(self._told)
         deliver_while_busy(self.comm)
@@ -62,9 +63,8 @@ class Live(anywidget.AnyWidget):
         super().close()
         layout.close()
 
-    def update(self, card: Card) -> None:
+    def update(self, html: str, actions: list[Action]) -> None:
         """Say what is new; nothing is sent if nothing is."""
-        html, actions = self._display.opened(card.html()), card.actions()
         with self._lock, self.hold_sync():
             self.html = html
             self.actions = actions
@@ -75,14 +75,17 @@ class Live(anywidget.AnyWidget):
             self.note = {"serial": self.note["serial"] + 1, "text": text}
 
     def _told(self, _: object, content: dict[str, Any], buffers: object) -> None:
+        display = self._display()
+        if display is None:
+            return
         if content.get("op") == "watch":
-            self._display.watch()
+            display.watch()
         elif content.get("op") == "again":
             self.send_state(["html", "actions", "note"])
         elif content.get("op") == "fold":
-            self._display.fold(str(content["choice"]), bool(content["open"]))
+            display.fold(str(content["choice"]), bool(content["open"]))
         elif content.get("op"):
-            self._display.press(content)
+            display.press(content)
 
 
 def deliver_while_busy(comm: Any) -> None:

@@ -151,7 +151,7 @@ class Display:
             return False
         if self.aside or self._live is None:
             return False
-        self._live.update(self.card)
+        self._live.update(self.opened(self.card.html()), self.card.actions())
         return True
 
     def end(self) -> None:
@@ -247,20 +247,22 @@ class Displays:
         self._woken.set()
 
     def _run(self) -> None:
-        while True:
-            with self._lock:
-                shown = list(self._shown)
-                if not shown:
-                    self._thread = None
-                    return
-            now = time.monotonic()
-            for display in shown:
-                if display.due() <= now and not self._look(display):
-                    self._drop(display)
-            soonest = min(display.due() for display in shown)
-            pause = None if soonest == float("inf") else max(0.0, soonest - time.monotonic())
-            self._woken.wait(pause)
+        while (soonest := self._look_at_all()) is not None:
+            self._woken.wait(None if soonest == float("inf") else max(0.0, soonest - time.monotonic()))
             self._woken.clear()
+
+    def _look_at_all(self) -> float | None:
+        """Of those that are due; when the next is, or None if there are none. Until then it holds none."""
+        with self._lock:
+            shown = list(self._shown)
+            if not shown:
+                self._thread = None
+                return None
+        now = time.monotonic()
+        for display in shown:
+            if display.due() <= now and not self._look(display):
+                self._drop(display)
+        return min(display.due() for display in shown)
 
     def _look(self, display: Display) -> bool:
         try:
