@@ -383,3 +383,12 @@ def test_a_result_is_freed_with_its_display_without_a_collection(shown: list[Han
     finally:
         gc.enable()
     live._told(live, {"op": "cancel"}, [])  # one that comes late does no harm
+
+
+def test_they_are_cancelled_in_one_piece_so_that_none_begins_for_another() -> None:
+    pieces: list[list[int]] = []
+    shell: Any = Shell()
+    shell.cancel_all = pieces.append
+    tally: Any = None
+    cards.TallyCard(tally, 0.5, [future(shell=shell, number=number) for number in (1, 2)]).act("cancel", {})
+    assert pieces == [[1, 2]]

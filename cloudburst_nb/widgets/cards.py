@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from cloudburst_nb.display.stores import State, browser, found, pages
+from cloudburst_nb.future import cancel_all
 
 if TYPE_CHECKING:
     from cloudburst_nb.browsing import Store
@@ -141,8 +142,7 @@ class TallyCard(Simple):
         return [] if self.ended else [action("cancel", "Cancel", "Give up those calls that are not done")]
 
     def act(self, op: str, given: dict[str, Any]) -> str:
-        for future in self.futures:
-            future.cancel()
+        cancel_all(self.futures)
         return ""
 
     def over(self) -> bool:
