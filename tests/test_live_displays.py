@@ -392,3 +392,20 @@ def test_they_are_cancelled_in_one_piece_so_that_none_begins_for_another() -> No
     tally: Any = None
     cards.TallyCard(tally, 0.5, [future(shell=shell, number=number) for number in (1, 2)]).act("cancel", {})
     assert pieces == [[1, 2]]
+
+
+def test_what_is_costly_to_show_is_looked_at_less_often_unless_it_says_so(shown: list[Handle]) -> None:
+    class Costly(Counter):
+        def html(self) -> str:
+            until = time.thread_time() + 0.06 * self.number
+            while time.thread_time() < until:
+                pass
+            return super().html()
+
+    card = Costly()
+    display = begun(card)
+    card.number = 1
+    eventually(lambda: 0.39 < display.due() - display.looked_at <= showing.REST_S_MAX)
+    apart = Display(card)
+    apart.rest_s, apart.changed = display.rest_s, True
+    assert apart.due() == showing.PAUSE_S

@@ -1,7 +1,7 @@
 """A figure that follows the calls while they are made.
 
-Law: it is drawn again only if a call has ended since, and shown at most ten times a second (`showing`); the
-page exchanges the picture and nothing around it, so it does not flicker.
+Law: it is drawn again only if a call has ended since, and the more rarely the longer that takes (`showing`);
+the page exchanges the picture and nothing around it, so it does not flicker.
 """
 
 from __future__ import annotations

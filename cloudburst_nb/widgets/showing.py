@@ -32,6 +32,9 @@ PAUSE_S = 0.1
 WATCHED_S = 25.0
 """How long a page's word that somebody watches holds; it repeats it every ten seconds."""
 SHOWN_MAX = 32
+SHARE = 0.15
+"""How much of the time may go into looks that nobody has asked for: calls want the interpreter, too."""
+REST_S_MAX = 10.0
 IN_VSCODE = "__vsc_ipynb_file__"
 VIEW = "application/vnd.jupyter.widget-view+json"
 
@@ -71,6 +74,9 @@ class Display:
         self.place = uuid.uuid4().hex
         self.watched_until = 0.0
         self.looked_at = 0.0
+        self.took_s = 0.0
+        """Of the processor, for the last look."""
+        self.rest_s = 0.0
         self.changed = False
         self._open: set[str] = set()
         self._as_view = as_view
@@ -86,7 +92,8 @@ class Display:
         from cloudburst_nb.widgets.live import Live
 
         self._live = Live(self)
-        self.watched_until = time.monotonic() + WATCHED_S
+        self.looked_at = time.monotonic()
+        self.watched_until = self.looked_at + WATCHED_S
         self._publish()
         displays.add(self)
         self.card.subscribe(self.tell)
@@ -136,7 +143,7 @@ class Display:
             return 0.0
         if self.changed:
             return self.looked_at + PAUSE_S
-        next_look = self.looked_at + self.card.period_s
+        next_look = self.looked_at + max(self.card.period_s, self.rest_s)
         return next_look if next_look <= self.watched_until else float("inf")
 
     def look(self) -> bool:
@@ -194,6 +201,17 @@ class Display:
         except Exception as error:
             said = f"{type(error).__name__}: {error}"
         self._live.say(said)
+
+
+def rest_after(took_s: float, all_s: list[float]) -> float:
+    """Seconds from one look to the next: costly displays share their time, and do not hold cheap ones up.
+
+    Examples
+    --------
+    >>> [round(rest_after(took, [0.3, 0.3, 0.001]), 2) for took in (0.3, 0.001)]
+    [4.01, 0.02]
+    """
+    return min(sum(min(took_s, each) for each in all_s) / SHARE, REST_S_MAX)
 
 
 class Displays:
@@ -260,8 +278,13 @@ class Displays:
                 return None
         now = time.monotonic()
         for display in shown:
-            if display.due() <= now and not self._look(display):
-                self._drop(display)
+            if display.due() <= now:
+                began = time.thread_time()
+                if not self._look(display):
+                    self._drop(display)
+                display.took_s = time.thread_time() - began
+                watched = [each.took_s for each in shown[:SHOWN_MAX] if each.watched_until >= now]
+                display.rest_s = rest_after(display.took_s, watched)
         return min(display.due() for display in shown)
 
     def _look(self, display: Display) -> bool:
