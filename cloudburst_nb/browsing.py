@@ -1,16 +1,16 @@
 """What is in a store, as something to look into.
 
-Law: it asks each time that it is shown, and is read only.
+Law: it asks each time that it is shown, and is read only. The value of a version is read once.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
-from cloudburst_nb.display.amounts import size
 from cloudburst_nb.display.html import faint
 from cloudburst_nb.display.preview import preview
-from cloudburst_nb.display.stores import CUT, Meeting, Row, Version, plain, whole
+from cloudburst_nb.display.stores import Meeting, Row, Version, as_text, plain, whole
 from cloudburst_nb.errors import CloudburstError, KeyNotFound, LatticeMismatch
 from cloudburst_runtime.lattices.wrap import reveal
 
@@ -23,7 +23,7 @@ LOOK_S = 2.0
 """A display waits no longer for the store than this."""
 KEYS_MAX = 20_000
 """So many are looked at: while the store lists more, it would answer nobody for seconds."""
-TEXT_ROWS_MAX = 200
+PREVIEWS_MAX = 8
 
 
 class Store:
@@ -32,6 +32,7 @@ class Store:
     def __init__(self, client: Keys, prefix: str = "") -> None:
         self.client = client
         self.prefix = prefix
+        self._previews: dict[object, list[str]] = {}
 
     def rows(self) -> list[Row]:
         """The keys, with what is known of them: the first `KEYS_MAX` at most."""
@@ -58,14 +59,30 @@ class Store:
         """A key with its versions, and with all values that lie side by side, as HTML."""
         try:
             kept = self.client.history(row.key, timeout=LOOK_S)[::-1]
-            values = self.client.get(row.key, siblings=True, timeout=LOOK_S)
+            siblings = self._once(self._siblings, row.key, kept[-1])
         except KeyNotFound:
             return ""
         except LatticeMismatch:  # each version says so in its place
-            values = []
+            siblings = []
         at = at if 0 <= at < len(kept) else len(kept) - 1
         versions = [self._version(row.key, each, abs(at - index) <= 1) for index, each in enumerate(kept)]
-        return whole(row, versions, at, [preview(value) for value in values])
+        return whole(row, versions, at, siblings)
+
+    def _once(self, read: Callable[[str, Kept], list[Any]], key: str, version: Kept) -> list[str]:
+        """Previews of what is read of a version: a large value holds all calls up while it is unpickled."""
+        which = (read.__name__, key, version.version, version.writer, version.nbytes, *version.clock.items())
+        shown = self._previews.get(which)
+        if shown is None:
+            shown = list(map(preview, read(key, version)))
+            self._previews = dict([*self._previews.items(), (which, shown)][-PREVIEWS_MAX:])
+        return shown
+
+    def _siblings(self, key: str, latest: Kept) -> list[Any]:
+        values: list[Any] = self.client.get(key, siblings=True, timeout=LOOK_S)
+        return values if len(values) > 1 else []
+
+    def _as_of(self, key: str, version: Kept) -> list[Any]:
+        return [self.client.get(key, version=version, timeout=LOOK_S)]
 
     def _version(self, key: str, each: Kept, shown: bool) -> Version:
         """A version; only of one that is shown the value is read."""
@@ -88,24 +105,12 @@ class Store:
 
     def _value(self, key: str, version: Kept) -> str:
         try:
-            return preview(self.client.get(key, version=version, timeout=LOOK_S))
+            return self._once(self._as_of, key, version)[0]
         except CloudburstError as error:  # it has been dropped meanwhile
             return faint(str(error))
 
     def __repr__(self) -> str:
-        rows, is_cut = self.listing()
-        lines = [["key", "lattice", "size", "versions", "replicas", "cached by"]]
-        lines += [_line(row) for row in rows[:TEXT_ROWS_MAX]]
-        widths = [max(len(line[column]) for line in lines) for column in range(len(lines[0]))]
-        shown = [
-            "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
-            for line in lines
-        ]
-        if len(rows) > TEXT_ROWS_MAX:
-            shown.append(f"… and {len(rows) - TEXT_ROWS_MAX:,} more")
-        if is_cut:
-            shown.append(CUT)
-        return "\n".join(shown) if rows else "no keys"
+        return as_text(*self.listing())
 
     def _repr_html_(self) -> str:
         rows, is_cut = self.listing()
@@ -116,8 +121,3 @@ class Store:
         from cloudburst_nb.widgets.showing import show
 
         show(StoreCard(self))
-
-
-def _line(row: Row) -> list[str]:
-    counts = [f"{row.versions:,}", f"{row.replicas:,}"]
-    return [row.key, row.lattice, size(row.size), *counts, ", ".join(row.readers) or "nobody"]

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from cloudburst_nb.display.stores import State, browser, found, pages
+from cloudburst_nb.display.stores import Row, State, as_text, browser, found, pages, plain
 from cloudburst_nb.future import cancel_all
 
 if TYPE_CHECKING:
@@ -210,14 +210,15 @@ class StoreCard(Simple):
     def __init__(self, store: Store) -> None:
         self.store = store
         self.state = State()
+        self._listed: tuple[list[Row], bool] | None = None
 
     def text(self) -> str:
-        return repr(self.store)
+        return as_text(*(self._listed or self.store.listing()))
 
     def html(self) -> str:
         began = time.monotonic()
         try:
-            rows, is_cut = self.store.listing()
+            rows, is_cut = self._listed = self.store.listing()
         finally:
             self.period_s = max(StoreCard.period_s, (time.monotonic() - began) / LISTING_SHARE)
         self.state.page = min(self.state.page, pages(len(found(rows, self.state))) - 1)
@@ -226,7 +227,8 @@ class StoreCard(Simple):
         return browser(rows, self.store.prefix, self.state, detail, is_cut)
 
     def still(self) -> str:
-        return self.store._repr_html_()
+        rows, is_cut = self._listed or self.store.listing()
+        return plain(rows, self.store.prefix, is_cut)
 
     def act(self, op: str, given: dict[str, Any]) -> str:
         value = str(given.get("choice") or "")

@@ -241,3 +241,31 @@ def test_the_store_shows_which_writes_did_not_know_of_each_other(client: Client)
     assert re.search(r"last writer wins: e\d+ had not seen what this notebook had written", said["met/rate"])
     assert re.search(r"merged: e\d+ had not seen what this notebook had written", said["met/tags"])
     assert re.search(r"{'a'} written · .* {'b'} merged · \d+ B {'a', 'b'}$", said["met/tags"])
+
+
+def test_the_store_is_listed_once_for_all_forms_and_a_version_is_read_once(
+    client: Client, monkeypatch
+) -> None:
+    cb.put("once/value", "first")
+    asked, keys, get = [], client._keys, client.get
+    monkeypatch.setattr(client, "_keys", lambda *given: asked.append("keys") or keys(*given))
+    monkeypatch.setattr(client, "get", lambda key, **more: asked.append("get") or get(key, **more))
+    card = StoreCard(cb.browse("once/"))
+    card.act("choose", {"choice": "once/value"})
+    first = card.html()
+    asked.clear()
+    assert "first" in first
+    assert "first" in card.html()
+    assert "once/value" in card.still()
+    assert "once/value" in card.text()
+    assert asked == ["keys"]
+
+
+@pytest.mark.parametrize("lattice", ["lww", "counter", "max"])
+def test_a_chosen_key_shows_each_change(client: Client, lattice: str) -> None:
+    key, card = f"changing/{lattice}", StoreCard(cb.browse("changing/"))
+    card.act("choose", {"choice": key})
+    for number in range(1, 60):
+        cb.put(key, number, lattice=lattice)
+        if number % 10 > 7:
+            assert read(card.html()).endswith(f"B {cb.get(key)}")
