@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import collections
+import dataclasses
 import sys
 import tracemalloc
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import pytest
@@ -140,3 +141,40 @@ def test_many_bytes_are_not_all_made_text(kind: Any) -> None:
         tracemalloc.stop()
     assert ("b'first" in text, "last'" in text) == (True, True)
     assert peak < 1_000_000
+
+
+class Pair(NamedTuple):
+    first: Any
+    second: Any = None
+
+
+@dataclasses.dataclass
+class Outcome:
+    rows: Any
+    secret: str = dataclasses.field(default="kept", repr=False)
+
+
+@dataclasses.dataclass
+class Spoken(Outcome):
+    def __repr__(self) -> str:
+        return "its own"
+
+
+@pytest.mark.parametrize("around", [list, Pair, Outcome, lambda rows: {"a": rows, "b": rows}])
+def test_what_is_not_shown_is_not_made_text(around: Any) -> None:
+    asked = []
+
+    class Leaf:
+        def __repr__(self) -> str:
+            asked.append(self)
+            return "x" * 300
+
+    value = around([[Leaf()] * 20] * 20)
+    text = module.text_of(value)
+    assert len(asked) == 7
+    assert text == f"{repr(value)[: module.TEXT_CHARACTERS_MAX]} …"
+
+
+@pytest.mark.parametrize("value", [Pair(1, "a"), Outcome([Pair(2)]), Spoken(1), Outcome, Pair])
+def test_a_small_record_is_as_its_repr(value: object) -> None:
+    assert module.text_of(value) == repr(value)

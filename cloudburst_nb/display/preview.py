@@ -6,9 +6,10 @@ Law: a preview is bounded in size, and never fails: a value's own ``repr`` is an
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import io
 import reprlib
-from collections import Counter, OrderedDict, defaultdict
+from collections import Counter, OrderedDict, defaultdict, namedtuple
 from collections.abc import Iterable
 from html import escape
 from itertools import islice
@@ -19,6 +20,8 @@ from cloudburst_nb.display.html import code, faint, image, pre
 from cloudburst_runtime.imported import imported
 
 TEXT_CHARACTERS_MAX = 2_000
+STRING_CHARACTERS_MAX = 400
+ITEMS_MAX = 20
 SORTED_MAX = 500
 HTML_CHARACTERS_MAX = 200_000
 IMAGE_BYTES_MAX = 4_000_000
@@ -35,15 +38,20 @@ class _Bounded(reprlib.Repr):
     """A ``repr`` that stops early in long containers and long texts.
 
     `reprlib` itself sorts a whole dict or set, and makes the whole text of what it does not know.
+    Each is for one value: behind `TEXT_CHARACTERS_MAX` it looks at nothing more, and ``is_cut``.
     """
 
     def __init__(self) -> None:
         super().__init__()
-        self.maxlist = self.maxtuple = self.maxdict = self.maxset = self.maxfrozenset = self.maxdeque = 20
+        self.maxlist = self.maxtuple = self.maxdict = self.maxset = self.maxfrozenset = self.maxdeque = (
+            ITEMS_MAX
+        )
         self.maxlevel = 4
-        self.maxstring = 400
+        self.maxstring = STRING_CHARACTERS_MAX
         self.maxlong = 400
         self.maxother = TEXT_CHARACTERS_MAX
+        self.is_cut = False
+        self._room = TEXT_CHARACTERS_MAX
 
     def repr_dict(self, x: dict[Any, Any], level: int) -> str:
         if x and level <= 0:
@@ -53,7 +61,18 @@ class _Bounded(reprlib.Repr):
         return "{" + ", ".join([*pieces, "..."] if len(x) > self.maxdict else pieces) + "}"
 
     def repr1(self, x: Any, level: int) -> str:
+        room = self._room
+        self.is_cut = room <= 0
+        text = "" if self.is_cut else self._whole(x, level)
+        self._room = min(self._room, room - len(text))
+        return text
+
+    def _whole(self, x: Any, level: int) -> str:
         kind = type(x)
+        if fields := _fields(x):
+            name = kind.__name__ if isinstance(x, tuple) else kind.__qualname__
+            pieces = (f"{field}={self.repr1(value, level - 1)}" for field, value in fields)
+            return f"{name}({', '.join(pieces) if level > 0 else '...'})"
         if kind in (set, frozenset) and len(x) > SORTED_MAX:
             x = kind(islice(x, self.maxset + 1))
         elif kind in (bytes, bytearray) and len(x) > 2 * self.maxother:
@@ -65,7 +84,21 @@ class _Bounded(reprlib.Repr):
         return super().repr1(x, level)
 
 
-_bounded = _Bounded()
+_OF_NAMED_TUPLES = namedtuple("_", "").__repr__.__code__
+
+
+def _fields(x: Any) -> list[tuple[str, object]]:
+    """What a named tuple or a dataclass shows, unless it has a ``repr`` of its own."""
+    method = type(x).__repr__
+    if getattr(method, "__code__", None) == _OF_NAMED_TUPLES:
+        return list(zip(x._fields, x, strict=False))
+    is_made = "__create_fn__" in getattr(
+        getattr(method, "__wrapped__", None), "__qualname__", ""
+    )  # as pprint
+    if is_made and dataclasses.is_dataclass(x) and "__repr__" in vars(type(x)):
+        with contextlib.suppress(AttributeError):  # one that is not set yet
+            return [(each.name, getattr(x, each.name)) for each in dataclasses.fields(x) if each.repr]
+    return []
 
 
 def preview(value: object) -> str:
@@ -83,14 +116,17 @@ def preview(value: object) -> str:
 
 
 def text_of(value: object) -> str:
-    """The ``repr`` of a value, or its beginning and its end.
+    """The ``repr`` of a value, or its beginning, and its end if that is at hand.
 
     Examples
     --------
     >>> text_of(list(range(1000)))
     '[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, ...]'
     """
-    text = _bounded.repr(value)
+    bounded = _Bounded()
+    text = bounded.repr(value)
+    if bounded.is_cut:
+        return f"{text[:TEXT_CHARACTERS_MAX]} …"
     if len(text) > TEXT_CHARACTERS_MAX:
         half = TEXT_CHARACTERS_MAX // 2
         text = f"{text[:half]} … {text[-half:]}"
@@ -100,10 +136,10 @@ def text_of(value: object) -> str:
 def _text(value: object) -> str:
     text = text_of(value)
     shown = pre(escape(text)) if "\n" in text or len(text) > 120 else code(text)
-    if isinstance(value, str | bytes) and len(value) > _bounded.maxstring:
+    if isinstance(value, str | bytes) and len(value) > STRING_CHARACTERS_MAX:
         what = "characters" if isinstance(value, str) else "bytes"
         return faint(f"{type(value).__name__} of {len(value):,} {what}") + shown
-    if isinstance(value, list | tuple | dict | set | frozenset) and len(value) > _bounded.maxlist:
+    if isinstance(value, list | tuple | dict | set | frozenset) and len(value) > ITEMS_MAX:
         return faint(f"{type(value).__name__} of {len(value):,} elements") + " " + shown
     return shown
 
