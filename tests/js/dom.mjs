@@ -95,7 +95,7 @@ class Element extends Node {
     if (!this.disabled) this.fire("click");
   }
   getClientRects() {
-    return { length: this.boxes };
+    return Array(this.boxes).fill({ top: this.top ?? 0, bottom: (this.top ?? 0) + 50 });
   }
   all() {
     return this.children.flatMap((child) => [child, ...child.all()]);
@@ -137,6 +137,7 @@ export function page() {
     createElement: (tag) => new Element(tag),
     querySelectorAll: (selector) => body.querySelectorAll(selector),
   });
+  globalThis.innerHeight = 800;
   globalThis.requestAnimationFrame = (callback) => callback();
   globalThis.setInterval = (callback) => timers.set(callback, true) && callback;
   globalThis.clearInterval = (timer) => timers.delete(timer);

@@ -150,10 +150,12 @@ test("Python is told that somebody watches only while somebody does", () => {
   assert.equal(watches(made), 1);
   there.beat();
   assert.equal(watches(made), 2);
-  el.boxes = 0; // scrolled away
+  el.boxes = 0; // folded away
   there.beat();
-  document.hidden = true;
   el.boxes = 1;
+  for (el.top of [-900, 1700]) there.beat(); // scrolled away
+  el.top = -700;
+  document.hidden = true;
   there.beat();
   assert.equal(watches(made), 2);
   document.hidden = false;

@@ -157,8 +157,10 @@ class View {
     this.buttons();
   }
 
+  /** Whether it is in the window, or less than a window's height away. */
   watched() {
-    return this.el.isConnected && !document.hidden && this.el.getClientRects().length > 0;
+    const isNear = ({ top, bottom }) => bottom >= -innerHeight && top <= 2 * innerHeight;
+    return this.el.isConnected && !document.hidden && [...this.el.getClientRects()].some(isNear);
   }
 
   ended(words) {
