@@ -68,7 +68,7 @@ class Client(Futures, Keys, Stores):
     @refusing
     def __init__(self, shell: ClientShell, owned: LocalRuntime | None, settings: object = None) -> None:
         super().__init__(shell, owned, settings)
-        self._followers: list[Callable[[DagSpec | None], None]] = []
+        self._followers: list[Callable[[DagSpec | str], None]] = []
         self._displays: dict[str, Any] = {}  # of DAGs, by name
 
     def __reduce__(self) -> Any:
@@ -112,7 +112,7 @@ class Client(Futures, Keys, Stores):
         registered = self._shell.ask(lambda req: messages.Register(req, spec))
         made._version = registered.version
         made._home = self
-        self._changed(None)
+        self._changed(spec.name)
 
     def register(self, packed: Packed) -> CloudFunction:
         """Register what `packaging.pack` made."""
@@ -271,13 +271,13 @@ class Client(Futures, Keys, Stores):
                     f"first, as in model = {name}.bind(…), and write model in the DAG"
                 ) from None
 
-    def _on_change(self, follower: Callable[[DagSpec | None], None]) -> None:
-        """Have ``follower`` told of each DAG defined here, and (None) when a function is registered."""
+    def _on_change(self, follower: Callable[[DagSpec | str], None]) -> None:
+        """Have ``follower`` told of each DAG defined here, and of the name of each function registered."""
         self._followers.append(follower)
 
-    def _changed(self, spec: DagSpec | None) -> None:
+    def _changed(self, news: DagSpec | str) -> None:
         for follower in self._followers:
-            follower(spec)
+            follower(news)
 
     def define_dag(self, spec: DagSpec, replace: bool = True) -> Dag:
         """Define a DAG from its specification."""

@@ -7,7 +7,6 @@ import os
 import threading
 import time
 from collections.abc import Callable
-from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -367,10 +366,32 @@ def test_what_a_run_comes_upon_first_is_shown_all_the_same(client: Client, page:
     assert page.seen["graph"]["nodes"][1]["words"] == f"v{version}"
 
 
-def test_registrations_wait_while_the_editor_pauses_and_are_shown_then(page: Page) -> None:
-    page.editor._looking._until = inf
+def pause(page: Page, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As if a look at the functions had taken long."""
+    monkeypatch.setattr("cloudburst_nb.widgets.drawing.ticking.SHARE", 1e-12)
+    monkeypatch.setattr(page.editor._looking, "_pause_s_max", 1e6)
+    cb.function(lambda: 1, name="timely")
+    page.until(lambda: page.editor._looking._until > time.monotonic() + 1e5)
+
+
+def test_registrations_wait_while_the_editor_pauses_and_are_shown_then(
+    page: Page, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pause(page, monkeypatch)
     cb.function(lambda: 1, name="belated")
     assert page.editor._beat()
     assert "belated" not in page.editor.known
     page.editor._looking._until = 0.0
     page.until(lambda: "belated" in [each["name"] for each in page.seen["palette"]])
+
+
+def test_a_copy_follows_its_function_amid_such_a_pause(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    twice = Page(client, cb.dag("twice", cb.function(lambda x: x + 1, name="more"))._spec)
+    twice.do("duplicate", nodes=["more"])
+    twice.do("connect", source="more", target="more_2")
+    pause(twice, monkeypatch)
+    cb.function(lambda x: x + 10, name="more")
+    twice.editor._beat()
+    assert twice.dag(0).get(timeout=PATIENCE) == 20

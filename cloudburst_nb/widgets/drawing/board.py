@@ -111,9 +111,9 @@ class Shown:
         for output in self._outputs:
             update_display(self._bundle(), raw=True, display_id=output)  # type: ignore[no-untyped-call]
 
-    def _notice(self, spec: DagSpec | None) -> None:
-        if spec is None or spec.name == self._dag.name:
-            self.editor.notice(spec)
+    def _notice(self, news: DagSpec | str) -> None:
+        if isinstance(news, str) or news.name == self._dag.name:
+            self.editor.notice(news)
 
     def _adopt(self, spec: DagSpec) -> None:
         for dag in {self._dag, *self._handles}:

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 SETTLED_S = 1.0
 """After so long without an operation the drawing counts as settled."""
 LOOKING_PAUSE_S_MAX = 2.0
-"""So long may it take to show a function, while a cell registers one after the other."""
+"""So long may it take to offer a function, while a cell registers one after the other."""
 
 Publish = Callable[[dict[str, Any]], None]
 
@@ -73,13 +73,13 @@ class Editor:
         self._adopted = adopted
         self._settled = settled
         self._drawn_at: float | None = None
-        self._news: deque[DagSpec | None] = deque()
+        self._news: deque[DagSpec | str] = deque()
         self._lock = threading.RLock()
         self._begun = threading.Event()
         self.palette = Palette()
         self._looking = Chore(LOOKING_PAUSE_S_MAX)
         self._offered: dict[str, Known] = {}
-        self._drawn: list[Known | None] = []
+        self._shown: dict[str, Known | None] = {}
         self.rev = 0
         self.message = ""
         self.runs = Runs()
@@ -180,12 +180,12 @@ class Editor:
 
     # ------------------------------------------------------------ what cells do
 
-    def notice(self, spec: DagSpec | None) -> None:
-        """The DAG was defined anew, or (None) a function was registered: the ticker takes it from here.
+    def notice(self, news: DagSpec | str) -> None:
+        """The DAG was defined anew, or a function of this name registered: the ticker takes it from here.
 
         Whoever says so may hold a lock that an operation under way wants.
         """
-        self._news.append(spec)
+        self._news.append(news)
         self._ticker.wake()
 
     def find(self, spec: DagSpec) -> None:
@@ -198,13 +198,11 @@ class Editor:
     def catch_up(self) -> None:
         """Take what was noticed: of several definitions the last, which replaced those before it."""
         with self._lock:
-            latest, registered = None, False
-            while self._news:
-                spec = self._news.popleft()
-                latest, registered = spec or latest, registered or spec is None
-            if latest is not None:
-                self._adopt(latest)
-            if registered:
+            news = [self._news.popleft() for _ in range(len(self._news))]
+            definitions = [each for each in news if isinstance(each, DagSpec)]
+            if definitions:
+                self._adopt(definitions[-1])
+            if len(definitions) < len(news):
                 self.refresh()
 
     def _adopt(self, spec: DagSpec) -> None:
@@ -229,14 +227,17 @@ class Editor:
                     register_copies(self._client(), self.sketch)
                     self._define()
                 self.publish_palette()
-            if self._used() != self._drawn:
+            if self._used() != self._shown:
                 self.publish_graph()
 
-    def _used(self) -> list[Known | None]:
-        """The functions that the drawing shows something of."""
-        return [
-            self.known.get(each) for name, node in self.sketch.nodes.items() for each in (name, node.copy_of)
-        ]
+    def _used(self) -> dict[str, Known | None]:
+        """The functions that are drawn, and those that they are copies of."""
+        names = (each for name, node in self.sketch.nodes.items() for each in (name, node.copy_of))
+        return {name: self.known.get(name) for name in names if name}
+
+    def _is_concerned(self) -> bool:
+        """Whether news is more than the palette's: copies and figures must follow a new version at once."""
+        return any(isinstance(each, DagSpec) or each in self._shown for each in self._news.copy())
 
     def _refresh(self) -> None:
         before = self.known
@@ -300,7 +301,7 @@ class Editor:
     def _beat(self) -> bool:
         """Publish what has come since; whether more is to be expected."""
         with self._lock:
-            if self._news and (any(self._news.copy()) or not self._looking.pauses):
+            if self._news and (self._is_concerned() or not self._looking.pauses):
                 with self._looking.doing():
                     self.catch_up()
             before = self.runs.booked
@@ -367,7 +368,7 @@ class Editor:
     def publish_graph(self) -> None:
         """The drawing, with all that is wrong with it, and its code."""
         self.rev += 1
-        self._drawn, self._drawn_at = self._used(), time.monotonic()
+        self._shown, self._drawn_at = self._used(), time.monotonic()
         self._ticker.wake()
         self._publish({"graph": views.graph(self.sketch, self.known, self.history, self.rev)})
         if self.runs.last is not None or self.runs.book:  # what is stale, or counts, may have changed

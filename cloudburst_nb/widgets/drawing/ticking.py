@@ -1,4 +1,7 @@
-"""A thread that publishes what has changed, at most ten times a second, and sleeps while nothing goes on."""
+"""A thread that publishes what has changed, at most ten times a second, and sleeps while nothing goes on.
+
+What takes long there is a `Chore`, and is done more rarely.
+"""
 
 from __future__ import annotations
 
