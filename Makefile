@@ -76,7 +76,7 @@ test: $(VENV)/.test $(VENV)/.browser  ## lint, and every test; the browser's nee
 	  wait $$!; simulator=$$?; cat out/simulator.txt; exit $$((browser | simulator))
 
 # Those that read bytecode, or rely on how classes, modules and forks are made: that changes with each Python.
-OF_PYTHON := $(patsubst %,tests/test_%.py,annotated beside bytecode capturing defining definitions enums expressions \
+OF_PYTHON := $(patsubst %,tests/test_%.py,annotated beside bytecode capturing defining definitions display_preview enums expressions \
   hashing makeup models mutables series slices \
   packaging record_contents remote_tracebacks sameness sandbox start_up structs submodules values) \
   tests/processes/test_edits.py tests/processes/test_respite.py \

@@ -171,10 +171,27 @@ def test_what_is_not_shown_is_not_made_text(around: Any) -> None:
 
     value = around([[Leaf()] * 20] * 20)
     text = module.text_of(value)
-    assert len(asked) == 7
-    assert text == f"{repr(value)[: module.TEXT_CHARACTERS_MAX]} …"
+    assert len(asked) == 7 + isinstance(value, dict)
+    assert text.startswith(f"{repr(value)[: module.TEXT_CHARACTERS_MAX // 2]} … ")
+    assert "x, ...], ...]" in text
 
 
 @pytest.mark.parametrize("value", [Pair(1, "a"), Outcome([Pair(2)]), Spoken(1), Outcome, Pair])
 def test_a_small_record_is_as_its_repr(value: object) -> None:
     assert module.text_of(value) == repr(value)
+
+
+def test_what_is_named_after_much_else_is_shown() -> None:
+    rows = [[1 / 3] * 20] * 20
+    assert module.text_of(Pair(rows, [1, "best"])).endswith(", second=[1, 'best'])")
+    assert module.text_of({"rows": rows, "score": 0.9}).endswith(", 'score': 0.9}")
+
+
+def test_records_that_are_deep_or_odd_are_as_their_repr() -> None:
+    turned = type("Turned", (Pair,), {"__iter__": lambda self: iter([9, 8])})
+    nameless = type("Nameless", (Pair,), {"_fields": None})
+    ring = Outcome([])
+    ring.rows.append(ring)
+    deep = {"a": {"b": [[Outcome({"runs": [Pair([1, 2])]})]]}}
+    for value in (turned(1, 2), nameless(1, 2), ring, deep, Pair(type("array", (), {})())):
+        assert module.text_of(value) == repr(value)

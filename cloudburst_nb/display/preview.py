@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import io
+import re
 import reprlib
 from collections import Counter, OrderedDict, defaultdict, namedtuple
 from collections.abc import Iterable
@@ -21,10 +22,14 @@ from cloudburst_runtime.imported import imported
 
 TEXT_CHARACTERS_MAX = 2_000
 STRING_CHARACTERS_MAX = 400
+NAMED_CHARACTERS_MIN = 200
+"""Of each part of a dict or a record: the score may come after the rows."""
+DEPTH_MAX = 20
 ITEMS_MAX = 20
 SORTED_MAX = 500
 HTML_CHARACTERS_MAX = 200_000
 IMAGE_BYTES_MAX = 4_000_000
+_LEFT_OUT = "\0"
 _IMAGES = ("image/png", "image/jpeg", "image/svg+xml")
 _METHODS = {
     "text/html": "_repr_html_",
@@ -38,19 +43,19 @@ class _Bounded(reprlib.Repr):
     """A ``repr`` that stops early in long containers and long texts.
 
     `reprlib` itself sorts a whole dict or set, and makes the whole text of what it does not know.
-    Each is for one value: behind `TEXT_CHARACTERS_MAX` it looks at nothing more, and ``is_cut``.
+    Each is for one value: behind `TEXT_CHARACTERS_MAX` it looks at little more.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, value: object) -> None:
         super().__init__()
-        self.maxlist = self.maxtuple = self.maxdict = self.maxset = self.maxfrozenset = self.maxdeque = (
-            ITEMS_MAX
-        )
+        self.maxlist = self.maxtuple = self.maxdeque = ITEMS_MAX
+        self.maxdict = self.maxset = self.maxfrozenset = ITEMS_MAX
         self.maxlevel = 4
         self.maxstring = STRING_CHARACTERS_MAX
         self.maxlong = 400
         self.maxother = TEXT_CHARACTERS_MAX
-        self.is_cut = False
+        self._has_names = isinstance(value, dict) or bool(_fields(value))
+        self._within: list[int] = []
         self._room = TEXT_CHARACTERS_MAX
 
     def repr_dict(self, x: dict[Any, Any], level: int) -> str:
@@ -61,18 +66,34 @@ class _Bounded(reprlib.Repr):
         return "{" + ", ".join([*pieces, "..."] if len(x) > self.maxdict else pieces) + "}"
 
     def repr1(self, x: Any, level: int) -> str:
+        if len(self._within) == 1 and self._has_names:
+            self._room = max(self._room, NAMED_CHARACTERS_MIN)
         room = self._room
-        self.is_cut = room <= 0
-        text = "" if self.is_cut else self._whole(x, level)
+        if room <= 0 or len(self._within) > DEPTH_MAX:
+            return _LEFT_OUT
+        self._within.append(id(x))
+        try:
+            text = self._record(x) or self._other(x, level)
+        finally:
+            self._within.pop()
         self._room = min(self._room, room - len(text))
         return text
 
-    def _whole(self, x: Any, level: int) -> str:
+    def _record(self, x: Any) -> str:
+        """Empty if it is none, or if only its own ``repr`` can tell."""
+        if not (fields := _fields(x)):
+            return ""
+        if self._within.count(id(x)) > 1:
+            return _LEFT_OUT
+        name = type(x).__name__ if isinstance(x, tuple) else type(x).__qualname__
+        try:
+            pieces = [f"{field}={self.repr1(value, self.maxlevel)}" for field, value in fields]
+        except Exception:
+            return ""
+        return f"{name}({', '.join(pieces)})"
+
+    def _other(self, x: Any, level: int) -> str:
         kind = type(x)
-        if fields := _fields(x):
-            name = kind.__name__ if isinstance(x, tuple) else kind.__qualname__
-            pieces = (f"{field}={self.repr1(value, level - 1)}" for field, value in fields)
-            return f"{name}({', '.join(pieces) if level > 0 else '...'})"
         if kind in (set, frozenset) and len(x) > SORTED_MAX:
             x = kind(islice(x, self.maxset + 1))
         elif kind in (bytes, bytearray) and len(x) > 2 * self.maxother:
@@ -89,14 +110,11 @@ _OF_NAMED_TUPLES = namedtuple("_", "").__repr__.__code__
 
 def _fields(x: Any) -> list[tuple[str, object]]:
     """What a named tuple or a dataclass shows, unless it has a ``repr`` of its own."""
-    method = type(x).__repr__
-    if getattr(method, "__code__", None) == _OF_NAMED_TUPLES:
-        return list(zip(x._fields, x, strict=False))
-    is_made = "__create_fn__" in getattr(
-        getattr(method, "__wrapped__", None), "__qualname__", ""
-    )  # as pprint
-    if is_made and dataclasses.is_dataclass(x) and "__repr__" in vars(type(x)):
-        with contextlib.suppress(AttributeError):  # one that is not set yet
+    method: Any = type(x).__repr__
+    with contextlib.suppress(Exception):  # mostly it is neither; and a field may be anyone's code
+        if method.__code__ == _OF_NAMED_TUPLES:
+            return list(zip(x._fields, tuple.__iter__(x), strict=True))
+        if "__create_fn__" in method.__wrapped__.__qualname__ and "__repr__" in vars(type(x)):  # as pprint
             return [(each.name, getattr(x, each.name)) for each in dataclasses.fields(x) if each.repr]
     return []
 
@@ -116,17 +134,14 @@ def preview(value: object) -> str:
 
 
 def text_of(value: object) -> str:
-    """The ``repr`` of a value, or its beginning, and its end if that is at hand.
+    """The ``repr`` of a value, or its beginning and its end.
 
     Examples
     --------
     >>> text_of(list(range(1000)))
     '[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, ...]'
     """
-    bounded = _Bounded()
-    text = bounded.repr(value)
-    if bounded.is_cut:
-        return f"{text[:TEXT_CHARACTERS_MAX]} …"
+    text = re.sub(f"{_LEFT_OUT}([,:] {_LEFT_OUT})*(, [.]{{3}})?", "...", _Bounded(value).repr(value))
     if len(text) > TEXT_CHARACTERS_MAX:
         half = TEXT_CHARACTERS_MAX // 2
         text = f"{text[:half]} … {text[-half:]}"
