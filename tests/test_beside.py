@@ -7,6 +7,8 @@ import os
 import subprocess
 import sys
 import textwrap
+import threading
+import types
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -16,7 +18,7 @@ import pytest
 
 from cloudburst_nb import beside
 from cloudburst_nb.packaging import pack
-from cloudburst_runtime import values
+from cloudburst_runtime import guards, values
 from tests.packing import RUNTIME, cell, elsewhere, forget_modules, refused
 
 
@@ -361,3 +363,11 @@ def test_a_function_whose_file_is_half_rewritten_is_registered_without_source(tm
     made: dict[str, Any] = {"__name__": "__main__"}
     exec(compile("def f(): return 1", file, "exec"), made)
     assert pack(made["f"]).spec.source == ""
+
+
+def test_a_lock_is_found_behind_an_object_whose_class_has_no_hash(monkeypatch):
+    module = types.ModuleType("odd")
+    module.first = type("Meta", (type,), {"__hash__": None})("Odd", (), {})()
+    module.lock = threading.Lock()
+    monkeypatch.setitem(sys.modules, "odd", module)
+    assert guards._found_in(["odd"], module.lock) == ("odd", ".lock")

@@ -26,8 +26,8 @@ _package: contextvars.ContextVar[str] = contextvars.ContextVar("package", defaul
 
 DEPTH_MAX = 4
 """A condition of a queue of an object of a module has its lock so deep."""
-_CLOSED = {types.FunctionType, types.NoneType, bool, int, float, str, bytes, tuple, list, dict}
-"""What is not looked into: most of what a module has."""
+_CLOSED = set(map(id, (types.FunctionType, types.NoneType, bool, int, float, str, bytes, tuple, list, dict)))
+"""What is not looked into: most of what a module has. By identity, for a class may have no hash."""
 
 
 def is_lock(value: object) -> bool:
@@ -80,7 +80,7 @@ def _parts_of(module: object) -> Iterator[tuple[str, object]]:
         outer, level = level, []
         for path, whole in outer:
             for name, part in _inside(whole):
-                if type(part) not in _CLOSED and id(part) not in seen:
+                if id(type(part)) not in _CLOSED and id(part) not in seen:
                     seen.add(id(part))
                     yield f"{path}.{name}", part
                     if not isinstance(part, types.ModuleType):
