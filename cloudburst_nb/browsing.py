@@ -1,6 +1,6 @@
 """What is in a store, as something to look into.
 
-Law: it asks each time that it is shown, and is read only. The value of a version is read once.
+Law: it asks each time that it is shown, and is read only. The last previews of values are kept.
 """
 
 from __future__ import annotations

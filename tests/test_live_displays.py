@@ -404,7 +404,8 @@ def test_what_is_costly_to_show_is_looked_at_less_often_unless_it_says_so(shown:
 
     card = Costly()
     display = begun(card)
-    card.number = 1
+    card.number, display.watched_until = 1, float("inf")
+    display.tell()
     eventually(lambda: 0.39 < display.due() - display.looked_at <= showing.REST_S_MAX)
     apart = Display(card)
     apart.rest_s, apart.changed = display.rest_s, True

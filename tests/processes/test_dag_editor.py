@@ -19,6 +19,7 @@ from cloudburst_nb.packaging import pack
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.widgets.drawing.editor import Editor
 from cloudburst_nb.widgets.drawing.measuring import Figures
+from cloudburst_nb.widgets.drawing.ticking import Chore
 from cloudburst_runtime.messages import DagSpec
 from tests.processes.watching import PATIENCE, eventually
 
@@ -369,7 +370,7 @@ def test_what_a_run_comes_upon_first_is_shown_all_the_same(client: Client, page:
 def pause(page: Page, monkeypatch: pytest.MonkeyPatch) -> None:
     """As if a look at the functions had taken long."""
     monkeypatch.setattr("cloudburst_nb.widgets.drawing.ticking.SHARE", 1e-12)
-    monkeypatch.setattr(page.editor._looking, "_pause_s_max", 1e6)
+    monkeypatch.setattr(page.editor, "_looking", Chore(1e6))
     cb.function(lambda: 1, name="timely")
     page.until(lambda: page.editor._looking._until > time.monotonic() + 1e5)
 

@@ -243,7 +243,7 @@ def test_the_store_shows_which_writes_did_not_know_of_each_other(client: Client)
     assert re.search(r"{'a'} written · .* {'b'} merged · \d+ B {'a', 'b'}$", said["met/tags"])
 
 
-def test_the_store_is_listed_once_for_all_forms_and_a_version_is_read_once(
+def test_the_store_is_listed_once_for_all_forms_and_a_version_is_not_read_again(
     client: Client, monkeypatch
 ) -> None:
     cb.put("once/value", "first")
