@@ -6,6 +6,7 @@ the lock, which the system gives up with its process, that nobody uses it any mo
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import os
 import shutil
@@ -47,11 +48,13 @@ def remove(folder: Path, owner: IO[bytes]) -> None:
 def sweep(home: Path) -> None:
     """Remove the user's folders in ``home`` whose runs are gone."""
     for folder in home.glob(f"{PREFIX}*"):
-        if not (folder / OWNER).is_file() or folder.stat().st_uid != os.getuid():
-            continue
-        owner = _lock(folder)
-        if owner is not None:
-            remove(folder, owner)
+        with contextlib.suppress(OSError):  # its run has just ended
+            if (
+                folder.stat().st_uid == os.getuid()
+                and (folder / OWNER).is_file()
+                and (owner := _lock(folder))
+            ):
+                remove(folder, owner)
 
 
 def _lock(folder: Path) -> IO[bytes] | None:
@@ -62,6 +65,7 @@ def _lock(folder: Path) -> IO[bytes] | None:
         return None
     try:
         fcntl.flock(owner, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        folder.stat()  # another run may have swept it away before it was locked
     except OSError:
         owner.close()
         return None
