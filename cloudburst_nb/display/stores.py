@@ -15,7 +15,6 @@ from typing import NamedTuple
 from cloudburst_nb.display.amounts import counted, size
 from cloudburst_nb.display.html import LINE, SHADE, STATES, bold, card, code, faint, line, table
 
-TEXT_ROWS_MAX = 200
 ROWS_MAX = 15
 """On a page of the live table."""
 PLAIN_ROWS_MAX = 200
@@ -129,14 +128,14 @@ def pages(count: int) -> int:
 def as_text(rows: Sequence[Row], is_cut: bool) -> str:
     """The keys for a terminal."""
     lines = [["key", "lattice", "size", "versions", "replicas", "cached by"]]
-    lines += [_as_words(row) for row in rows[:TEXT_ROWS_MAX]]
+    lines += [_as_words(row) for row in rows[:PLAIN_ROWS_MAX]]
     widths = [max(len(line[column]) for line in lines) for column in range(len(lines[0]))]
     shown = [
         "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
         for line in lines
     ]
-    if len(rows) > TEXT_ROWS_MAX:
-        shown.append(f"… and {len(rows) - TEXT_ROWS_MAX:,} more")
+    if len(rows) > PLAIN_ROWS_MAX:
+        shown.append(f"… and {len(rows) - PLAIN_ROWS_MAX:,} more")
     if is_cut:
         shown.append(CUT)
     return "\n".join(shown) if rows else "no keys"
