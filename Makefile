@@ -50,7 +50,7 @@ lint: $(VENV)/.test  ## style, types and import rules
 	$(BIN)/lint-imports
 
 # Chromium comes from the system's packages where we may install them; elsewhere the tests say what to install.
-# Where they have it without its windows, that takes a sixth less.
+# Where they have it without its windows, that is lighter.
 APT := DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends fonts-dejavu-core
 $(VENV)/.chromium: $(VENV)/.browser
 	@which chromium-headless-shell chromium chromium-browser google-chrome 2>/dev/null | grep -q . \
