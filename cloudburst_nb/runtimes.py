@@ -206,8 +206,8 @@ def call_in(names: Iterable[str]) -> None:
 
 def _register_pending(client: Client) -> None:
     with state.lock:
-        for made in list(state.pending):
-            _register(client, made)
+        while state.pending:  # one that is registered may replace another: its copy in a drawing
+            _register(client, state.pending[0])
 
 
 def _register(client: Client, made: CloudFunction) -> None:

@@ -386,13 +386,43 @@ def test_registrations_wait_while_the_editor_pauses_and_are_shown_then(
     page.until(lambda: "belated" in [each["name"] for each in page.seen["palette"]])
 
 
-def test_a_copy_follows_its_function_amid_such_a_pause(
-    client: Client, monkeypatch: pytest.MonkeyPatch
+@pytest.fixture
+def twice(client: Client) -> Page:
+    """A function, and its copy behind it."""
+    page = Page(client, cb.dag("twice", cb.function(lambda x: x + 1, name="more"))._spec)
+    page.do("duplicate", nodes=["more"])
+    page.do("connect", source="more", target=list(page.editor.sketch.nodes)[1])
+    return page
+
+
+def test_a_copy_follows_its_function_before_the_next_line_of_the_cell(twice: Page) -> None:
+    with twice.editor._lock:  # the ticker comes too late
+        cb.function(lambda x: x + 10, name="more")
+        assert twice.dag(0).get(timeout=PATIENCE) == 20
+
+
+def test_a_copy_follows_its_function_if_the_dag_is_defined_in_the_same_beat(twice: Page) -> None:
+    with twice.editor._lock:
+        cb.function(lambda x: x + 10, name="more")
+        first, copy = twice.dag.functions
+        again = cb.dag("twice", functions=[first, copy], edges=[(copy, first)])
+        twice.editor.catch_up()
+        assert again(0).get(timeout=PATIENCE) == 20
+
+
+def test_a_copy_that_waits_for_a_new_runtime_does_not_replace_a_newer_one(twice: Page) -> None:
+    state = cb.runtimes.state
+    with twice.editor._lock:
+        state.known["more"] = cb.CloudFunction(pack(lambda x: x + 10, name="more"))
+        state.pending = [state.known[name] for name in twice.dag.functions]
+        state.pending[1]._home = None
+        assert twice.dag(0).get(timeout=PATIENCE) == 20
+
+
+def test_a_new_version_of_what_is_drawn_is_shown_amid_a_pause(
+    twice: Page, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    twice = Page(client, cb.dag("twice", cb.function(lambda x: x + 1, name="more"))._spec)
-    twice.do("duplicate", nodes=["more"])
-    twice.do("connect", source="more", target="more_2")
     pause(twice, monkeypatch)
-    cb.function(lambda x: x + 10, name="more")
+    version = cb.function(lambda x: x + 10, name="more").version
     twice.editor._beat()
-    assert twice.dag(0).get(timeout=PATIENCE) == 20
+    assert twice.editor.known["more"].version == version

@@ -16,8 +16,10 @@ if TYPE_CHECKING:
     from cloudburst_nb.client import Client
 
 
-def register_copies(client: Client, sketch: Sketch) -> None:
+def register_copies(client: Client, sketch: Sketch, of: str = "") -> None:
     """Register what the sketch has copies of under their names, if that was not done since they last changed.
+
+    With ``of``, only the copies of that function.
 
     Raises
     ------
@@ -25,20 +27,18 @@ def register_copies(client: Client, sketch: Sketch) -> None:
         If a function was registered by another process, which alone has its code.
     """
     for name, node in sketch.nodes.items():
-        if not node.copy_of:
-            continue
-        origin = runtimes.state.known.get(node.copy_of)
-        if origin is None:
-            raise Refused(f"{node.copy_of!r} was registered by another process: only there it can be copied")
-        payload = origin._current_packed().spec.payload
-        known = runtimes.state.known.get(name)
-        if known is None or known._packed.spec.payload != payload:
-            made = _renamed(origin, name)
-            runtimes.announce(made)
-            client._adopt(made)
+        if node.copy_of and of in ("", node.copy_of):
+            with runtimes.state.lock:  # or another thread's newer copy might be replaced with this one
+                _copy(client, node.copy_of, name)
 
 
-def _renamed(origin: CloudFunction, name: str) -> CloudFunction:
+def _copy(client: Client, of: str, name: str) -> None:
+    origin, known = runtimes.state.known.get(of), runtimes.state.known.get(name)
+    if origin is None:
+        raise Refused(f"{of!r} was registered by another process: only there it can be copied")
     packed = origin._current_packed()
-    spec = msgspec.structs.replace(packed.spec, name=name, version=0)
-    return CloudFunction(Packed(spec, packed.raw, packed.captured, [], packed.init))
+    if known is None or known._packed.spec.payload != packed.spec.payload:
+        spec = msgspec.structs.replace(packed.spec, name=name, version=0)
+        made = CloudFunction(Packed(spec, packed.raw, packed.captured, [], packed.init))
+        runtimes.announce(made)
+        client._adopt(made)

@@ -1,6 +1,6 @@
 """One DAG on the drawing board: takes operations, keeps the runtime's definition the same, runs it.
 
-Law: everything goes through one lock, since front ends, cells and the ticker come from threads of their own;
+Law: every change goes through one lock, as front ends, cells and the ticker come from threads of their own;
 nothing here knows of widgets: what is to be seen goes to ``publish``, answers to one question to ``tell``.
 A sketch that is a DAG is defined at once, so that the picture, its code and what a cell calls are the same.
 """
@@ -80,6 +80,7 @@ class Editor:
         self._looking = Chore(LOOKING_PAUSE_S_MAX)
         self._offered: dict[str, Known] = {}
         self._shown: dict[str, Known | None] = {}
+        self._copied: set[str] = set()
         self.rev = 0
         self.message = ""
         self.runs = Runs()
@@ -183,8 +184,12 @@ class Editor:
     def notice(self, news: DagSpec | str) -> None:
         """The DAG was defined anew, or a function of this name registered: the ticker takes it from here.
 
-        Whoever says so may hold a lock that an operation under way wants.
+        Whoever says so may hold a lock that an operation under way wants. Copies cannot wait for the ticker:
+        the next line of the cell may call them.
         """
+        if isinstance(news, str) and news in self._copied:
+            with contextlib.suppress(Refused, CloudburstError):  # said when it is to run
+                register_copies(self._client(), self.sketch, news)
         self._news.append(news)
         self._ticker.wake()
 
@@ -236,7 +241,7 @@ class Editor:
         return {name: self.known.get(name) for name in names if name}
 
     def _is_concerned(self) -> bool:
-        """Whether news is more than the palette's: copies and figures must follow a new version at once."""
+        """Whether news is more than the palette's: figures must follow a new version at once."""
         return any(isinstance(each, DagSpec) or each in self._shown for each in self._news.copy())
 
     def _refresh(self) -> None:
@@ -369,6 +374,7 @@ class Editor:
         """The drawing, with all that is wrong with it, and its code."""
         self.rev += 1
         self._shown, self._drawn_at = self._used(), time.monotonic()
+        self._copied = {node.copy_of for node in self.sketch.nodes.values()}
         self._ticker.wake()
         self._publish({"graph": views.graph(self.sketch, self.known, self.history, self.rev)})
         if self.runs.last is not None or self.runs.book:  # what is stale, or counts, may have changed
