@@ -129,6 +129,11 @@ cb.down()
             self._made[name] = self.cb.function(raw, name=name)
         return self._made[name]
 
+    def _chain(self, length: int, name: str = "") -> Any:
+        names = [self._function(f"link{index}", work.increment).name for index in range(length)]
+        edges = list(itertools.pairwise(names))
+        return self.cb.dag(name or f"chain{length}", functions=names, edges=edges)
+
     def _part(self, name: str, of: tuple[Any, ...], make: Callable[[], Staged]) -> Probe:
         """The part that is asked for first has the samples taken, and the others are read off the same."""
         if of not in self._traced:

@@ -6,7 +6,6 @@ Law: public names of `cloudburst_nb` only, but for what `benchmarks.writers` and
 from __future__ import annotations
 
 import asyncio
-import itertools
 import time
 from functools import partial
 from typing import Any
@@ -14,14 +13,14 @@ from typing import Any
 from benchmarks import large_put, pauses, work
 from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
-from benchmarks.our_growth import Growth
+from benchmarks.our_notebook import Notebook
 from benchmarks.our_programs import Programs
 from benchmarks.our_runtime import Call
 from benchmarks.our_state import State
 from benchmarks.travelling import Define, Mapper
 
 
-class Cloudburst(Programs, State, Growth):
+class Cloudburst(Programs, State, Notebook):
     """This project: its probes of calls, and all others."""
 
     def noop(self) -> Probe:
@@ -184,11 +183,6 @@ class Cloudburst(Programs, State, Growth):
     def chaining(self, length: int) -> Call:
         dag = self._chain(length)
         return lambda: dag(1)
-
-    def _chain(self, length: int) -> Any:
-        names = [self._function(f"link{index}", work.increment).name for index in range(length)]
-        edges = list(itertools.pairwise(names))
-        return self.cb.dag(f"chain{length}", functions=names, edges=edges)
 
     def ladder(self, nodes: int) -> Probe:
         """Forks and joins in turn, each function with an argument of its own; the time for one of them.

@@ -19,6 +19,7 @@ from benchmarks.cases.code import GROUP as CODE
 from benchmarks.cases.growth import GROUP as GROWTH
 from benchmarks.cases.growth import PEERS_FLIGHT_MAX
 from benchmarks.cases.levels import GROUP as LEVELS
+from benchmarks.cases.notebook import GROUP as NOTEBOOK
 from benchmarks.cases.programs import BESIDE
 from benchmarks.cases.programs import GROUP as PROGRAMS
 from benchmarks.cases.stages import GROUP as STAGES
@@ -158,7 +159,14 @@ restart and other hosts no files; the peers' workers import them once, and have 
 one chunk for each worker; the others make a call for each item. Ray's actors get the function from its object
 store, and Dask's workers have it scattered. ipyparallel is not set up for closures here."""
 
+NOTEBOOK_NOTE = """\
+Each system is started and called by cells of a kernel of its own; the limits and plain Python are not. The
+front end takes what is published and says that the displays are watched, but draws nothing: what a browser
+takes is not in the figures. Processor time is that of the kernel, ipykernel's own included, and of the
+runtime."""
+
 NOTES = {
+    NOTEBOOK: NOTEBOOK_NOTE,
     CODE: CODE_NOTE,
     COMPOSITIONS: COMPOSITIONS_NOTE,
     ARRAYS: ARRAYS_NOTE,

@@ -2,14 +2,19 @@
 
 Law: it reads one request a line from its standard input and answers each with one line on what was its
 standard output; what the contender itself prints goes to standard error. At the end of the input it stops.
+With the option ``in_kernel`` the contender lives in a Jupyter kernel, whose front end this process is.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import sys
+import tempfile
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from benchmarks.contender import Contender, contender_class
@@ -20,23 +25,29 @@ def main() -> None:
     """Start the contender, answer until there are no more requests, stop it."""
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)
-    name, options, *address = sys.argv[1:]
-    contender = contender_class(name)(**json.loads(options))
+    name, written, *address = sys.argv[1:]
+    options = json.loads(written)
+    if options.pop("in_kernel", False):
+        from benchmarks.kernel import Kernel
+
+        with contextlib.closing(Kernel(name, options, tempfile.gettempdir())) as kernel:
+            serve(kernel.answer, answers)
+        return
+    contender = contender_class(name)(**options)
     try:
         contender.attach(address[0]) if address else contender.start()
-        serve(contender, answers)
+        serve(partial(answer, contender, {}), answers)
     finally:
         contender.stop()
 
 
-def serve(contender: Contender, answers: Any) -> None:
+def serve(answering: Callable[[dict[str, Any]], dict[str, Any]], answers: Any) -> None:
     """One answer per request."""
-    probes: dict[str, Probe | None] = {}
     _say(answers, {"ready": True})
     for line in sys.stdin:
         request = json.loads(line)
         try:
-            _say(answers, answer(contender, probes, request))
+            _say(answers, answering(request))
         except Exception as error:
             _say(answers, {"error": f"{type(error).__name__}: {error}"})
 

@@ -13,3 +13,4 @@ from benchmarks.cases import levels as levels
 from benchmarks.cases import growth as growth
 from benchmarks.cases import code as code
 from benchmarks.cases import programs as programs
+from benchmarks.cases import notebook as notebook
