@@ -115,10 +115,7 @@ def _expression(sketch: Sketch, variables: Collection[str]) -> str:
     rows = [sketch.sources]
     while row := fed_by.pop(tuple(rows[-1]), None):
         rows.append(row)
-    flat = [name for row in rows for name in row]
-    if flat != list(sketch.nodes) and sorted(flat) != sorted(names):
-        return ""
-    if len(flat) != len(set(flat)):
+    if sorted(name for row in rows for name in row) != sorted(names):
         return ""
     return " >> ".join(_row(row) for row in rows)
 
