@@ -186,7 +186,10 @@ def test_nothing_is_kept_of_a_display_that_is_over(shown: list[Handle]) -> None:
     eventually(lambda: gc.collect() >= 0 and kept() is None)
 
 
-def test_it_looks_by_itself_only_while_somebody_watches(shown: list[Handle]) -> None:
+def test_it_looks_by_itself_only_while_somebody_watches(
+    shown: list[Handle], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(showing, "REST_S_MAX", 0.0)  # however long a look takes
     display = begun(Counter())
     live: Any = display._live
     display.watched_until = display.looked_at = 100.0
