@@ -33,6 +33,8 @@ class Pace:
     ----------
     quick
         The names of those functions.
+    took_ms
+        By function, what the run took that was noted last; of a batch, all of it.
 
     Examples
     --------
@@ -48,11 +50,13 @@ class Pace:
 
     def __init__(self) -> None:
         self.quick: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
+        self.took_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
         self._owed: dict[str, int] = BoundedDict(FUNCTIONS_MAX)
         self._ever_quick: dict[str, None] = BoundedDict(FUNCTIONS_MAX)
 
-    def note(self, function: str, each_ms: Millis, runs: int) -> None:
+    def note(self, function: str, each_ms: Millis, runs: int, as_batch: bool = False) -> None:
         """A function has run so often, for so long each time."""
+        self.took_ms[function] = each_ms * runs if as_batch else each_ms
         if each_ms >= QUICK_MS:
             self.quick.pop(function, None)
             times = int(min(each_ms, SURPRISE_MS_MAX)) if function in self._ever_quick else 1

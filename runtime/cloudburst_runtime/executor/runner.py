@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
+from cloudburst_runtime.executor.batches import Batches
 from cloudburst_runtime.executor.chunks import Chunks
 from cloudburst_runtime.executor.functions import function_names, has_one_chance
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
@@ -110,6 +111,7 @@ class Runner:
         self.mean_run_ms = 0.0
         self.ran_count = 0
         self.pace = Pace()
+        self._batches = Batches(self.queue, self.pace, config.batch_max)
         self.versions = load.loading.versions
         self._gathers = False
         self._is_mixed = False
@@ -175,8 +177,8 @@ class Runner:
             return effects + self._stealing.waits(self, now)
         if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
             return self._begin_row(row, now + REMINDER_MS)
-        companions = self.queue.take(self.batch_max - 1, task.batches_with) if task.is_batchable else ()
-        effects = [Execute(self._begin([task, *companions]))]
+        tasks = self._batches.take(task, now) if task.is_batchable else [task]
+        task, effects = tasks[0], [Execute(self._begin(tasks))]
         if not self.queue.count:
             return effects
         if task.is_sequel:
@@ -305,7 +307,7 @@ class Runner:
         function = task.function
         assert function is not None
         if took_ms >= QUICK_MS or function.name not in self.pace.quick:
-            self.pace.note(function.name, took_ms / runs, runs)
+            self.pace.note(function.name, took_ms / runs, runs, task.batching)
             self._load.ran_at[function.name] = self.since
             if self.queue.count and took_ms >= QUICK_MS:
                 self.queue.note_long_run(task.id.client, took_ms)

@@ -58,6 +58,8 @@ class Known(Record, frozen=True):
     joins
         For each node, the only one that it feeds, if that needs others too and both are ordinary; else None.
         Nodes with the same are *siblings*.
+    batching_depth
+        The least depth of a node that batches; 0 if none does.
     """
 
     plan: Plan
@@ -66,6 +68,7 @@ class Known(Record, frozen=True):
     links: tuple[bool, ...]
     races: frozenset[int]
     joins: tuple[int | None, ...]
+    batching_depth: int
 
     @classmethod
     def of(cls, plan: Plan) -> Known:
@@ -82,7 +85,10 @@ class Known(Record, frozen=True):
             after[0] if len(after) == 1 and not links[index] and races.isdisjoint((index, *after)) else None
             for index, after in enumerate(topology.succs)
         )
-        return cls(plan, topology, len(nodes) == 1 and not races, links, races, joins)
+        batching = (depth for node, depth in zip(nodes, topology.depth, strict=True) if node.batching)
+        return cls(
+            plan, topology, len(nodes) == 1 and not races, links, races, joins, min(batching, default=0)
+        )
 
 
 class Task(msgspec.Struct, eq=False, gc=False):

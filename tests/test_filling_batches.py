@@ -1,0 +1,76 @@
+"""A batching function that shares its executor with the steps before it."""
+
+from itertools import pairwise
+
+import pytest
+
+from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.messages import Cancel, DagNode, Pin, Plan, Session
+from tests.executor_bench import Bench
+
+SERVED = 9
+
+
+def called(count, names=("f", "batch"), batching=("batch",), **header):
+    """An executor with so many calls of a chain, all of whose steps are its own."""
+    bench, nodes = Bench(batch_max=5), [DagNode(name, batching=name in batching) for name in names]
+    bench.tell("node", Pin([], [Plan(SERVED, "p", nodes, [1] * len(nodes), [*pairwise(range(len(nodes)))])]))
+    for number in range(1, count + 1):
+        bench.call(number, SERVED, ["e1"] * len(nodes), **header)
+    return bench
+
+
+def sizes(bench, **took_ms):
+    """By function, how many requests each run had, until nothing is left."""
+    found = {}
+    while running := bench.core.running:
+        name = running[0].function.name
+        found.setdefault(name, []).append(len(running))
+        bench.now += took_ms.get(name, 0.01)
+        bench.ran()
+    return found
+
+
+@pytest.mark.parametrize("names", [("f", "batch"), ("f", "g", "batch"), ("f", "batch", "g")])
+def test_the_steps_before_it_fill_its_batches_and_the_last_one_waits_for_nothing(names):
+    assert sizes(called(12, names), batch=10)["batch"] == [5, 5, 2]
+
+
+def test_a_second_one_does_not_break_up_the_batches_of_the_first():
+    found = sizes(called(12, ("f", "g", "h", "batch"), ("g", "batch")), g=10, batch=10)
+    assert found["g"] == found["batch"] == [5, 5, 2]
+
+
+@pytest.mark.parametrize(("before_ms", "expected"), [(5, [1, 5, 1]), (15, [1, 3, 3]), (50, [1] * 7)])
+def test_a_request_waits_for_no_longer_than_a_few_batches_take(before_ms, expected):
+    assert sizes(called(7), f=before_ms, batch=10)["batch"] == expected
+
+
+@pytest.mark.parametrize("header", [{"urgent": True}, {"session": Session("dsc", "")}])
+def test_what_is_urgent_or_never_batched_goes_on_at_once(header):
+    bench = called(3, **header)
+    bench.ran()
+    assert bench.core.running[0].batching
+
+
+def test_it_does_not_wait_for_steps_that_feed_another_executor():
+    bench = called(1)
+    bench.call(2, SERVED, ["e1", "e2"])
+    bench.ran()
+    assert bench.core.running[0].batching
+
+
+def test_a_request_that_has_let_others_go_first_can_be_cancelled():
+    bench = called(3)
+    bench.ran()
+    bench.tell("c1", Cancel("c1", 1, 0, 2))
+    assert sizes(bench)["batch"] == [2]
+
+
+def test_a_batch_that_stays_small_does_not_look_through_all_calls_that_wait(monkeypatch):
+    bench, looked = called(500), []
+    monkeypatch.setattr(Task, "batches_with", lambda *both: bool(looked.append(both)))
+    bench.now += 50
+    bench.ran()
+    assert bench.core.running[0].batching
+    assert len(looked) < 100
