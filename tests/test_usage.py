@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 import threading
@@ -175,3 +176,11 @@ def test_what_those_have_used_is_known_while_they_run_and_afterwards():
 def test_a_key_that_is_held_counts_for_less_than_other_polls(monkeypatch):
     monkeypatch.setattr(time, "process_time", lambda: 0.1)
     assert Polls().rate(0, 0, held=2_000) == pytest.approx(5.0)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere nobody asks")
+def test_the_question_for_children_leaves_their_ends_to_whoever_has_started_them():
+    with subprocess.Popen(["sh", "-c", "exit 7"]) as process:
+        os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+        assert usage_module._has_children()
+    assert process.returncode == 7

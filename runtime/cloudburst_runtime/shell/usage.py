@@ -135,9 +135,9 @@ def surplus_ms() -> float:
 
 def started_ms() -> float:
     """What the processes that this one has started have used, whether they have ended or not."""
-    threads = dict(_threads(os.getpid()))
+    threads = dict(_threads(os.getpid())) if _has_children() else {}
     with contextlib.suppress(OSError):
-        for own in os.listdir("/proc/self/task"):
+        for own in os.listdir("/proc/self/task") if threads else ():
             threads.pop(own, None)
     return sum(threads.values()) + sum(os.times()[2:4]) * 1000
 
@@ -150,13 +150,23 @@ def _used_ms() -> float:
 def _threads(process: int) -> Iterator[tuple[str, float]]:
     """The threads of a process and of those that it has started, with how many milliseconds each has run or
     was ready to; nothing where the system does not say so."""
+    is_parent = process != os.getpid() or _has_children()
     with contextlib.suppress(OSError):
         for thread in os.listdir(f"/proc/{process}/task"):
             with contextlib.suppress(OSError, ValueError):  # it has just ended
                 running, ready, _ = _read(f"/proc/{process}/task/{thread}/schedstat")
                 yield thread, (int(running) + int(ready)) / 1e6
-                for child in _read(f"/proc/{process}/task/{thread}/children"):
+                for child in _read(f"/proc/{process}/task/{thread}/children") if is_parent else ():
                     yield from _threads(int(child))
+
+
+def _has_children() -> bool:
+    """Whether this process may have any: one system call spares most executors a dozen files."""
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except (ChildProcessError, AttributeError):  # the latter where there is no /proc either
+        return False
+    return True
 
 
 def _read(path: str) -> list[str]:
