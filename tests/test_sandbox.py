@@ -74,6 +74,16 @@ def test_a_long_run_is_told_of_before_its_result_is_encoded_unless_that_waits(
     assert expected == HAPPENED
 
 
+def test_it_is_at_a_task_until_the_result_is_encoded(monkeypatch):
+    sandbox, seen = Sandbox(SimpleNamespace(), Streams(100)), []
+    monkeypatch.setattr(Noticed, "__reduce__", lambda self: (seen.append(sandbox.at_task) or int, ()))
+    header, function = Header("c1", 1, 0, 1, ["e1"]), FunctionSpec("f", 1, pickle.dumps(takes_long))
+    sandbox.run_one(
+        Task(header.task(0), header, args=Args(encode(((), {}))), node=DagNode("f"), function=function)
+    )
+    assert (seen, sandbox.at_task) == ([True], False)
+
+
 @pytest.mark.parametrize("late", [None, Failure("CallTimeout", "late")])
 @pytest.mark.parametrize("timeout", [None, 2.0])
 def test_only_user_code_with_a_limit_is_timed_and_gives_nothing_if_it_was_late(timeout, late):

@@ -7,8 +7,8 @@ from hypothesis import strategies as st
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Timer
 from cloudburst_runtime.executor.pace import RUNS_AFTER_SLOW, RUNS_AT_FIRST, SURPRISE_MS_MAX, Pace
-from cloudburst_runtime.executor.stealing import HEAVY_BYTES, OFFER_MS, TIMER
-from cloudburst_runtime.executor.tasks import StillRunning
+from cloudburst_runtime.executor.stealing import HEAVY_BYTES, OFFER_MS, SHORT_MIN, TIMER
+from cloudburst_runtime.executor.tasks import Outcome, Ran, StillRunning
 from cloudburst_runtime.messages import (
     STOLEN_MAX,
     Args,
@@ -284,3 +284,44 @@ def test_who_seemed_silent_a_moment_ago_may_steal():
     assert world.lease("c1", "f").placement == [["e1"]]
     assert receivers(world.say("e1", backlog(2, ["f"])), WhenFree) == ["e2"]
     assert receivers(world.say("e2", FREE), Steal) == ["e1"]
+
+
+def lagging(runs=SHORT_MIN, took_ms=0.0, first=SINGLE):
+    """After such runs, calls wait while the main thread is between two of them."""
+    bench = Bench()
+    for number in range(runs):
+        bench.call(1000 + number)
+        began, bench.now = bench.now, bench.now + 5.0
+        bench.take(Ran(bench.core.running, [Outcome(encode(1), None, began, began + took_ms)]))
+    bench.core.stealing.is_at_task = bool
+    bench.call(100, first)
+    calls(bench, 4)
+    return bench
+
+
+def test_short_calls_that_only_lag_are_not_offered_until_one_of_them_is_slow():
+    bench = lagging()
+    bench.now += AFTER_MS
+    assert bench.take(Timer(TIMER)) == [SetTimer(TIMER, bench.now + AFTER_MS)]
+    bench.core.stealing.is_at_task = lambda: True
+    assert told(bench) == [backlog(4, ["f"])]
+
+
+def test_a_thief_that_comes_when_the_slow_one_is_over_gets_none_and_the_next_slow_one_is_told():
+    bench = lagging()
+    bench.core.stealing.is_at_task = iter([True, False, True]).__next__
+    told(bench)
+    effects = bench.tell("node", Steal("e2", ["f"], ["c1"]))
+    assert effects == [Send("node", backlog(4, [])), SetTimer(TIMER, bench.now + AFTER_MS)]
+    assert told(bench) == [backlog(4, ["f"])]
+
+
+@pytest.mark.parametrize("how", [{"runs": SHORT_MIN - 1}, {"took_ms": 5.0}, {"first": BATCH}])
+def test_other_runs_are_offered_wherever_the_main_thread_is(how):
+    assert told(lagging(**how)) == [backlog(4, ["f"])]
+
+
+def test_whatever_holds_short_calls_up_for_long_they_are_offered():
+    bench = lagging()
+    bench.now += OFFER_MS
+    assert told(bench) == [backlog(4, ["f"])]

@@ -51,6 +51,11 @@ BEHIND_MAX = 16
 LATE_MS = 1.0
 """An executor that has answered nothing since it was sent a call so long ago may be at a long one, whatever
 its function took before. To a short call it counts as `BEHIND_MAX` more."""
+SHORT_MIN = 8
+"""After so many short calls in a row the next ones go to a *crew*: as many executors as there are cores. More
+would take turns on these, each woken for a single call and with cold caches."""
+STUCK_MS = 20.0
+"""Who has answered nothing for so long is of no crew."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
@@ -102,8 +107,8 @@ class Dispatcher:
         self._light: dict[int, list[PeerName]] = {}
         self._light_load: Counter[PeerName] = Counter()
         """The tasks in ``load`` that are `Warmths.light`: by call, and by executor."""
-        self._occupied: dict[PeerName, None] = {}
-        """Those that were sent other calls than brief ones since they last had none."""
+        self._occupied: dict[PeerName, bool] = {}
+        """Those that were sent other calls than brief ones since they last had none; True: long ones."""
         self._owes_since: dict[PeerName, Millis] = {}
         """When each was sent the first call since one has run there."""
         self._answered: dict[PeerName, None] = {}
@@ -162,7 +167,7 @@ class Dispatcher:
         call.probe_at = now + self._resend_ms
         for peer in schedule:
             load[peer] = load.get(peer, 0) + 1
-            self._occupied[peer] = None
+            self._occupied[peer] = not held.short or self._occupied.get(peer, False)
             self._owes_since.setdefault(peer, now)
         if not held.simple:
             if held.warmths is not None:
@@ -209,10 +214,11 @@ class Dispatcher:
                 near = self._callers.at_home(held, now) or self._callers.for_one(held, near)
             peer = near[0]
             if load.get(peer):
+                near = self._crew(held, near, now)
                 loads = self._loads_for(held, near, now)
                 peer = self._one_for(held, near, 1, loads) or least(near, loads)
         if held.brief < BRIEF_MIN:
-            self._occupied[peer] = None
+            self._occupied[peer] = not held.short or self._occupied.get(peer, False)
         load[peer] = load.get(peer, 0) + 1
         self._owes_since.setdefault(peer, now)
         plan, last = lease.plan.number, self._clock.last
@@ -228,6 +234,19 @@ class Dispatcher:
         if not call.common:
             header.one_chance = call.has_one_chance
         return header
+
+    def _crew(self, held: Held, near: list[PeerName], now: Millis) -> list[PeerName]:
+        """Of short calls, the first of these that have no long ones, one for each core; else all."""
+        if len(near) <= self._cores or held.short < SHORT_MIN or self._callers is not None:
+            return near
+        crew, stuck_at, doubted = [], now - STUCK_MS, self.silence.doubted
+        for peer in near:
+            is_stuck = peer in doubted or self._owes_since.get(peer, now) < stuck_at
+            if not (is_stuck or self._occupied.get(peer)):
+                crew.append(peer)
+                if len(crew) == self._cores:
+                    return crew
+        return near
 
     def _loads_for(self, held: Held, near: list[PeerName], now: Millis) -> dict[PeerName, int]:
         """How much a few more calls would have to wait for at each executor."""
@@ -266,7 +285,9 @@ class Dispatcher:
             return [warmths.whole.choose(places, self._in_the_way(now), tasks - len(warmths.light))] * tasks
         if warmths is not None and (held.simple or not warmths.are_everywhere(lease)):
             return self._by_warmth(held, warmths, self._in_the_way(now))
-        if held.simple or lease.policy != "locality":
+        if held.nearest is not None:
+            return [least(self._crew(held, held.nearest, now), self.load)]
+        if lease.policy != "locality":
             return assign(lease, held.topology, self.load, self._uniform, self._turn)
         loads = [self.load.get(name, 0) for name in held.executors]
         lowest = min(loads)
@@ -358,6 +379,7 @@ class Dispatcher:
         again, and so on."""
         if self._callers is not None:
             near = self._callers.at_home(held, now) or self._callers.passed_over(held, near, len(calls))
+        near = self._crew(held, near, now)
         loads = self._loads_for(held, near, now) if len(calls) <= BEHIND_MAX else self.load
         one = self._one_for(held, near, len(calls), loads)
         if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:
@@ -386,7 +408,7 @@ class Dispatcher:
         self.load[peer] = self.load.get(peer, 0) + len(calls)
         self._owes_since.setdefault(peer, now)
         if held.brief < BRIEF_MIN:
-            self._occupied[peer] = None
+            self._occupied[peer] = not held.short or self._occupied.get(peer, False)
 
     def move(self, call: OwnedCall, nodes: list[int], executor: PeerName) -> list[PeerName]:
         """Tasks of the call went to another executor; returns the new schedule."""
@@ -394,7 +416,7 @@ class Dispatcher:
         schedule = list(call.header.schedule)
         self.release([schedule[node] for node in nodes], has_run=False)
         self.load[executor] = self.load.get(executor, 0) + len(nodes)
-        self._occupied[executor] = None
+        self._occupied[executor] = True
         for node in nodes:
             schedule[node] = executor
         call.header = msgspec.structs.replace(call.header, schedule=schedule)

@@ -81,8 +81,9 @@ class Runner:
         When a task last had its outcome that was sent at once (`Gave`).
     mean_run_ms
         How long a task takes, as a moving average.
-    ran_count
-        How many have run.
+    ran_count, short_count
+        How many have run; and how many since the last that was not short by its own time, which of a row is
+        that of the first.
     pace
         Which functions are quick.
     versions
@@ -97,6 +98,7 @@ class Runner:
         self._executors_max = max(config.executors_min, config.executors_max, 1)
         self._row_max = 1 if config.trace else config.row_max  # each call that is traced has its own stages
         self._row_queued_min = config.row_queued_min
+        self._short_ms = config.short_run_ms
         self._row_ms = config.row_ms
         self._short = ShortRuns(config.short_run_ms, config.together_after)
         self.chunks = Chunks(config, self._row_max)
@@ -109,7 +111,7 @@ class Runner:
         self.since: Millis = 0.0
         self.gave_at: Millis = 0.0
         self.mean_run_ms = 0.0
-        self.ran_count = 0
+        self.ran_count = self.short_count = 0
         self.pace = Pace()
         self._batches = Batches(self.queue, self.pace, config.batch_max)
         self.versions = load.loading.versions
@@ -283,6 +285,8 @@ class Runner:
             now = outcomes[-1].ended
         took_ms, self.since = now - self.since, now
         self.ran_count += count
+        is_short = first.ended - first.started + first.decode_ms < self._short_ms
+        self.short_count = self.short_count + count if is_short else 0
         self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if count > 1 and not (task.batching or task.plain):
             if took_ms >= QUICK_MS:  # else each is still known to be quick

@@ -108,6 +108,8 @@ class Sandbox:
         True exactly while user code runs: only then may a signal handler raise `Interrupted`.
     tasks
         What runs: one task, or a batch.
+    at_task
+        Whether a single task is amid `run_one`: from loading its function to encoding what it gives.
     loading, loaded_at
         Whether its function is being loaded, or built; and when that was last over.
     on_unloaded
@@ -136,7 +138,7 @@ class Sandbox:
         self._share = share
         self._soon = soon
         self._arguments = arguments.Arguments(derived, lend)
-        self.in_user_code = self.loading = False
+        self.in_user_code = self.at_task = self.loading = False
         self.tasks: list[Task] = []
         self.forked, self.loaded_at = False, 0.0
         self._loaded: dict[tuple[str, int], Loaded] = {}
@@ -184,9 +186,10 @@ class Sandbox:
 
         ``waits``: other user code may run before the result is sent.
         """
-        self.tasks = [task]
+        self.tasks, self.at_task = [task], True
         if type(task.function) is Fused:
-            return self._run_whole(task, task.function)
+            outcome, self.at_task = self._run_whole(task, task.function), False
+            return outcome
         failure, result, started, ended, decode_ms = self._attempt(task, self._arguments.of_task)
         if not waits and ended - started > LONG_MS:
             self._soon(task)
@@ -205,6 +208,7 @@ class Sandbox:
         stdout, stderr = self.streams.take()
         shown = figures.take() if figures.shown else None
         outcome = Outcome(value, failure, started, ended, stdout, stderr, invalid, decode_ms, shown)
+        self.at_task = False
         return replace(outcome, load_ms=self._take_load()) if self.load_ms else outcome
 
     def build(self, task: Task) -> Outcome:

@@ -36,6 +36,9 @@ OFFER_MS = 100.0
 from reading since: then the thief is free no more, and cancels lie unread of calls that were made elsewhere
 (`client.relief`)."""
 
+SHORT_MIN = 4
+"""After so many short runs in a row, the time between two calls is no reason for a theft."""
+
 HEAVY_BYTES = 1 << 20
 """A task stays that has more than this outside shared memory: to send it may take longer than to wait."""
 
@@ -58,6 +61,8 @@ class Stealing:
     ----------
     is_asked
         Whether the scheduler wants to know when there is nothing to do.
+    is_at_task
+        Tells `Sandbox.at_task`; the shell sets it.
     """
 
     def __init__(
@@ -77,6 +82,7 @@ class Stealing:
         self._told: Backlog | None = None
         self._holds_until: Millis = 0.0
         self.is_asked = False
+        self.is_at_task: Callable[[], bool] = lambda: True
 
     # ------------------------------------------------------------ with too much to do
 
@@ -92,11 +98,15 @@ class Stealing:
     def on_timer(self, runner: Runner, now: Millis) -> Effects:
         """Tell the scheduler, if they still do."""
         self._armed = False
+        if self._only_lags(runner, now):
+            return self._look_again(now)
         backlog = self._backlog(runner, now)
         return self._tell(backlog, now) if backlog.functions else []
 
     def on_steal(self, message: Steal, runner: Runner, now: Millis) -> tuple[list[Task], Effects]:
         """Take a thief's share out of the queue: half, and all that are soon done. And tell what is left."""
+        if self._only_lags(runner, now):
+            return [], self._tell(Backlog(runner.queue.count, [], []), now) + self._look_again(now)
         if now > self._holds_until:
             return [], self._tell(self._backlog(runner, now), now)
         allowed = set(message.functions)
@@ -112,6 +122,18 @@ class Stealing:
         left = self._backlog(runner, now)
         is_in_vain = not stolen and left == self._told  # the same offer would bring the same thief back
         return stolen, self._tell(Backlog(left.queued, [], []) if is_in_vain else left, now)
+
+    def _only_lags(self, runner: Runner, now: Millis) -> bool:
+        """Whether a run seems slow though no call of it is: it waits for a processor, or for the thread that
+        serves thieves. Each theft would add to that, until short calls do nothing but move."""
+        if runner.short_count < SHORT_MIN or not (runner.queue.count and runner.running):
+            return False
+        first = runner.running[0]
+        return now < runner.since + OFFER_MS and not (first.batching or first.builds or self.is_at_task())
+
+    def _look_again(self, now: Millis) -> Effects:
+        self._armed = True
+        return [SetTimer(TIMER, now + self._after_ms)]
 
     def _backlog(self, runner: Runner, now: Millis) -> Backlog:
         tasks = self._movable(runner, now)

@@ -199,6 +199,7 @@ class ExecutorProcess:
         self.interrupts = interrupts.Interrupts()
         self.loop = Loop(self.core, self.hub, carry, self._on_away, self.interrupts)
         self.interrupts.amid = self.loop.amid
+        self.core.stealing.is_at_task = lambda: self.sandbox.at_task
         self.core.orders.has_unread = self.loop.has_unread
         self.core.arrears.announced = slate.announced
         self.sandbox.stopwatch = Stopwatch(self.core.limits, slate.dial, self.loop.post)
@@ -318,6 +319,7 @@ class ExecutorProcess:
         loans, imported_ms = len(self._lending.loans), self._imports.total_ms
         self._slate.dial.stack(depth := len(self.core.runner.suspended))
         suspension.on_top(self.sandbox, partial(self._run_next, tasks))
+        self.sandbox.at_task = True
         self._slate.dial.stack(depth - 1)
         self._imports.total_ms = imported_ms  # its caller has not imported that
         if self.sandbox.ballast.is_spent:
