@@ -217,6 +217,12 @@ class Cloudburst(Programs, State, Notebook):
         call = self.chaining(2)
         return timed(lambda: self.cb.gather([call() for _ in range(count)]), expect=[3] * count, each=count)
 
+    def batched(self, count: int, seconds: float) -> Probe:
+        """The same where the second function batches, and computes for so long whatever it is given."""
+        model = self.cb.function(lambda xs: work.compute(seconds) and xs, name="model", batching=True)
+        dag = self.cb.dag("batched", self.same >> model)
+        return timed(lambda: self.cb.gather(map(dag, range(count))), expect=list(range(count)), each=count)
+
     def chains_on_keys(self, count: int) -> Probe:
         """The same with references to so many keys."""
         dag, refs = self._chain(2), self._elements(count)

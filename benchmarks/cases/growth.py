@@ -84,6 +84,20 @@ def executors(effort: Effort) -> list[Case]:
 
 
 @cases_of
+def crowds(effort: Effort) -> list[Case]:
+    """Many calls at once, on more and more executors."""
+    points = [
+        _point(f"executors: {name}, per call", probe, size, args=args, each="call", turns=2)
+        for name, probe, args in (
+            ("2,000 no-ops at once", "burst", (2_000,)),
+            ("200 chains into batches of 5 ms", "batched", (200, 0.005)),
+        )
+        for size in EXECUTORS
+    ]
+    return [] if effort.quick else [_own(point, "crowd", executors=point.size) for point in points]
+
+
+@cases_of
 def flight(effort: Effort) -> list[Case]:
     """More and more calls that have no result yet."""
     sizes = FLIGHT_QUICK if effort.quick else FLIGHT
