@@ -222,7 +222,10 @@ class Replay:
         """What comes of the tasks of a batch that begins with this step, and how they strayed."""
         sandbox = self._sandbox(call, step)
         sandbox.library.begin(step.seen, call.level)
-        if (step.function, step.version) not in sandbox._loaded:
+        if (
+            self._function(call, step).kind == "class"
+            and (step.function, step.version) not in sandbox._loaded
+        ):
             self._prepare_building(sandbox, call, step)
         sandbox.instead, sandbox.unsure, sandbox.unrecorded = "", False, False
         outcomes = sandbox.run(tasks)

@@ -509,3 +509,13 @@ def test_a_map_over_lambdas_is_replayed(tmp_path: Path) -> None:
     with cb.record(tmp_path / "r"):
         assert cb.gather(apply.map([lambda n=n: n for n in range(9)])) == [*range(9)]
     assert not replay_of(read(tmp_path / "r")).divergences
+
+
+def test_the_replay_of_a_plain_function_does_not_sort_all_steps_of_the_record(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with cb.record(tmp_path / "r"):
+        future = cb.function(increment)(1)
+        future.get()
+    monkeypatch.delattr(Replay, "_firsts")
+    assert cb.replay(future) == 2
