@@ -5,7 +5,8 @@ from itertools import pairwise
 import pytest
 
 from cloudburst_runtime.executor.tasks import Task
-from cloudburst_runtime.messages import Cancel, DagNode, Pin, Plan, Session
+from cloudburst_runtime.messages import Args, Call, Cancel, DagNode, Header, Pin, Plan, Session
+from cloudburst_runtime.values import encode
 from tests.executor_bench import Bench
 
 SERVED = 9
@@ -74,3 +75,12 @@ def test_a_batch_that_stays_small_does_not_look_through_all_calls_that_wait(monk
     bench.ran()
     assert bench.core.running[0].batching
     assert len(looked) < 100
+
+
+def test_a_long_dag_whose_header_names_each_executor_once():
+    bench = called(0, ["f"] * 8 + ["batch"])
+    for number in range(1, 11):
+        header = Header("c1", number, 0, SERVED, ["e1"] * 9).brief()
+        assert header.schedule == ["e1"]
+        bench.tell("c1", Call(header, 0, Args(encode(((), {})))))
+    assert sizes(bench, batch=10)["batch"] == [5, 5]

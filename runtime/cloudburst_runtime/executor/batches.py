@@ -38,7 +38,8 @@ class Batches:
         queue = self._queue
         if (feeder := self._feeder(first, now)) is not None:
             queue.restore([first])
-            return queue.take(1, lambda task: task is feeder)
+            queue.remove(feeder)
+            return [feeder]
         among = self._ahead if first.inputs else None
         return [first, *queue.take(self._size_max - 1, first.batches_with, among)]
 
@@ -72,6 +73,6 @@ def _feeds(task: Task, first: Task) -> bool:
     return (
         task.known is known
         and task.session is None
-        and task.header.schedule[node] == task.header.schedule[task.id.node]
+        and task.header.place(node) == task.header.place(task.id.node)
         and depth[task.id.node] < depth[node] == known.batching_depth
     )
