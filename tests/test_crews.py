@@ -65,3 +65,8 @@ def test_where_all_have_long_calls_all_get_some(dealt):
     for number in range(101, 105):
         bench.submit(number, "slow")
     assert dealt(bench) == dict.fromkeys(PLACES, 9)
+
+
+@pytest.mark.parametrize(("since", "executors"), [(0, 5), (100, 5), (300, 2)])
+def test_a_slow_call_after_many_brief_ones_is_noticed_and_long_remembered(dealt, since, executors):
+    assert len(dealt(after([0.001] * 50 + [5.0] + [0.001] * since))) == executors

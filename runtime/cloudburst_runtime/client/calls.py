@@ -76,6 +76,8 @@ class Held(msgspec.Struct, eq=False):
     """How many calls in a row were over in a moment; not counted any further than it matters."""
     short: int = 0
     """How many were so short that an executor may run more than one before it tells of them; as far."""
+    was_late: bool = False
+    """Whether one of those that were counted was far from short."""
     warmths: Warmths | None = None
     """If some of its functions take long to load: who has which."""
     granted: list[list[PeerName]] = []

@@ -487,6 +487,8 @@ class ClientCore:
             count_run(held, self.config.short_run_ms)
             if held.last and held.lease.policy == "locality":
                 self.leases.note_run(held, held.last)
+        elif len(held.executors) > self.config.cores:  # a crew is for short calls alone
+            count_run(held, self.config.short_run_ms)
         self.dispatcher.release(header.schedule)
         del self.calls[call.number]
         if message.published is not None:

@@ -54,6 +54,8 @@ its function took before. To a short call it counts as `BEHIND_MAX` more."""
 SHORT_MIN = 8
 """After so many short calls in a row the next ones go to a *crew*: as many executors as there are cores. More
 would take turns on these, each woken for a single call and with cold caches."""
+SHORT_AFTER_LATE = 256
+"""So many more of a function that has taken `LATE_MS`: it may have a long tail."""
 STUCK_MS = 20.0
 """Who has answered nothing for so long is of no crew."""
 BUSY_CALLS = 2
@@ -237,7 +239,9 @@ class Dispatcher:
 
     def _crew(self, held: Held, near: list[PeerName], now: Millis) -> list[PeerName]:
         """Of short calls, the first of these that have no long ones, one for each core; else all."""
-        if len(near) <= self._cores or held.short < SHORT_MIN or self._callers is not None:
+        if len(near) <= self._cores or self._callers is not None:
+            return near
+        if held.short < SHORT_MIN + SHORT_AFTER_LATE * held.was_late:
             return near
         crew, stuck_at, doubted = [], now - STUCK_MS, self.silence.doubted
         for peer in near:
@@ -517,6 +521,7 @@ def count_run(held: Held, short_ms: Millis) -> None:
     took = held.last[-1].ended - held.last[0].started if held.last else math.inf
     held.brief = held.brief + 1 if took <= BRIEF_MS else 0
     held.short = held.short + 1 if took < short_ms else 0
+    held.was_late |= LATE_MS <= took < math.inf
 
 
 def expected_ms(call: OwnedCall) -> Millis:
