@@ -426,3 +426,11 @@ def test_a_new_version_of_what_is_drawn_is_shown_amid_a_pause(
     version = cb.function(lambda x: x + 10, name="more").version
     twice.editor._beat()
     assert twice.editor.known["more"].version == version
+
+
+def test_a_copy_that_a_cell_has_done_away_with_leaves_its_name_to_others(twice: Page) -> None:
+    with twice.editor._lock:
+        cb.dag("twice", functions=["more"], edges=[])
+        own = cb.function(lambda x: "own", name=twice.dag.functions[1])
+        cb.function(lambda x: x + 10, name="more")
+        assert own(0).get(timeout=PATIENCE) == "own"

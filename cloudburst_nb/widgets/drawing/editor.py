@@ -81,6 +81,7 @@ class Editor:
         self._offered: dict[str, Known] = {}
         self._shown: dict[str, Known | None] = {}
         self._copied: set[str] = set()
+        self._latest: DagSpec | None = None
         self.rev = 0
         self.message = ""
         self.runs = Runs()
@@ -187,11 +188,18 @@ class Editor:
         Whoever says so may hold a lock that an operation under way wants. Copies cannot wait for the ticker:
         the next line of the cell may call them.
         """
-        if isinstance(news, str) and news in self._copied:
+        if isinstance(news, DagSpec):
+            self._latest = news
+        elif news in self._copied:
             with contextlib.suppress(Refused, CloudburstError):  # said when it is to run
-                register_copies(self._client(), self.sketch, news)
+                register_copies(self._client(), self._as_defined(), news)
         self._news.append(news)
         self._ticker.wake()
+
+    def _as_defined(self) -> Sketch:
+        """The sketch by the latest definition, which may have done away with a copy."""
+        latest = self._latest
+        return self.sketch if latest is None else Sketch.of(latest, self.sketch)
 
     def find(self, spec: DagSpec) -> None:
         """That is the runtime's definition: news, if it is of an earlier cell, another client or the disk."""
@@ -374,7 +382,7 @@ class Editor:
         """The drawing, with all that is wrong with it, and its code."""
         self.rev += 1
         self._shown, self._drawn_at = self._used(), time.monotonic()
-        self._copied = {node.copy_of for node in self.sketch.nodes.values()}
+        self._copied = {node.copy_of for node in self.sketch.nodes.values() if node.copy_of}
         self._ticker.wake()
         self._publish({"graph": views.graph(self.sketch, self.known, self.history, self.rev)})
         if self.runs.last is not None or self.runs.book:  # what is stale, or counts, may have changed
