@@ -7,14 +7,18 @@ front end takes all that the kernel publishes, and says that its displays are wa
 from __future__ import annotations
 
 import ast
+import contextlib
 import json
 import os
+import queue
+from collections.abc import Callable
 from typing import Any
 
 from jupyter_client.manager import KernelManager
 
-from benchmarks.stations import BLOCK_SECONDS_MAX, START_SECONDS_MAX, StationError
+from benchmarks.stations import START_SECONDS_MAX, StationError
 
+ENDED = "its kernel has ended"
 BEGIN = """
 import json
 from benchmarks.contender import contender_class
@@ -32,7 +36,7 @@ class Kernel:
     Raises
     ------
     StationError
-        If a cell fails, with its error.
+        If a cell fails, with its error; or if the kernel ends.
     """
 
     def __init__(self, name: str, options: dict[str, Any], home: str) -> None:
@@ -65,13 +69,25 @@ class Kernel:
 
     def _execute(self, cell: str, expression: str = "None") -> Any:
         """Run a cell; the value that an expression has then, by way of JSON."""
+        if not self._manager.is_alive():  # to send might block
+            raise StationError(ENDED)
         asked = {"value": f"json.dumps({expression})"}
-        reply = self._client.execute_interactive(
-            cell, user_expressions=asked, timeout=BLOCK_SECONDS_MAX, output_hook=self._hear
-        )["content"]
+        cell_id = self._client.execute(cell, user_expressions=asked)
+        while not _ends(message := self._next(self._client.get_iopub_msg), cell_id):
+            self._hear(message)
+        while (message := self._next(self._client.get_shell_msg))["parent_header"]["msg_id"] != cell_id:
+            pass  # of a question whether it is ready
+        reply = message["content"]
         if reply["status"] != "ok":
             raise StationError(f"{reply['ename']}: {reply['evalue']}")
         return json.loads(ast.literal_eval(reply["user_expressions"]["value"]["data"]["text/plain"]))
+
+    def _next(self, receive: Callable[..., Any]) -> Any:
+        """The next message of a channel; how long that may take is for whoever asks the station."""
+        while self._manager.is_alive():
+            with contextlib.suppress(queue.Empty):
+                return receive(timeout=1.0)
+        raise StationError(ENDED)
 
     def _hear(self, message: dict[str, Any]) -> None:
         content = message["content"]
@@ -81,3 +97,8 @@ class Kernel:
     def _end(self) -> None:
         self._client.stop_channels()
         self._manager.shutdown_kernel(now=True)
+
+
+def _ends(message: dict[str, Any], cell_id: str) -> bool:
+    is_idle = message["content"].get("execution_state") == "idle"
+    return bool(is_idle and message["parent_header"].get("msg_id") == cell_id)

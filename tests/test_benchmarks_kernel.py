@@ -54,3 +54,12 @@ def test_a_peer_lives_in_a_kernel_too_which_survives_an_error_and_ends_with_its_
     finally:
         station.close()
     assert not any(each.is_running() for each in family)
+
+
+def test_a_kernel_that_ends_is_not_waited_for() -> None:
+    with tempfile.TemporaryDirectory() as home:
+        doomed = Kernel("futures", {}, home)
+        with pytest.raises(StationError, match="has ended"):
+            doomed._execute("import os; contender.stop(); os._exit(1)")
+        with pytest.raises(StationError, match="has ended"):
+            doomed.close()
