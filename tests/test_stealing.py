@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer, Timer
 from cloudburst_runtime.executor.pace import RUNS_AFTER_SLOW, RUNS_AT_FIRST, SURPRISE_MS_MAX, Pace
-from cloudburst_runtime.executor.stealing import HEAVY_BYTES, OFFER_MS, SHORT_MIN, TIMER
+from cloudburst_runtime.executor.stealing import HEAVY_BYTES, OFFER_MS, SHORT_RUNS_MIN, TIMER
 from cloudburst_runtime.executor.tasks import Outcome, Ran, StillRunning
 from cloudburst_runtime.messages import (
     STOLEN_MAX,
@@ -286,7 +286,7 @@ def test_who_seemed_silent_a_moment_ago_may_steal():
     assert receivers(world.say("e2", FREE), Steal) == ["e1"]
 
 
-def lagging(runs=SHORT_MIN, took_ms=0.0, first=SINGLE):
+def lagging(runs=SHORT_RUNS_MIN, took_ms=0.0, first=SINGLE):
     """After such runs, calls wait while the main thread is between two of them."""
     bench = Bench()
     for number in range(runs):
@@ -316,7 +316,7 @@ def test_a_thief_that_comes_when_the_slow_one_is_over_gets_none_and_the_next_slo
     assert told(bench) == [backlog(4, ["f"])]
 
 
-@pytest.mark.parametrize("how", [{"runs": SHORT_MIN - 1}, {"took_ms": 5.0}, {"first": BATCH}])
+@pytest.mark.parametrize("how", [{"runs": SHORT_RUNS_MIN - 1}, {"took_ms": 5.0}, {"first": BATCH}])
 def test_other_runs_are_offered_wherever_the_main_thread_is(how):
     assert told(lagging(**how)) == [backlog(4, ["f"])]
 

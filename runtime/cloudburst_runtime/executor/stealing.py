@@ -36,7 +36,7 @@ OFFER_MS = 100.0
 from reading since: then the thief is free no more, and cancels lie unread of calls that were made elsewhere
 (`client.relief`)."""
 
-SHORT_MIN = 4
+SHORT_RUNS_MIN = 4
 """After so many short runs in a row, the time between two calls is no reason for a theft."""
 
 HEAVY_BYTES = 1 << 20
@@ -126,7 +126,7 @@ class Stealing:
     def _only_lags(self, runner: Runner, now: Millis) -> bool:
         """Whether a run seems slow though no call of it is: it waits for a processor, or for the thread that
         serves thieves. Each theft would add to that, until short calls do nothing but move."""
-        if runner.short_count < SHORT_MIN or not (runner.queue.count and runner.running):
+        if runner.short_count < SHORT_RUNS_MIN or not (runner.queue.count and runner.running):
             return False
         first = runner.running[0]
         return now < runner.since + OFFER_MS and not (first.batching or first.builds or self.is_at_task())

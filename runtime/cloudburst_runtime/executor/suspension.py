@@ -43,7 +43,7 @@ def is_possible(sandbox: Sandbox) -> bool:
 def on_top(sandbox: Sandbox, run: Callable[[], None]) -> None:
     """Have ``run`` use the sandbox, and leave it as it was."""
     library, witnessing = sandbox.library, sandbox.witnessing
-    before = sandbox.tasks, sandbox.load_ms, library._task, witnessing._task
+    before = sandbox.tasks, sandbox.at_task, sandbox.load_ms, library._task, witnessing._task
     sandbox.load_ms, library._task, witnessing._task = 0.0, None, None
     limit, edition = sys.getrecursionlimit(), editions.running
     sys.setrecursionlimit(limit + FRAMES)
@@ -58,6 +58,6 @@ def on_top(sandbox: Sandbox, run: Callable[[], None]) -> None:
             contextvars.Context().run(run)
     finally:
         edition.enter()
-        sandbox.tasks, sandbox.load_ms, library._task, witnessing._task = before
+        sandbox.tasks, sandbox.at_task, sandbox.load_ms, library._task, witnessing._task = before
         if sys.getrecursionlimit() == limit + FRAMES:  # else a library may rely on what it has set
             sys.setrecursionlimit(limit)

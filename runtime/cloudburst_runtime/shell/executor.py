@@ -319,7 +319,6 @@ class ExecutorProcess:
         loans, imported_ms = len(self._lending.loans), self._imports.total_ms
         self._slate.dial.stack(depth := len(self.core.runner.suspended))
         suspension.on_top(self.sandbox, partial(self._run_next, tasks))
-        self.sandbox.at_task = True
         self._slate.dial.stack(depth - 1)
         self._imports.total_ms = imported_ms  # its caller has not imported that
         if self.sandbox.ballast.is_spent:
