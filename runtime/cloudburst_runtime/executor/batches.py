@@ -1,7 +1,8 @@
 """What a batching function is called with, and when a batch lets the steps go first that fill it.
 
-Law: nobody is ever idle for a batch's sake: only the order of tasks that are ready changes, and for a time
-that is bounded by what the function takes.
+Law: nobody is ever idle for a batch's sake: only the order of tasks that are ready changes. For how long is a
+guess from the last runs: behind a step that turns out slow, a request waits as any task does. So no step goes
+first that may use the library, or whose DAG was seen to use a client: it might wait for that very request.
 
 A call that has begun goes before those that have not. So of ``prepare >> model`` on one executor each request
 would be a batch of its own, however many calls wait.
@@ -9,6 +10,7 @@ would be a batch of its own, however many calls wait.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from itertools import islice
 
 from cloudburst_runtime.executor.pace import QUICK_MS, Pace
@@ -19,15 +21,22 @@ from cloudburst_runtime.ids import Millis
 FILLING_RUNS = 4
 """A batch is filled for so many times as long as the last one ran: then it takes a fifth of the time."""
 
+QUEUED_MIN = 2
+"""With fewer tasks behind a request there is too little to gain."""
+
 AHEAD_BATCHES = 8
 """What belongs to a later step of a DAG is looked for among so many batches' worth of tasks: behind them
 there may be thousands of calls that have not begun."""
 
 
 class Batches:
-    """Of one executor's queue; a batch has up to ``size_max`` requests."""
+    """Of one executor's queue; a batch has up to ``size_max`` requests.
 
-    def __init__(self, queue: Queue, pace: Pace, size_max: int) -> None:
+    ``asking``: the plans whose calls have used a client.
+    """
+
+    def __init__(self, queue: Queue, pace: Pace, asking: Container[int], size_max: int) -> None:
+        self._asking = asking
         self._queue = queue
         self._took_ms = pace.took_ms
         self._size_max = size_max
@@ -45,7 +54,9 @@ class Batches:
 
     def _feeder(self, first: Task, now: Millis) -> Task | None:
         """The next step that leads to a further request, if the batch has room and time for it."""
-        if not first.inputs or first.header.urgent:
+        if not first.inputs or first.header.urgent or self._queue.count < QUEUED_MIN:
+            return None
+        if first.header.plan in self._asking:
             return None
         room = self._size_max - 1
         for task in islice(self._queue, self._ahead):
@@ -54,12 +65,18 @@ class Batches:
                 break
             if _feeds(task, first):
                 until = first.ready_at + FILLING_RUNS * max(QUICK_MS, self._last_ms(first))
-                return task if now + self._last_ms(task) < until else None
+                return task if now + self._last_ms(task) < until and not _may_ask(task) else None
         return None
 
     def _last_ms(self, task: Task) -> Millis:
         assert task.function is not None
         return self._took_ms.get(task.function.name, 0.0)
+
+
+def _may_ask(task: Task) -> bool:
+    function = task.function
+    assert function is not None
+    return function.library_init or function.asks or (function.library and function.library_use != "nothing")
 
 
 def _feeds(task: Task, first: Task) -> bool:

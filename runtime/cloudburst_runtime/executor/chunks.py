@@ -31,6 +31,8 @@ class Chunks:
     ----------
     each_ms
         By plan, how long its calls have taken in this queue.
+    asking
+        The plans whose calls have used a client.
     late_ms
         When one has taken longer than was to be expected.
     """
@@ -41,7 +43,7 @@ class Chunks:
         self._queued_min = 2 * config.chunks_min
         self._runs = ShortRuns(config.chunk_ms / 2, config.together_after)
         self.each_ms = self._runs.each_ms
-        self._asking: dict[int, None] = BoundedDict(PLANS_MAX)
+        self.asking: dict[int, None] = BoundedDict(PLANS_MAX)
         self.late_ms = 1.5 * config.chunk_ms
 
     def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
@@ -53,8 +55,8 @@ class Chunks:
 
     def note_client(self, task: Task) -> None:
         """It has used a client of its own."""
-        if task.header.plan not in self._asking:
-            self._asking[task.header.plan] = None
+        if task.header.plan not in self.asking:
+            self.asking[task.header.plan] = None
 
     def after(self, first: Task, queue: Queue) -> list[Task]:
         """The next tasks that make one with this one; none if an ordinary row is about as long."""
@@ -65,7 +67,7 @@ class Chunks:
         most = min(self._row_max, queue.count // config.chunks_min, int(config.chunk_ms / each_ms))
         if each_ms < config.short_run_ms and most * each_ms <= 2 * config.row_ms:
             return []
-        if plan in self._asking or not (queue.is_in_order_for(first.id.client) and _may_lead(first)):
+        if plan in self.asking or not (queue.is_in_order_for(first.id.client) and _may_lead(first)):
             return []
 
         def fits(task: Task) -> bool:

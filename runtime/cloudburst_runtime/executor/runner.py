@@ -113,7 +113,7 @@ class Runner:
         self.mean_run_ms = 0.0
         self.ran_count = self.short_count = 0
         self.pace = Pace()
-        self._batches = Batches(self.queue, self.pace, config.batch_max)
+        self._batches = Batches(self.queue, self.pace, self.chunks.asking, config.batch_max)
         self.versions = load.loading.versions
         self._gathers = False
         self._is_mixed = False
