@@ -87,8 +87,9 @@ DAGs, and only Redis has keys. They are asked for {flight:,} calls in flight at 
 The points of a curve are measured in turn, up and down the curve, each in a runtime of its own; those of
 *calls in flight* share one, and so do those of *DAG nodes* in a quick run. **× first** compares with the
 first line turn by turn, and is the median of those ratios: the machine's drift is not in it, so it need not
-be the ratio of the p50. Only *memory* and *executors* are measured one point after the other. The latter are
-divided by their limits, which have noise of their own: see p50 and the rounds before taking that for growth.
+be the ratio of the p50. Only *memory* and single calls among *executors* are measured one point after the
+other. The latter are divided by their limits, which have noise of their own: see p50 and the rounds before
+taking that for growth.
 Where points are measured in turn, they have one limit, and a peer is started once for all of them.
 
 After a rest, two executors that a chain goes back and forth between stay on one processor for a while, where
@@ -96,7 +97,7 @@ a hop takes half as long. So the first {lead:g} ms of each block *on two executo
 By default a chain stays on one executor.
 
 The largest points have few samples: where p95 and p99 are the same, that is the slowest one. Of the
-*executors*, all but one are idle: it is one call at a time.
+*executors*, all but one are idle, except in the curves of 2,000 no-ops and of 200 chains.
 """
 
 GROWTH_HEADINGS = ("size", "p50", "p95", "p99", "rounds", "× limit", "× first", "best peer", "× best peer")
