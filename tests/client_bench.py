@@ -36,8 +36,8 @@ PLANS = {
 class Bench:
     """A client ``c1`` and what it did; ``place`` answers as the scheduler would."""
 
-    def __init__(self):
-        self.core = ClientCore(Config(), "c1", HybridClock(0), lambda: 0.5)
+    def __init__(self, **config):
+        self.core = ClientCore(Config(**config), "c1", HybridClock(0), lambda: 0.5)
         self.core.start(0.0)
         self.now = 0.0
         self.serial = 0

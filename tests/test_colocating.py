@@ -22,8 +22,7 @@ class Caller:
     """Calls a DAG with branches, one call after the other."""
 
     def __init__(self, **config: Any) -> None:
-        self.bench = clients.Bench()
-        self.bench.core.config = Config(**config)
+        self.bench = clients.Bench(**config)
         self.number = 0
 
     def begin(self) -> set[str]:

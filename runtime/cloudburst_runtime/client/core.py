@@ -13,15 +13,16 @@ revocation. When an executor is lost, its calls run again as another *attempt*, 
 ``retries`` allow; results of earlier attempts are ignored. A call unanswered for a while is probed, so that
 a lost message delays it and nothing more.
 
-This file routes events and ends calls; `leases` are what calls are placed with, `dependencies`, `gates` and
-`windows` hold some back, `volleys` says which go together, `dispatch` sends them, `recovery` looks after
-those that are not answered, `keyed` ones end in the store, and `requests` are all else that is asked of the
-node and the store. Each call gets exactly one `Resolve`, or is in one `ResolveAll`.
+This file routes events and ends calls; `leases` are what calls are placed with, `placing` asks for them,
+`dependencies`, `gates` and `windows` hold some calls back, `volleys` says which go together, `dispatch` sends
+them, `recovery` looks after those that are not answered, `keyed` ones end in the store, and `requests` are
+all else that is asked of the node and the store. Each call gets exactly one `Resolve`, or is in one
+`ResolveAll`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.client import deadlines, gates, relief, silence, volleys, windows
@@ -35,7 +36,6 @@ from cloudburst_runtime.client.calls import (
     Forget,
     Held,
     KeepResult,
-    LeaseKey,
     Observed,
     OwnedCall,
     Resolve,
@@ -47,15 +47,15 @@ from cloudburst_runtime.client.calls import (
     SubmitAll,
     failed,
 )
-from cloudburst_runtime.client.colocating import Colocating
 from cloudburst_runtime.client.dependencies import Dependencies
 from cloudburst_runtime.client.dispatch import BRIEF_MIN, TIMER, Dispatcher, cancels, count_run, each_is_brief
 from cloudburst_runtime.client.fusing import Fusing
-from cloudburst_runtime.client.inlining import LASTS_MS, Missed, summons
+from cloudburst_runtime.client.inlining import Missed, Permit, summons
 from cloudburst_runtime.client.keyed import Keyed
 from cloudburst_runtime.client.leases import Leases, note_unasked
 from cloudburst_runtime.client.legs import Legs
 from cloudburst_runtime.client.parts import as_it_is
+from cloudburst_runtime.client.placing import Placing
 from cloudburst_runtime.client.recovery import LOST_TIMER, WIDEN_TIMER, Recovery, unavailable
 from cloudburst_runtime.client.relief import Relief
 from cloudburst_runtime.client.requests import Requests
@@ -72,8 +72,6 @@ from cloudburst_runtime.messages import (
     AskPlansDone,
     Astray,
     Crowded,
-    DefineDag,
-    DeleteDag,
     ExecutorLost,
     Exhausted,
     Failed,
@@ -87,7 +85,6 @@ from cloudburst_runtime.messages import (
     Placed,
     Produced,
     Reclaimed,
-    Register,
     Result,
     Results,
     Returns,
@@ -170,8 +167,10 @@ class ClientCore:
         self._keys_asked = self.keyed.asked
         self._deadlines = deadlines.Deadlines(self.calls)
         self._tick_armed = False
-        self._inlines_until: Millis = 0.0
-        self._changes: list[Register | DefineDag | DeleteDag] = []
+        self.permit = Permit(lambda until: self.dispatcher.keep_at(self.leases.within, until))
+        self._placing = Placing(
+            config, self.calls, self.leases, self.requests, self._ask, self._on_leased, self._resolve
+        )
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
             Result: self._on_result,
             Results: lambda message, now: self._on_results(message.results, now),
@@ -179,7 +178,7 @@ class ClientCore:
             Reclaimed: self.relief.on_reclaimed,
             Peeked: self.relief.on_peeked,
             Overdue: self.recovery.on_overdue,
-            Placed: self._on_placed,
+            Placed: self._placing.on_placed,
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
             Moved: self.recovery.on_moved,
@@ -193,8 +192,8 @@ class ClientCore:
             Astray: self.recovery.on_astray,
             Leg: self._on_leg,
             Produced: self._on_produced,
-            Standstill: lambda message, now: [*self._on_exhausted(message, now), Stuck(message)],
-            Exhausted: self._on_exhausted,
+            Standstill: lambda message, now: [*self.permit.on_exhausted(message, now), Stuck(message)],
+            Exhausted: self.permit.on_exhausted,
         }
         self._timers: dict[str, Callable[[Millis], Effects]] = {
             "tick": self._on_tick,
@@ -275,7 +274,7 @@ class ClientCore:
         if kind is Store:
             return self._on_store(event, now)
         if kind is Ask:
-            return self._on_ask(event.message, now)
+            return self._placing.on_ask(event.message, now)
         if kind is Timer:
             return self._on_timer(event, now)
         if kind is SendNow:
@@ -288,7 +287,7 @@ class ClientCore:
             self._keys_asked.add(event.number)
             return []
         if kind is Forget:
-            self._changes = [change for change in self._changes if change.req != event.req]
+            self._placing.forget(event.req)
             return self.requests.forget(event.req, now)
         if kind is PeerLost:
             return self._on_peer_lost(event, now)
@@ -367,10 +366,16 @@ class ClientCore:
         held = self.leases.held.get(key)
         if held is not None:
             return self._dispatch(call, held, now)
-        return self._ask_placement(key, now) if self.leases.wait(key, call) else []
+        return self._placing.wait(key, call, now)
 
-    def _ask_placement(self, key: LeaseKey, now: Millis) -> Effects:
-        return self._ask(self.leases.place(key, self.next_req()), now)
+    def _on_leased(self, calls: Iterable[OwnedCall], held: Held, now: Millis) -> Effects:
+        effects = [effect for call in calls for effect in self._dispatch(call, held, now)]
+        if self.dispatcher.silence.doubted:  # there may be an executor now that has time
+            effects += self.relief.relieve(now)
+        return effects
+
+    def _on_revoke(self, message: Revoke, now: Millis) -> Effects:
+        return self.leases.revoke(message, self.calls)
 
     def _dispatch(self, call: OwnedCall, held: Held, now: Millis) -> Effects:
         """Send a call that has a lease; one that waits for others only learns what it will run."""
@@ -400,57 +405,11 @@ class ClientCore:
             effects += self._arm_tick(now)
         return effects
 
-    # ------------------------------------------------------------ inlining
-
-    def may_inline(self, now: Millis) -> bool:
-        """Whether a function that waits may run its calls itself."""
-        return now < self._inlines_until
-
-    def note_inlined(self, now: Millis) -> None:
-        """It has run one: the next ones need not go to another caller first."""
-        self._inlines_until = now + LASTS_MS
-        self.dispatcher.keep_at(self.leases.within, self._inlines_until)
-
-    def _on_exhausted(self, message: Exhausted | Standstill, now: Millis) -> Effects:
-        self._inlines_until = now + LASTS_MS
-        return []
-
     def _on_missed(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """Summon them. And let the first one through its gate, or a window that suspended functions fill."""
         is_let_in = calls and calls[0].windowed and self.windows.let_pass(calls[0])
         effects = self._let_in(now) if is_let_in else self.gates.let_pass(calls[:1], now)
         return effects + summons(calls, self.leases.within)
-
-    # ------------------------------------------------------------ leases
-
-    def _on_placed(self, message: Placed, now: Millis) -> Effects:
-        self.requests.take(message.req)
-        key = self.leases.place_reqs.pop(message.req, None)
-        if key is None:
-            return []
-        held = self.leases.accept(key, message.lease)
-        if held is None:
-            return self._ask_placement(key, now)
-        held.fusing = Fusing.of(held, self.config, self.leases.streaks)
-        held.colocating = Colocating.of(held, self.config, self.leases.streaks)
-        effects: Effects = []
-        for call in self.leases.placing.pop(key, {}).values():
-            if call.number in self.calls:
-                effects += self._dispatch(call, held, now)
-        if self.dispatcher.silence.doubted:  # there may be an executor now that has time
-            effects += self.relief.relieve(now)
-        return effects + self._make_changes(now) if self._changes else effects
-
-    def _on_refused(self, key: LeaseKey, message: Failed, now: Millis) -> Effects:
-        self.requests.take(message.req)
-        effects: Effects = []
-        for call in self.leases.placing.pop(key, {}).values():
-            if call.number in self.calls:
-                effects += self._resolve(call, message.failure, now)
-        return effects + self._make_changes(now)
-
-    def _on_revoke(self, message: Revoke, now: Millis) -> Effects:
-        return self.leases.revoke(message, self.calls)
 
     # ------------------------------------------------------------ outcomes
 
@@ -618,21 +577,9 @@ class ClientCore:
         for call in list(self.calls.values()):
             if call.number in self.calls:
                 effects += self._resolve(call, self.unavailable, now)
-        self.leases.lose_node()
-        return effects + self._make_changes(now) + self.requests.answer_all(self.unavailable, now)
+        return effects + self._placing.lose_node(now) + self.requests.answer_all(self.unavailable, now)
 
     # ------------------------------------------------------------ requests and the store
-
-    def _on_ask(self, message: Any, now: Millis) -> Effects:
-        """Calls run what was there when they were made: what changes it waits until they have leases."""
-        if type(message) in (Register, DefineDag, DeleteDag) and self.leases.are_awaited(message):
-            self._changes.append(message)
-            return []
-        return self._ask(message, now)
-
-    def _make_changes(self, now: Millis) -> Effects:
-        changes, self._changes = self._changes, []
-        return [effect for message in changes for effect in self._on_ask(message, now)]
 
     def _ask(self, message: Any, now: Millis) -> Effects:
         if self.unavailable is not None:
@@ -653,10 +600,8 @@ class ClientCore:
 
     def _on_reply(self, event: Received, now: Millis) -> Effects:
         message = event.message
-        if type(message) is Failed:
-            key = self.leases.place_reqs.pop(message.req, None)
-            if key is not None:
-                return self._on_refused(key, message, now)
+        if type(message) is Failed and message.req in self.leases.place_reqs:
+            return self._placing.on_refused(message, now)
         effects = self.requests.handle(event, now)
         seen = self.requests.store.floor
         if seen is not self.floor:

@@ -9,13 +9,13 @@ all can go on (as in D. Wagner and B. Calder, "Leapfrogging", PPoPP 1993). How i
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
 
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.effects import Record, Send
-from cloudburst_runtime.ids import PeerName, TaskId
-from cloudburst_runtime.messages import Summon
+from cloudburst_runtime.ids import Millis, PeerName, TaskId
+from cloudburst_runtime.messages import Exhausted, Standstill, Summon
 
 LASTS_MS = 1_000.0
 
@@ -24,6 +24,28 @@ NEXT_MAX = 64
 
 LOOK_MS_MIN, LOOK_MS_MAX = 0.5, 100.0
 """A function that finds none to run looks again after so long, and then twice as long each time."""
+
+
+class Permit:
+    """For how long a client's function may; ``keep_at_home`` is told until when its calls stay with it."""
+
+    def __init__(self, keep_at_home: Callable[[Millis], None]) -> None:
+        self._keep_at_home = keep_at_home
+        self._until: Millis = 0.0
+
+    def holds(self, now: Millis) -> bool:
+        """Whether a function that waits may run its calls itself."""
+        return now < self._until
+
+    def note_inlined(self, now: Millis) -> None:
+        """It has run one: the next ones need not go to another caller first."""
+        self._until = now + LASTS_MS
+        self._keep_at_home(self._until)
+
+    def on_exhausted(self, message: Exhausted | Standstill, now: Millis) -> list[Send]:
+        """There is no other executor to be had."""
+        self._until = now + LASTS_MS
+        return []
 
 
 class Wanted:

@@ -63,7 +63,7 @@ class Waits:
         if sends := core.awaiting.waits(inplace.calls(), now):
             self._perform(sends)
         soon = now + UNTOLD_MS if deadline is None else min(now + UNTOLD_MS, deadline)
-        if not core.may_inline(now) and self._loop.wait(done, soon):
+        if not core.permit.holds(now) and self._loop.wait(done, soon):
             return True
         try:
             inplace.waits(True)
@@ -85,8 +85,8 @@ class Waits:
     def _wait_or_run(self, done: Callable[[], bool], wanted: Wanted) -> bool:
         core, loop, pause_ms = self._core, self._loop, LOOK_MS_MIN
         while not (done() or loop.closed):
-            if not core.may_inline(now_ms()):
-                loop.wait(lambda: done() or core.may_inline(now_ms()))
+            if not core.permit.holds(now_ms()):
+                loop.wait(lambda: done() or core.permit.holds(now_ms()))
             elif inplace.can_suspend() and self._run_next(wanted):
                 pause_ms = LOOK_MS_MIN
             else:
@@ -107,7 +107,7 @@ class Waits:
         finally:
             self.suspended -= 1
         if has_run:
-            self._core.note_inlined(now_ms())
+            self._core.permit.note_inlined(now_ms())
             loop.glance()
         else:
             loop.post(Missed(calls))

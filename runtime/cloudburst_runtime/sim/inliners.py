@@ -36,7 +36,7 @@ class InliningCode(CallingCode):
         process, client = self.process, self.process.connected().client
         if turn != self._turn or self._over or not process.alive:
             return
-        if client.core.may_inline(self.world.now):
+        if client.core.permit.holds(self.world.now):
             calls = self._wanted.next()
             process.take(Suspend([task for _, task in tasks_of(calls)]))
             if process.code is not self:
@@ -67,7 +67,7 @@ class InliningExecutor(CallingExecutor):
         super().take(event)
         if type(event) is Ran and self._below and self.alive:
             vars(self).update(self._below.pop())
-            self.connected().client.core.note_inlined(self.world.now)
+            self.connected().client.core.permit.note_inlined(self.world.now)
             self._interrupt(Interrupt(self.core.running[0]))  # if it was cancelled meanwhile
             self.world.after(STEP_MS, self._report, self.code)
             cast(InliningCode, self.code).wait_on()
