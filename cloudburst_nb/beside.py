@@ -222,7 +222,7 @@ def _was_edited(module: types.ModuleType) -> bool:
         stamp = _stamp(path, status)
     except OSError:  # the file is gone: what was imported is all there is
         return False
-    edited = known.digest != stamp.digest if known is not None else _bytecode_is_older(module, status)
+    edited = known.digest != stamp.digest if known is not None else _bytecode_tells_of_edit(module, status)
     if edited and not _is_executing(module):
         return True
     if edited:
@@ -248,7 +248,7 @@ def _stamp(path: str, status: os.stat_result) -> _Stamp:
         return _Stamp(status.st_mtime_ns, status.st_size, hashlib.blake2b(file.read()).digest())
 
 
-def _bytecode_is_older(module: types.ModuleType, status: os.stat_result) -> bool:
+def _bytecode_tells_of_edit(module: types.ModuleType, status: os.stat_result) -> bool:
     """True if the bytecode that the import left behind was made from another version of the file."""
     cached = _fact(module, "__spec__").cached  # since Python 3.15 a module has no `__cached__`
     if cached is None:
@@ -261,7 +261,14 @@ def _bytecode_is_older(module: types.ModuleType, status: os.stat_result) -> bool
     if len(header) < 16 or int.from_bytes(header[4:8], "little"):  # named by hash, not by time
         return False
     made_of = int.from_bytes(header[8:12], "little"), int.from_bytes(header[12:16], "little")
-    return made_of != (int(status.st_mtime) & 0xFFFFFFFF, status.st_size & 0xFFFFFFFF)
+    if made_of == (int(status.st_mtime) & 0xFFFFFFFF, status.st_size & 0xFFFFFFFF):
+        return False
+    if not sys.dont_write_bytecode and os.access(os.path.dirname(cached), os.W_OK):
+        return True
+    import psutil  # seldom needed, and slow to import
+
+    # The import may have found it outdated already, and has had to leave it.
+    return bool(status.st_ctime >= psutil.Process().create_time())
 
 
 def _execute_again(module: types.ModuleType) -> dict[int, tuple[Any, Any]]:

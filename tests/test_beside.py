@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import os
+import py_compile
 import subprocess
 import sys
 import textwrap
@@ -14,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+import psutil
 import pytest
 
 from cloudburst_nb import beside
@@ -371,3 +373,31 @@ def test_a_lock_is_found_behind_an_object_whose_class_has_no_hash(monkeypatch):
     module.lock = threading.Lock()
     monkeypatch.setitem(sys.modules, "odd", module)
     assert guards._found_in(["odd"], module.lock) == ("odd", ".lock")
+
+
+@pytest.mark.parametrize("is_read_only", [False, True])
+def test_old_bytecode_that_an_import_could_not_replace_is_no_edit(
+    project: Any, monkeypatch: pytest.MonkeyPatch, is_read_only: bool
+) -> None:
+    path = project(helpers="state = None") / "helpers.py"
+    py_compile.compile(str(path))
+    project(helpers="state = []")
+    monkeypatch.setattr(psutil.Process, "create_time", lambda _: path.stat().st_ctime + 1)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    names = cell("import helpers\nhelpers.state.append(1)\ndef f(): return helpers.state")
+    if is_read_only:
+        monkeypatch.setattr(sys, "dont_write_bytecode", False)
+        monkeypatch.setattr(os, "access", lambda *_: False)
+    pack(names["f"])
+    assert names["f"]() == [1]
+
+
+def test_such_bytecode_tells_of_an_edit_in_the_life_of_the_process(
+    project: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    py_compile.compile(str(project(helpers="state = None") / "helpers.py"))
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    names = cell("import helpers\ndef f(): return helpers.state")
+    project(helpers="state = []")
+    pack(names["f"])
+    assert names["f"]() == []
