@@ -434,3 +434,10 @@ def test_a_copy_that_a_cell_has_done_away_with_leaves_its_name_to_others(twice: 
         own = cb.function(lambda x: "own", name=twice.dag.functions[1])
         cb.function(lambda x: x + 10, name="more")
         assert own(0).get(timeout=PATIENCE) == "own"
+
+
+def test_a_copy_follows_the_options_of_its_function(twice: Page) -> None:
+    known = cb.runtimes.state.known
+    for retries in (3, 0):
+        cb.function(abs, name="more", retries=retries)
+        assert known[twice.dag.functions[1]]._packed.spec.retries == retries

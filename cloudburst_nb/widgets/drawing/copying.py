@@ -37,8 +37,8 @@ def _copy(client: Client, of: str, name: str) -> None:
     if origin is None:
         raise Refused(f"{of!r} was registered by another process: only there it can be copied")
     packed = origin._current_packed()
-    if known is None or known._packed.spec.payload != packed.spec.payload:
-        spec = msgspec.structs.replace(packed.spec, name=name, version=0)
+    spec = msgspec.structs.replace(packed.spec, name=name, version=0)
+    if known is None or known._packed.spec != spec:
         made = CloudFunction(Packed(spec, packed.raw, packed.captured, [], packed.init))
         runtimes.announce(made)
         client._adopt(made)
