@@ -17,6 +17,7 @@ from cloudburst_nb.client import Client
 from cloudburst_nb.errors import InvalidDag
 from cloudburst_nb.packaging import pack
 from cloudburst_nb.pipeline import Dag
+from cloudburst_nb.widgets.drawing.editing import apply
 from cloudburst_nb.widgets.drawing.editor import Editor
 from cloudburst_nb.widgets.drawing.measuring import Figures
 from cloudburst_nb.widgets.drawing.ticking import Chore
@@ -441,3 +442,13 @@ def test_a_copy_follows_the_options_of_its_function(twice: Page) -> None:
     for retries in (3, 0):
         cb.function(abs, name="more", retries=retries)
         assert known[twice.dag.functions[1]]._packed.spec.retries == retries
+
+
+def test_copies_go_by_a_definition_that_was_found(twice: Page) -> None:
+    with twice.editor._lock:
+        twice.do("duplicate", nodes=["more"])
+        _, second, third = twice.editor.sketch.nodes
+        ends = {"source": second, "target": third}
+        twice.editor.find(apply(twice.editor.sketch, "connect", ends, twice.editor.known).spec)
+        cb.function(lambda x: x + 10, name="more")
+        assert cb.runtimes.state.known[third](0).get(timeout=PATIENCE) == 10

@@ -82,6 +82,7 @@ class Editor:
         self._shown: dict[str, Known | None] = {}
         self._copied: set[str] = set()
         self._latest: DagSpec | None = None
+        """The last definition that was heard of: it may have yet to be drawn."""
         self.rev = 0
         self.message = ""
         self.runs = Runs()
@@ -206,6 +207,7 @@ class Editor:
         with self._lock:
             self.catch_up()
             if not self._is_defined(spec):
+                self._latest = spec
                 self._adopt(spec)
 
     def catch_up(self) -> None:
@@ -295,6 +297,7 @@ class Editor:
     def _give_way(self, spec: DagSpec) -> None:
         """Another runtime has that under this name, from its disk or a client: a run is not to replace it."""
         if not self._is_defined(spec):
+            self._latest = spec
             self._adopt(spec)
             raise Refused(f"this runtime has another {spec.name!r}, which is shown now: undo replaces it")
 
