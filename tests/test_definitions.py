@@ -319,3 +319,51 @@ def test_a_notebook_that_only_reads_objects_of_its_class_goes_on_remembering_it(
         definitions.forget()
         first, second = (bytecodes(lambda: pickle.loads(sent)) for _ in range(2))
         assert second < first / 10
+
+
+METHODS = """
+    import types
+    class Base:
+        def tell(self): return "base"
+    class Model(Base):
+        def tell(self): return "model"
+        @classmethod
+        def make(cls): return cls.__name__
+    class Heir(Base): pass
+    model, heir = Model(), Heir()
+    """
+
+
+def test_a_class_is_not_pickled_again_with_each_bound_method(notebook: dict[str, Any]) -> None:
+    value = notebook["Plain"]()
+    usual(value)
+    assert bytecodes(lambda: decode(encode(value.__repr__))) < 2 * bytecodes(lambda: decode(encode(value)))
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "method = model.tell",
+        "method = heir.tell",
+        "method = model.make",
+        "method = super(Model, model).tell",
+        "method = heir.tell; Base.tell = lambda self: 'later'",
+        "method = heir.tell; del Base.tell",
+        "method = heir.tell; heir.tell = 5",
+        "method = heir.kept = heir.tell",
+        "method = Heir.kept = heir.tell",
+        "method = types.MethodType(lambda self: 'other', heir)",
+        "method = types.MethodType(bool, heir)",
+    ],
+)
+def test_a_bound_method_arrives_with_its_own_function(tmp_path: Path, text: str) -> None:
+    exec(text, names := cell(METHODS))
+    assert told([usual(names["method"])], "read(0)()", tmp_path) == names["method"]()
+
+
+def test_so_does_one_that_its_class_was_given_elsewhere(tmp_path: Path) -> None:
+    steps = """model := read(0), exec("def tell(self): return 'there'", names := {"__name__": "__main__"}),
+        setattr(type(model), "tell", names["tell"]),
+        __import__("cloudburst_runtime.values").values.encode(model.tell).data"""
+    model = cell(METHODS)["model"]
+    assert pickle.loads(told([usual(model)], steps, tmp_path))() == "there"
