@@ -378,7 +378,8 @@ class ExecutorCore:
         return self._on_shed(order, now) if isinstance(order, Shed) else self._on_steal(order, now)
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
-        places = list(takewhile(lambda place: place != self.name and self._may_take(place), message.to))
+        takers = set(filter(self._may_take, set(message.to) - {self.name}))  # each is named for each task
+        places = list(takewhile(takers.__contains__, message.to))
         ungranted = self.load.needs_of_queue(self.runner).keys() - message.granted
         runs = self.runner.give_away(len(places), message.but, ungranted)
         return self._hand_over(runs, places) + self.load.note_shed(places, now)
