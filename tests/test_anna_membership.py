@@ -55,6 +55,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.scheduler.events import Exited, Spawn
+from tests.test_growth import bytecodes
 
 CONFIG = Config(
     replication=2,
@@ -502,3 +503,24 @@ def test_the_node_tells_stores_elsewhere_from_clients_and_hears_of_their_end_as_
     assert status.afar == {}
     assert node.steward is not None
     assert node.steward.membership.ring.live == ["node"]
+
+
+@given(
+    st.lists(st.dictionaries(st.sampled_from("jkl"), st.integers(1, 3)), min_size=1, max_size=3),
+    st.sampled_from([2, 3]),
+)
+def test_the_same_stores_compare_what_new_factors_dispute(factors: list[dict[str, int]], live: int) -> None:
+    now, *former = (Members(["node", "s2", "s3"], each) for each in factors)
+    owners = Owners(Ring(5, now, 2, former, now.names[:live], born=3))
+    assert list(owners.to_compare("s2")) == [part for part in owners.disputed() if "s2" in owners.keep(part)]
+
+
+def test_a_new_factor_has_no_other_keys_owners_looked_up() -> None:
+    def cost(count: int) -> int:
+        names, factors = ["node", "s2"], dict.fromkeys(map(str, range(count)), 2)
+        owners = Owners(
+            Ring(5, Members(names, factors | {"k": 2}), 1, [Members(names, factors)], names, born=2)
+        )
+        return bytecodes(lambda: owners.to_compare("s2"))
+
+    assert cost(1_000) == cost(1)

@@ -160,11 +160,7 @@ class Owners:
         """The disputed parts that this store keeps, each with its other sources."""
         found: dict[Part, list[PeerName]] = {}
         alike: dict[Kept | Part, list[PeerName] | None] = {}
-        parts: list[tuple[Part, Kept]] = [
-            *enumerate(self._arcs),
-            *((key, self._kept(key)) for key in self.apart),
-        ]
-        for part, kept in parts:
+        for part, kept in self._in_question():
             if name in kept[0]:
                 kind = part if self._back and self._came(part) else kept
                 if kind not in alike:
@@ -173,6 +169,15 @@ class Owners:
                 if (sources := alike[kind]) is not None:
                     found[part] = sources
         return found
+
+    def _in_question(self) -> list[tuple[Part, Kept]]:
+        """The parts that may be disputed: among the same stores, only keys whose factors have changed."""
+        now, former = self.ring.current, self.ring.former
+        names = set(now.names)
+        if self._back or names - self._live.keys() or any(set(each.names) != names for each in former):
+            return [*enumerate(self._arcs), *((key, self._kept(key)) for key in self.apart)]
+        changed = {key for each in former for key, _ in each.factors.items() ^ now.factors.items()}
+        return [(key, self._kept(key)) for key in filter(changed.__contains__, self.apart)]
 
 
 def _keep(circle: Circle, part: Part) -> tuple[PeerName, ...]:
