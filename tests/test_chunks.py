@@ -55,7 +55,9 @@ def test_they_can_be_done_without(config):
     assert learned(queued(**config)).row() == [9]
 
 
-@pytest.mark.parametrize("option", [{"library": True}, {"library_init": True}, {"timeout": 9.0}])
+@pytest.mark.parametrize(
+    "option", [{"library": True}, {"library_init": True}, {"asks": True}, {"timeout": 9.0}]
+)
 def test_a_function_with_the_library_or_a_time_out_has_none(monkeypatch, option):
     monkeypatch.setattr(together_bench, "FUNCTIONS", [replace(each, **option) for each in FUNCTIONS])
     assert learned(queued()).row() == [9]
@@ -129,3 +131,10 @@ def test_the_slate_knows_of_its_first_call_though_an_urgent_one_has_come_just_be
     call(executor, 1_001, urgent=True)
     process._rows.run_row(chosen.tasks)
     slate.enter.assert_any_call(19, ANY)
+
+
+def test_a_function_that_takes_the_library_and_leaves_it_alone_has_chunks(monkeypatch):
+    usual = learned(queued()).row()
+    functions = [replace(each, library=True, library_use="nothing") for each in FUNCTIONS]
+    monkeypatch.setattr(together_bench, "FUNCTIONS", functions)
+    assert learned(queued()).row() == usual

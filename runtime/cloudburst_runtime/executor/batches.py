@@ -74,9 +74,8 @@ class Batches:
 
 
 def _may_ask(task: Task) -> bool:
-    function = task.function
-    assert function is not None
-    return function.library_init or function.asks or (function.library and function.library_use != "nothing")
+    assert task.function is not None
+    return task.function.may_ask != "nothing"
 
 
 def _feeds(task: Task, first: Task) -> bool:

@@ -7,7 +7,7 @@ pass its calls in the queue ends it.
 After a millisecond of user code the processor's caches have forgotten ours, and the client is asleep: to end
 such a call by itself costs several times what a whole tiny one does.
 
-A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that takes the user
+A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that uses the user
 library or was seen to use a client: it may write. What else a function changes is not known here.
 """
 
@@ -85,4 +85,4 @@ def _may_lead(task: Task) -> bool:
         or has_one_chance(task)
     ):
         return False
-    return not any(function.library or function.library_init for function in functions_of(task))
+    return all(function.may_ask == "nothing" for function in functions_of(task))

@@ -48,7 +48,7 @@ class FunctionSpec(Wire):
     python
         The only minor version of Python that can run it, as of `config.PYTHON`; empty: any.
     library_use
-        If it takes the library, what it may ask of that at most.
+        If it or its ``__init__`` takes the library, what it may ask of that at most.
     libraries
         The packages that it names, but for Python's own and those that no executor is without.
     shared
@@ -80,6 +80,13 @@ class FunctionSpec(Wire):
     def is_lost(self) -> bool:
         """Whether the payload lies where this process cannot reach it."""
         return self.shared is not None and self.shared.held is None
+
+    @property
+    def may_ask(self) -> LibraryUse:
+        """What its calls may ask of the library, in whatever way they come by it."""
+        if self.asks:
+            return "all"
+        return self.library_use if self.library or self.library_init else "nothing"
 
     def pickled(self) -> bytes | memoryview:
         """The payload, wherever it lies."""

@@ -102,7 +102,7 @@ def fused(plan: Plan) -> Plan:
 
 def uses_store(function: FunctionSpec) -> bool:
     """Whether a function of a fusible plan reads or writes keys."""
-    return function.library and function.library_use == "store"
+    return function.may_ask == "store"
 
 
 def alone(graph: Graph, topology: Topology) -> tuple[bool, ...]:

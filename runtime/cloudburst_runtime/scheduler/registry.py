@@ -380,8 +380,7 @@ class Registry:
         function = self.latest(node.function)
         if node.invalid is not None or node.batching or function.timeout is not None:
             return False
-        may_mail = function.library and function.library_use == "all"
-        return not (may_mail or function.library_init or function.asks)
+        return function.may_ask != "all"
 
     def _take_turns(self, plan: Plan, topology: Topology) -> bool:
         """Whether it is a chain, if it uses the store. A branch might wait for another one's write; and a
