@@ -1,7 +1,8 @@
 """What a function may ask of the user library, as far as its code tells.
 
-Law: where that cannot be told, it is all. The answer only decides whether a short DAG may run as one task
-(`cloudburst_runtime.client.fusing`), in which its functions would share an address for mail.
+Law: where that cannot be told, it is all. The answer only decides what may run together: a short DAG as one
+task (`cloudburst_runtime.client.fusing`), whose functions would share an address for mail; calls in a chunk;
+steps before a batch.
 """
 
 from __future__ import annotations
@@ -9,12 +10,15 @@ from __future__ import annotations
 import dis
 import types
 from collections.abc import Iterator
-from itertools import pairwise
+from inspect import getattr_static
+from itertools import compress, pairwise
 
 from cloudburst_runtime.messages import LibraryUse
+from cloudburst_runtime.slices import codes_in
 
 _OF_THE_STORE = frozenset(("get", "put", "delete", "get_object", "put_object", "consistency", "now", "close"))
 _SEE_LOCALS = frozenset(("locals", "vars", "eval", "exec", "f_locals"))
+_LOOK_UP = ("LOAD_ATTR", "LOAD_METHOD")
 _UNKNOWN = ""
 
 
@@ -28,12 +32,48 @@ def library_use(function: object) -> LibraryUse:
     >>> library_use(lambda library: library.recv()), library_use(lambda library: print(library))
     ('all', 'all')
     """
-    if not isinstance(function, types.FunctionType) or not function.__code__.co_argcount:
+    return _use(_asked_by(function, 0))
+
+
+def library_use_of_class(cls: type, by_init: bool, by_run: bool) -> LibraryUse:
+    """The same of a class whose ``__init__``, ``run`` or both get it.
+
+    What the former asks counts for all calls: it may have kept a method of the library, or a closure.
+    """
+    if not _is_plain(cls):
         return "all"
-    asked = set(_attributes(function.__code__, function.__code__.co_varnames[0]))
+    methods = [getattr_static(cls, name, None) for name in compress(("__init__", "run"), (by_init, by_run))]
+    return _use({asked for method in methods for asked in _asked_by(method, 1)})
+
+
+def _is_plain(cls: type) -> bool:
+    """Whether no other code gets the library: when an instance is made, or as a ``run`` of the instance."""
+    parts = [(name, part) for base in cls.__mro__[:-1] for name, part in vars(base).items()]
+    return type(cls).__call__ is type.__call__ and not any(
+        name in ("__new__", "__getattribute__") or _may_set_run(part) for name, part in parts
+    )
+
+
+def _may_set_run(part: object) -> bool:
+    """To look one up does not count: models often call ``session.run``."""
+    return isinstance(part, types.FunctionType) and any(
+        step.argval == "run" and step.opname not in _LOOK_UP
+        for code in codes_in(part.__code__)
+        if "run" in code.co_names + code.co_consts
+        for step in dis.get_instructions(code)
+    )
+
+
+def _use(asked: set[str]) -> LibraryUse:
     if not asked:
         return "nothing"
     return "store" if asked <= _OF_THE_STORE else "all"
+
+
+def _asked_by(function: object, position: int) -> set[str]:
+    if not isinstance(function, types.FunctionType) or function.__code__.co_argcount <= position:
+        return {_UNKNOWN}
+    return set(_attributes(function.__code__, function.__code__.co_varnames[position]))
 
 
 def _attributes(code: types.CodeType, name: str) -> Iterator[str]:
@@ -48,7 +88,7 @@ def _attributes(code: types.CodeType, name: str) -> Iterator[str]:
             if name in others:
                 yield _UNKNOWN
             elif name == last:
-                yield after.argval if after.opname in ("LOAD_ATTR", "LOAD_METHOD") else _UNKNOWN
+                yield after.argval if after.opname in _LOOK_UP else _UNKNOWN
     for inner in code.co_consts:
         if isinstance(inner, types.CodeType) and name in inner.co_freevars:
             yield from _attributes(inner, name)

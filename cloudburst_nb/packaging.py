@@ -28,7 +28,7 @@ from cloudburst_runtime import bytecode, guards
 from cloudburst_runtime.annotated import signature
 from cloudburst_runtime.config import PYTHON
 from cloudburst_runtime.errors import SerializationError, check_name, fails
-from cloudburst_runtime.messages import Context, FunctionSpec
+from cloudburst_runtime.messages import Context, FunctionSpec, LibraryUse
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
 from cloudburst_runtime.sources import OURS
@@ -47,7 +47,7 @@ from .capturing import (
     walks,
 )
 from .expression import Expression
-from .library_use import library_use
+from .library_use import library_use, library_use_of_class
 from .pickling import blame, dump_with_libraries, raw_reduce, size_of, unsendable
 from .reading import cells_of, parameters_of, signature_of, source_of
 
@@ -230,7 +230,7 @@ def pack(
         library_init=init_takes,
         cells=cells_of([raw, *(variable.value for variable in found.variables if walks(variable.value))]),
         asks=found.asks,
-        library_use=library_use(raw) if takes else "all",
+        library_use=_library_use(raw, init_takes, takes),
         python="" if init is None and by_reference(raw) else PYTHON,
         libraries=libraries,
     )
@@ -269,6 +269,12 @@ def _name_of(obj: object) -> str:
         raise TypeError(f"a cloud function must be callable; {type_name(obj)} is not: {obj!r:.80}")
     what = "a lambda" if getattr(obj, "__name__", "") == "<lambda>" else f"an object of type {type_name(obj)}"
     raise TypeError(f"{what} has no name of its own: pass one, as in cb.function(…, name='scale')")
+
+
+def _library_use(raw: object, by_init: bool, by_call: bool) -> LibraryUse:
+    if not (by_init or by_call):
+        return "all"  # it says nothing then
+    return library_use_of_class(raw, by_init, by_call) if isinstance(raw, type) else library_use(raw)
 
 
 def _check_options(retries: object, batching: object, gpu: object) -> None:

@@ -401,3 +401,24 @@ def test_of_many_captured_objects_of_a_class_only_the_first_is_looked_at(monkeyp
     names = cell("class Row: ...\nrows = [Row() for _ in range(100)]\ndef f(): return len(set(rows))")
     assert pickle.loads(pack(names["f"]).spec.payload)() == 100
     assert {each for each in looked if type(each) is names["Row"]} == {names["rows"][0]}
+
+
+@pytest.mark.parametrize(
+    ("init", "run", "use"),
+    [
+        ("pass", "return self.session.run(1)", "nothing"),
+        ("self.model = cloudburst.get('model')", "pass", "store"),
+        ("self.get = cloudburst.get", "pass", "store"),
+        ("pass", "cloudburst.put('k', 1)", "store"),
+        ("pass", "cloudburst.recv()", "all"),
+        ("self.library = cloudburst", "pass", "all"),
+        ("self.wait = lambda: cloudburst.recv()", "pass", "all"),
+        ("super().__init__(cloudburst)", "pass", "all"),
+        ("self.run = print", "pass", "all"),
+        ("setattr(self, 'run', print)", "pass", "all"),
+        ("pass\n def __new__(cls, *given): ...", "pass", "all"),
+    ],
+)
+def test_what_a_class_may_ask_of_the_library_is_read_off_its_methods(init: str, run: str, use: str) -> None:
+    text = f"class C:\n def __init__(self, cloudburst): {init}\n def run(self, cloudburst): {run}"
+    assert pack(cell(text)["C"]).spec.may_ask == use

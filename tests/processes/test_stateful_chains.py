@@ -137,3 +137,21 @@ def test_one_whose_output_key_refuses_the_result_still_tells_what_its_functions_
     assert [type(each.exception(LIMIT)) for each in (loud, silent)] == [LatticeMismatch] * 2
     assert (loud.stdout, loud.node_states) == ("hello\nhello!\n", {"first": "done", "second": "failed"})
     assert silent.node_states == {"one": "done", "same": "failed"}
+
+
+@pytest.mark.parametrize("level", [None, "dsrr", "dsc", "atomic"])
+def test_a_class_that_is_built_from_the_store_is_a_step_like_others(level):
+    @cb.function
+    class Model:
+        def __init__(self, cloudburst):
+            self.factor, self.put = cloudburst.get("factor"), cloudburst.put
+
+        def run(self, x):
+            self.put("last", x)
+            return self.factor * x
+
+    cb.put("factor", 3)
+    dag, numbers = cb.dag("served", cb.function(abs) >> Model), itertools.count()
+    assert as_one_task(lambda: dag(next(numbers), consistency=level)).get() == 3 * cb.get("last")
+    burst = [dag(x, consistency=level) for x in range(100)]  # the other executor builds it amid one task
+    assert [each.get(LIMIT) for each in burst] == [3 * x for x in range(100)]

@@ -307,6 +307,8 @@ class Sandbox:
                         if values
                         else (*args, *map(bare.get, sources))
                     )
+                if loaded.keeps_library:
+                    self.library._task = self.witnessing._task = task
                 if loaded.library:
                     args = (self._library_for(task), *args)
                 if self.seeds is not None:
