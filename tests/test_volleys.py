@@ -27,6 +27,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
+from tests.client_bench import Bench
 from tests.test_columns import row_of
 from tests.together_bench import PLANS, Client, Executor, F, G, own, resolved, sent, shapes
 
@@ -327,3 +328,11 @@ def test_short_runs_are_remembered_of_a_bounded_number_of_plans():
     for plan in range(3 * PLANS_MAX):
         short.note(plan, 0.01, 1)
     assert PLANS_MAX <= len(short.each_ms) < 2 * PLANS_MAX
+
+
+def test_calls_that_have_waited_for_their_lease_leave_together_and_in_order():
+    bench, numbers = Bench(), list(range(1, 42))
+    asked = [effect for n in numbers for effect in bench.submit(n, plain=n != 21, common=n != 21)]
+    assert [some for _, _, some in shapes(bench.place(asked))] == [numbers[:20], [21], numbers[21:]]
+    assert {call.retries for call in bench.core.calls.values()} == {1}
+    assert sent(bench.tick(60)), "they are asked after"

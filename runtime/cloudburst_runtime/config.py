@@ -122,6 +122,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     together_after: int = 8
     """After so many short runs of a function its calls are run in rows; behind so many unfinished calls,
     further calls wait for company."""
+    first_volley_min: int = 16
+    """So many like calls that have waited for their lease leave together; 0: each by itself."""
     window_min: int = 40
     """So many calls of one DAG may be under way in any case: two batches. Or two for each executor."""
     window_bytes_max: int = 256 << 20

@@ -9,6 +9,7 @@ from cloudburst_runtime.sim.run import (
     ASSORTED,
     BACKLOGS,
     BEHIND,
+    FIRST,
     KEYED,
     LIMITS,
     LOADS,
@@ -17,6 +18,7 @@ from cloudburst_runtime.sim.run import (
     PARTS,
     REFERRING,
     RELIEF,
+    SCENARIOS,
     SIBLINGS,
     SILENT,
     STUCK,
@@ -160,3 +162,9 @@ def test_a_call_that_stays_in_c_code_keeps_no_other_of_its_chunk():
     for seed in range(STUCK_SEEDS):
         check(seed, STUCK)
     assert sum(ran(seed, STUCK).met["freed from a chunk"] for seed in range(STUCK_SEEDS)) > 5
+
+
+@pytest.mark.parametrize("scenario", [name for name in SCENARIOS if name.endswith(FIRST)])
+def test_calls_that_leave_together_once_they_have_their_lease(scenario):
+    for seed in range(8):
+        check(seed, scenario)

@@ -369,7 +369,13 @@ class ClientCore:
         return self._placing.wait(key, call, now)
 
     def _on_leased(self, calls: Iterable[OwnedCall], held: Held, now: Millis) -> Effects:
-        effects = [effect for call in calls for effect in self._dispatch(call, held, now)]
+        effects: Effects = []
+        for some, leases in volleys.of_leased(list(calls), held, self.config.first_volley_min):
+            if leases:
+                effects += self.dispatcher.send_all(some, leases, self.floor, now)
+            else:
+                left = (call for call in some if call.number in self.calls)  # one may end later ones
+                effects += [effect for call in left for effect in self._dispatch(call, held, now)]
         if self.dispatcher.silence.doubted:  # there may be an executor now that has time
             effects += self.relief.relieve(now)
         return effects

@@ -44,6 +44,16 @@ def of_unblocked(calls: list[OwnedCall], leases: Leases, load: Load) -> Iterator
             yield alike, []
 
 
+def of_leased(calls: list[OwnedCall], held: Held, fewest: int) -> Iterator[Volley]:
+    """Calls that have waited for this lease, as those of a new function's first map do."""
+    for (is_fresh, _), group in groupby(calls, lambda call: (call.common and not call.attempt, _shape(call))):
+        alike = list(group)
+        if is_fresh and held.simple and 0 < fewest <= len(alike):
+            yield alike, [_prepare(alike, held)]
+        else:
+            yield alike, []
+
+
 def _volleys(calls: list[OwnedCall], leased_as: LeasedAs, leases: Leases, load: Load) -> list[Volley]:
     """One of all the calls if their functions mix, else one of each stretch that goes by one lease."""
     keys = list(map(leased_as, calls))

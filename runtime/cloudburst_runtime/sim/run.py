@@ -138,6 +138,9 @@ TOTALS = "totals"
 NESTED = "nested"
 """How the names of those begin in which functions wait for calls of their own."""
 
+FIRST = "/first"
+"""After the name of a scenario: calls that have waited for their lease leave together."""
+
 IN_COMPANY = (MANY, WEBS, PARTS, TOTALS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
 """Those in which calls travel together."""
 
@@ -185,6 +188,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
 SCENARIOS |= {
     name.replace("atomic", "atomic" + HEAVY): drive for name, drive in SCENARIOS.items() if "atomic" in name
 }
+SCENARIOS |= {name + FIRST: SCENARIOS[name] for name in (MANY, WEBS, LOADS, RELIEF, "dsc" + VOLLEYS)}
 
 
 class Report(NamedTuple):
@@ -205,7 +209,8 @@ def run(
 ) -> Report:
     """Run a seed, in the scenario that is to notice the mutant, and check what its clients saw."""
     scenario = scenario or mutant.scenario
-    plan, config = _setting(seed, scenario, faults.plan(seed, profile))
+    plan, config = _setting(seed, scenario.removesuffix(FIRST), faults.plan(seed, profile))
+    config = replace(config, first_volley_min=2 if scenario.endswith(FIRST) else 0)
     world = World(seed, plan, faults.with_or_without_riding(seed, config), mutant, trace)
     try:
         violations = SCENARIOS[scenario](world)
