@@ -145,6 +145,12 @@ class Cloudburst(Programs, State, Notebook):
         call = self._scaling()
         return timed(lambda: call(1).get(), expect=6)
 
+    def serving_chain(self) -> Probe:
+        self.cb.put("factor", 3)
+        model = self._function("Scaler", work.Scaler)
+        dag = self.cb.dag("serving", self._function("increment", work.increment) >> model)
+        return timed(lambda: dag(1).get(), expect=6)
+
     def stateful_diamond(self) -> Probe:
         self.cb.put("factor", 3)
         first, add = self._function("increment", work.increment).name, self._function("add", work.add).name

@@ -32,6 +32,16 @@ def scale(cloudburst: Any, x: int) -> int:
     return x * factor
 
 
+class Scaler:
+    """The same, with the factor read once."""
+
+    def __init__(self, cloudburst: Any) -> None:
+        self.factor: int = cloudburst.get("factor")
+
+    def run(self, x: int) -> int:
+        return x * self.factor
+
+
 def square(x: int) -> int:
     """A little work."""
     return x * x

@@ -16,6 +16,7 @@ ON_TWO = "cloudburst-nb, on two executors in turn"
 OURS_ALONE = (
     ("the same by the original's client", "as_the_original"),
     ("a chain of two that reads a key", "stateful_chain"),
+    ("a chain of two with a model that was built from the store", "serving_chain"),
     ("a diamond whose branches read a key", "stateful_diamond"),
     ("a chain of two whose second step has a reference", "referring_chain"),
     ("a chain of two with an output key", "keyed_chain"),
