@@ -334,12 +334,6 @@ METHODS = """
     """
 
 
-def test_a_class_is_not_pickled_again_with_each_bound_method(notebook: dict[str, Any]) -> None:
-    value = notebook["Plain"]()
-    usual(value)
-    assert bytecodes(lambda: decode(encode(value.__repr__))) < 2 * bytecodes(lambda: decode(encode(value)))
-
-
 @pytest.mark.parametrize(
     "text",
     [
@@ -367,3 +361,10 @@ def test_so_does_one_that_its_class_was_given_elsewhere(tmp_path: Path) -> None:
         __import__("cloudburst_runtime.values").values.encode(model.tell).data"""
     model = cell(METHODS)["model"]
     assert pickle.loads(told([usual(model)], steps, tmp_path))() == "there"
+
+
+def test_a_bound_method_keeps_what_it_captured_where_its_class_was_defined() -> None:
+    names = cell("RATE = 2\nclass Model:\n def rate(self): return RATE")
+    kept = usual(names["Model"]().rate)
+    names["RATE"] = 3
+    assert pickle.loads(kept)() == 2

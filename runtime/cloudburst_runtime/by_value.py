@@ -35,7 +35,6 @@ from . import (
     bytecode,
     decorated,
     definitions,
-    editions,
     guards,
     hashing,
     inplace,
@@ -58,7 +57,7 @@ STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
-) | {inplace.identity, inplace.new_module, inplace.complete, inplace.bound, definitions.family}
+) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family}
 """Most pickles of code refer to these. They go by name, which need not be found out each time."""
 _state_of = types.FunctionType(
     _function_getstate.__code__, _function_getstate.__globals__ | {"_find_imported_submodules": lambda *_: []}
@@ -323,8 +322,6 @@ class ValuePickler(SlicingPickler):
         self.defines = defines
         self._ordinary: set[type] = set()
         self._defined: list[definitions.Definition] = []
-        self._methods: dict[types.FunctionType, type] = {}
-        """Functions that were found in the definition of a class."""
 
     @classmethod
     def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
@@ -363,8 +360,6 @@ class ValuePickler(SlicingPickler):
         kind = type(obj)
         if kind in self._ordinary:
             return NotImplemented
-        if kind is types.MethodType and self._is_in_definition(obj):
-            return inplace.bound, (type(obj.__self__), obj.__name__, obj.__self__)
         if not issubclass(kind, (type, types.FunctionType)) and kind is not types.ModuleType:
             reduced = super().reducer_override(obj)
             if reduced is NotImplemented:
@@ -381,26 +376,6 @@ class ValuePickler(SlicingPickler):
                 return reduced
             self._meet_code(obj)
         return super().reducer_override(obj)
-
-    def _is_in_definition(self, method: types.MethodType) -> bool:
-        """Whether the class of its object brings its function along.
-
-        Not one that came from elsewhere: there it stays as it is, whatever it was given here.
-        """
-        function, cls = method.__func__, type(method.__self__)
-        if not self.defines or self._own or self._modules or type(function) is not types.FunctionType:
-            return False
-        if self._methods.get(function) is cls:
-            return True
-        name = function.__name__
-        owner = next((base for base in cls.__mro__ if name in vars(base)), None)
-        if owner is None or vars(owner)[name] is not function or getattr(cls, name) is not function:
-            return False
-        is_foreign = any(travels_by_name(each) or editions.has_come(each) for each in {cls, owner})
-        if is_foreign or self._as_defined(cls) is None:
-            return False
-        self._methods[function] = cls
-        return True
 
     def _as_defined(self, cls: type) -> Any:
         """None if it has no definition."""

@@ -140,11 +140,6 @@ def fill_function(function: Any, state: tuple[dict[int, Any], dict[str, Any], di
     vars(function).update(attributes)
 
 
-def bound(cls: type, name: str, to: object) -> types.MethodType:
-    """A method of a class; the object is not asked, for it may not be filled yet."""
-    return types.MethodType(getattr(cls, name), to)
-
-
 def base_in_c(cls: type) -> Any:
     """Its first base whose ``__new__`` is not written in Python: that makes its objects in the end."""
     return next(base for base in cls.__mro__ if type(vars(base).get("__new__")) is types.BuiltinFunctionType)
