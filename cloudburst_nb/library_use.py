@@ -39,6 +39,7 @@ def library_use_of_class(cls: type, by_init: bool, by_run: bool) -> LibraryUse:
     """The same of a class whose ``__init__``, ``run`` or both get it.
 
     What the former asks counts for all calls: it may have kept a method of the library, or a closure.
+    Not seen is a ``run`` that an instance gets from outside of the class, or by ``vars(self).update(run=…)``.
     """
     if not _is_plain(cls):
         return "all"

@@ -22,7 +22,7 @@ all else that is asked of the node and the store. Each call gets exactly one `Re
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
 from cloudburst_runtime.client import deadlines, gates, relief, silence, volleys, windows
@@ -368,9 +368,10 @@ class ClientCore:
             return self._dispatch(call, held, now)
         return self._placing.wait(key, call, now)
 
-    def _on_leased(self, calls: Iterable[OwnedCall], held: Held, now: Millis) -> Effects:
+    def _on_leased(self, calls: list[OwnedCall], held: Held, now: Millis) -> Effects:
+        """Calls have got the lease that was asked for; the tick has been armed since then."""
         effects: Effects = []
-        for some, leases in volleys.of_leased(list(calls), held, self.config.first_volley_min):
+        for some, leases in volleys.of_leased(calls, held, self.config.first_volley_min):
             if leases:
                 effects += self.dispatcher.send_all(some, leases, self.floor, now)
             else:

@@ -41,7 +41,7 @@ class Placing:
         leases: Leases,
         requests: Requests,
         ask: Callable[[Any, Millis], Effects],
-        leased: Callable[[Iterator[OwnedCall], Held, Millis], Effects],
+        leased: Callable[[list[OwnedCall], Held, Millis], Effects],
         refused: Callable[[OwnedCall, Failure, Millis], Effects],
     ) -> None:
         self._config = config
@@ -72,7 +72,7 @@ class Placing:
             return self._ask_for(key, now)
         held.fusing = Fusing.of(held, self._config, leases.streaks)
         held.colocating = Colocating.of(held, self._config, leases.streaks)
-        return self._leased(self._waiting(key), held, now) + self._make_changes(now)
+        return self._leased([*self._waiting(key)], held, now) + self._make_changes(now)
 
     def on_refused(self, message: Failed, now: Millis) -> Effects:
         """One of `Leases.place_reqs` has failed, and so do its calls."""
