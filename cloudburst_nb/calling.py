@@ -1,8 +1,8 @@
 """Calls of functions and DAGs by name, and the sessions in which they are made.
 
 Law: a call is checked and encoded here, and leaves together with its future; where it runs, and what becomes
-of it, is the client core's business. The common call, which has no option but perhaps its level, takes the
-shortest way.
+of it, is the client core's business. The common call, which has no option but perhaps its level and its
+time-out, takes the shortest way.
 """
 
 from __future__ import annotations
@@ -120,14 +120,15 @@ class Caller(Connection):
             raise TypeError(f"urgent is True or False, not {urgent!r:.80}")
         runtimes.settle(self)
         level = None if consistency is None else Consistency.parse(consistency).value
-        options = (output_key, timeout, continuation, retries)
-        if level != "atomic" and not urgent and all(option is None for option in options):
+        if level != "atomic" and not urgent and output_key is continuation is None and retries is None:
             nodes = self._nodes.get(name, _NO_NODES)
             if not node_args:
-                return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level)
-            if kind == "dag" and level in (None, "lww") and not (args or kwargs or ENTERED.get()):
+                return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level, limit(timeout))
+            is_bare = timeout is None and level in (None, "lww") and not (args or kwargs or ENTERED.get())
+            if kind == "dag" and is_bare:
                 return self._call_nodes(name, node_args, nodes)
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
+        options = (output_key, timeout, continuation, retries)
         return self._submit(kind, name, by_node, level, *options, urgent=urgent)
 
     def _call_plain(
@@ -138,13 +139,14 @@ class Caller(Connection):
         kwargs: dict[str, Any],
         nodes: list[str],
         level: str | None = None,
+        timeout: float | None = None,
     ) -> CloudburstFuture:
-        """The common call: arguments for the only source, and no option but a level below ``atomic``."""
+        """The common call: arguments for the only source, perhaps a level below ``atomic`` and a time-out."""
         shell = self._shell
         number = shell.begin(kind, name)
         session = ENTERED.get() and current(self)  # mostly there is none, and no function is called
         if session and session.level == "atomic":
-            return self._submit(kind, name, {None: (args, kwargs)}, level, number=number)
+            return self._submit(kind, name, {None: (args, kwargs)}, level, timeout=timeout, number=number)
         packed, now = plain_arguments(name, args, kwargs, shell.settled), now_ms()
         if packed is None:
             call = OwnedCall(number, kind, name, {}, True, True, submitted=now)
@@ -156,6 +158,8 @@ class Caller(Connection):
             self._make_in(session, call, level)
         elif level:
             call.level = level
+        if timeout is not None:
+            call.timeout, call.deadline = timeout, now + timeout * 1000
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)

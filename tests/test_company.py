@@ -52,6 +52,14 @@ def test_a_call_that_is_not_like_the_others_does_not_wait(own: OwnedCall) -> Non
     assert not Bench().company.takes(own)
 
 
+def test_those_with_a_time_out_of_whatever_length_are_apart_from_those_without() -> None:
+    bench = Bench()
+    for number, timeout in enumerate([None, 1.0, 2.0, None, None]):
+        assert bench.company.takes(call(number, timeout=timeout))
+    bench.leave()
+    assert bench.heard == [[0], [1, 2], [3, 4]]
+
+
 def test_the_core_hears_together_only_of_those_with_one_level_session_and_past() -> None:
     bench, one, other, later = Bench(), ClientSession("sk"), ClientSession("sk"), Past({}, {})
     made: list[dict[str, Any]] = [{}, {"session": one}, {"session": one}, {"session": other}]

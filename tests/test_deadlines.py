@@ -3,12 +3,15 @@
 import tracemalloc
 from math import inf
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.client.calls import SubmitAll
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.shell.timers import Timers
-from tests.client_bench import Bench, outcomes
+from tests.client_bench import Bench, outcomes, plain_calls
+from tests.together_bench import sent, shapes
 
 
 class Timed(Bench):
@@ -75,3 +78,31 @@ def test_each_call_without_a_result_ends_at_its_very_deadline(calls):
         client.sleep(client.now + pause * 1000)
     client.sleep(inf)
     assert client.late == expected
+
+
+def volley(*timeouts):
+    calls = plain_calls(*range(1, len(timeouts) + 1))
+    for call, timeout in zip(calls, timeouts, strict=True):
+        call.common, call.timeout = True, timeout
+    return calls
+
+
+def test_calls_with_time_outs_leave_in_one_message_and_each_ends_at_its_own_deadline():
+    client = Timed()
+    effects = client.take(SubmitAll(volley(3.0, 1.0, 2.0)))
+    assert shapes(effects) == [("e1", "Calls", [1, 2, 3])]
+    assert sent(effects)[0][1].header.one_chance
+    client.result(3)
+    client.sleep(inf)
+    assert client.late == {1: 3_000.0, 2: 1_000.0}
+
+
+@pytest.mark.parametrize("is_leased", [True, False])
+def test_the_time_runs_while_a_call_waits_for_company(is_leased):
+    client, calls = Timed(), volley(1.0, 1.0)
+    for call in calls:
+        call.target, call.deadline = "f" if is_leased else "slow", 1_000.0
+    client.sleep(400.0)
+    client.take(SubmitAll(calls))
+    client.sleep(inf)
+    assert client.late == {1: 1_000.0, 2: 1_000.0}

@@ -249,8 +249,7 @@ class _Rerun:
         again.output_key, again.timeout = call.output_key, call.timeout
         again.level = call.level
         again.pinned = {name: self._record.value(kept) for name, kept in call.pinned.items()}
-        again.plain = is_plain(again)
-        again.common = again.plain and again.timeout is None
+        again.plain = again.common = is_plain(again)
         names = [name for name, *_ in call.nodes]
         future = CloudburstFuture(self._client, again.number, call.target, names, now_ms())
         shell.submit(again, future)

@@ -421,7 +421,7 @@ def test_a_call_that_is_timed_takes_the_way_that_it_took(
             runtimes.ensure().call("increment", (1,), **options).get()
     cb.down()
     speed.measure(read(tmp_path / "r"))
-    assert ways[3:] == ways[:3] == [(True, True), (True, False), (False, False)]
+    assert ways[3:] == ways[:3] == [(True, True), (True, True), (False, False)]
 
 
 def test_a_call_whose_code_is_not_in_the_record_is_left_out(tmp_path: Path) -> None:

@@ -105,3 +105,19 @@ def test_what_was_late_is_not_replayed(work, tmp_path):
 def test_a_limit_may_be_of_any_length(client):
     naps = client.function(lambda: time.sleep(0.05), name="naps", timeout=SECONDS_MAX, retries=0)
     assert [naps().get(LIMIT) for _ in range(2)] == [None, None]
+
+
+@pytest.mark.parametrize("kind", ["function", "dag"])
+def test_calls_with_a_time_out_of_their_own_travel_together_and_only_the_late_one_fails(client, kind):
+    nap = client.function(lambda seconds: seconds and time.sleep(seconds), name="nap")
+    client.dag("naps", client.function(lambda x: x, name="same") >> nap)
+    name = "nap" if kind == "function" else "naps"
+
+    def many():
+        return [client.call(name, (0,), kind=kind, timeout=LIMIT + number) for number in range(300)]
+
+    cb.gather(many(), timeout=LIMIT)
+    before, late, after = many(), client.call(name, (2 * LIMIT,), kind=kind, timeout=0.5), many()
+    with pytest.raises(CallTimeout, match=r"took longer than its timeout of 0\.5 s"):
+        late.get(LIMIT)
+    assert cb.gather([*before, *after], timeout=LIMIT) == [0] * 600

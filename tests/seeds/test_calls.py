@@ -10,6 +10,7 @@ from cloudburst_runtime.sim.run import (
     BACKLOGS,
     BEHIND,
     FIRST,
+    HASTY,
     KEYED,
     LIMITS,
     LOADS,
@@ -73,6 +74,11 @@ def test_what_travels_together_is_right_under_every_kind_of_fault(first):
 @pytest.mark.parametrize("seed", range(WEBS_SEEDS))
 def test_calls_that_wait_for_volleys_get_their_own_arguments_under_every_kind_of_fault(seed):
     check(seed, WEBS)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_calls_that_travel_together_end_in_their_time_under_every_kind_of_fault(seed):
+    check(seed, HASTY)
 
 
 @pytest.mark.parametrize("kind", nested.KINDS)

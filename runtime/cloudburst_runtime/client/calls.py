@@ -164,8 +164,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     plain
         Whether it is like most calls (`is_plain`).
     common
-        Whether it is a plain call, and says nothing else but its level: it may go with others. So the core
-        may hear of it late, and its maker gives it its ``past``.
+        Whether it is a plain call, and says nothing else but its level and its time-out: it may go with
+        others. So the core may hear of it late, and its maker gives it its ``past`` and its ``deadline``.
     asked
         The number of the latest question after it (`Probe`); 1 if there was none.
     args_by_node
@@ -370,7 +370,8 @@ class Submit(Record, frozen=True):
 
 
 class SubmitAll(Record, frozen=True):
-    """Run these calls, in this order: common ones of one level, session and past."""
+    """Run these calls, in this order: common ones of one level, session and past; all with a time-out,
+    or none."""
 
     calls: list[OwnedCall]
 

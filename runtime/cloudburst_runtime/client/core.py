@@ -22,7 +22,7 @@ all else that is asked of the node and the store. Each call gets exactly one `Re
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.client import deadlines, gates, relief, silence, volleys, windows
@@ -319,15 +319,17 @@ class ClientCore:
         self.calls[call.number] = call
         if call.session is not None and not call.common:
             call.take_past()
-        if call.common or (call.plain and call.timeout is call.retries is None and not call.depends):
+        if call.common or (call.plain and call.retries is None and not call.depends):
             held = self.leases.held.get((call.kind, call.target, None, call.refs))
             if held is not None and held.simple:
                 call.retries = held.lease.plan.retries
                 sends = self.dispatcher.send_plain(call, held, self.floor, now)
+                if call.timeout is not None:
+                    sends += self._deadlines.add([call], now)
                 return sends if self._tick_armed else [*sends, *self._arm_tick(now)]
         effects: Effects = []
         if call.timeout is not None:
-            effects += self._deadlines.add(call)
+            effects += self._deadlines.add([call], now)
         effects += self._place(call, now)
         return effects + self._dependencies.add(call, now) if call.depends else effects
 
@@ -341,6 +343,8 @@ class ClientCore:
             if not leases:
                 effects += [effect for call in some for effect in self._on_submit(call, now)]
                 continue
+            if some[0].timeout is not None:
+                effects += self._deadlines.add(some, now)
             effects += self.dispatcher.send_all(some, leases, self.floor, now)
             for call in some:  # only now: one that is known here is under way, whatever comes between
                 call.submitted = now
@@ -351,12 +355,19 @@ class ClientCore:
         """Calls have their last argument."""
         if len(calls) == 1:
             return self._place(calls[0], now)
+        return self._send(volleys.of_unblocked(calls, self.leases, self.load), self._place, now)
+
+    def _send(
+        self, some: Iterable[volleys.Volley], alone: Callable[[OwnedCall, Millis], Effects], now: Millis
+    ) -> Effects:
+        """Send volleys of calls that are known here; those of one without leases go ``alone``."""
         effects: Effects = []
-        for some, leases in volleys.of_unblocked(calls, self.leases, self.load):
+        for calls, leases in some:
             if leases:
-                effects += self.dispatcher.send_all(some, leases, self.floor, now)
+                effects += self.dispatcher.send_all(calls, leases, self.floor, now)
             else:
-                effects += [effect for call in some for effect in self._place(call, now)]
+                left = (call for call in calls if call.number in self.calls)  # one may end later ones
+                effects += [effect for call in left for effect in alone(call, now)]
         return effects
 
     def _place(self, call: OwnedCall, now: Millis) -> Effects:
@@ -370,13 +381,8 @@ class ClientCore:
 
     def _on_leased(self, calls: list[OwnedCall], held: Held, now: Millis) -> Effects:
         """Calls have got the lease that was asked for; the tick has been armed since then."""
-        effects: Effects = []
-        for some, leases in volleys.of_leased(calls, held, self.config.first_volley_min):
-            if leases:
-                effects += self.dispatcher.send_all(some, leases, self.floor, now)
-            else:
-                left = (call for call in some if call.number in self.calls)  # one may end later ones
-                effects += [effect for call in left for effect in self._dispatch(call, held, now)]
+        some = volleys.of_leased(calls, held, self.config.first_volley_min)
+        effects = self._send(some, lambda call, now: self._dispatch(call, held, now), now)
         if self.dispatcher.silence.doubted:  # there may be an executor now that has time
             effects += self.relief.relieve(now)
         return effects

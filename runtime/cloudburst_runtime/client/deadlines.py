@@ -7,7 +7,7 @@ time, and nobody says so here; their deadlines are dropped in bulk, and wake the
 from __future__ import annotations
 
 import heapq
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 
 from cloudburst_runtime.client.calls import OwnedCall
@@ -29,14 +29,16 @@ class Deadlines:
         self._heap: list[tuple[Millis, int]] = []
         self._due: Millis = inf
 
-    def add(self, call: OwnedCall) -> list[SetTimer]:
-        """A call has a time-out, which counts from its submission."""
-        assert call.timeout is not None
+    def add(self, calls: Sequence[OwnedCall], now: Millis) -> list[SetTimer]:
+        """These have time-outs, which count from now unless their maker has set their deadlines."""
         if len(self._heap) > 2 * len(self._calls) + SPARE_MAX:
             self._heap = sorted(entry for entry in self._heap if entry[1] in self._calls)
-        call.deadline = call.submitted + call.timeout * 1000
-        heapq.heappush(self._heap, (call.deadline, call.number))
-        self._due = min(self._due, call.deadline)
+        for call in calls:
+            if call.deadline is None:
+                assert call.timeout is not None
+                call.deadline = now + call.timeout * 1000
+            heapq.heappush(self._heap, (call.deadline, call.number))
+            self._due = min(self._due, call.deadline)
         return [SetTimer(TIMER, self._due)]
 
     def late(self, now: Millis) -> Iterator[OwnedCall]:

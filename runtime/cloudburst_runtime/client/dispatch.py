@@ -233,7 +233,7 @@ class Dispatcher:
         if call.session is not None or call.level != "lww":
             call.sent_at, header.floor = now, _floor_of(call, floor)
             header.session = _session_of(call, held, header.schedule, floor)
-        if not call.common:
+        if not call.common or call.timeout is not None:
             header.one_chance = call.has_one_chance
         return header
 
@@ -408,6 +408,10 @@ class Dispatcher:
             call.header = Header(
                 name, call.number, 0, plan, schedule, b"", last, floor, None, record, False, session
             )
+        if calls[0].timeout is not None:
+            for call in calls:
+                assert call.header is not None
+                call.header.one_chance = True
         self._turn = turn
         self.load[peer] = self.load.get(peer, 0) + len(calls)
         self._owes_since.setdefault(peer, now)

@@ -38,7 +38,7 @@ def of_unblocked(calls: list[OwnedCall], leases: Leases, load: Load) -> Iterator
     """Calls that know their plans, and have waited for nothing but their arguments."""
     for _, group in groupby(calls, _shape):
         alike = list(group)
-        if len(alike) > 1 and alike[0].plain and alike[0].timeout is alike[0].retries is None:
+        if len(alike) > 1 and alike[0].plain and alike[0].retries is None:
             yield from _volleys(alike, _plan, leases, load)
         else:
             yield alike, []

@@ -16,7 +16,6 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import groupby
-from operator import attrgetter
 
 from cloudburst_runtime.client.calls import OwnedCall, SubmitAll
 from cloudburst_runtime.client.dispatch import REMINDER_MS, TOGETHER_MAX
@@ -104,4 +103,5 @@ class Company:
             yield SubmitAll(list(alike))
 
 
-_shape = attrgetter("level", "session", "past")
+def _shape(call: OwnedCall) -> tuple[object, ...]:
+    return call.level, call.session, call.past, call.timeout is None

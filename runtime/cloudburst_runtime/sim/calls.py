@@ -20,6 +20,7 @@ CLIENTS = 3
 LOAD_MS_MAX = (400.0, 2_500.0, 2_500.0)
 COPIES_MAX = (5, 24, 24)
 """So many executors there may be: a few are soon taken by other load, and then they refuse to build."""
+VOLLEY_TIMEOUTS = (None, 0.002, 0.02, 3.0)
 TIMEOUTS = {
     "slow": 0.26,
     "left": 0.1,
@@ -60,6 +61,16 @@ def drive_many(world: World) -> list[str]:
 def drive_webs(world: World) -> list[str]:
     """Run it with volleys of several functions, whose results go into other calls."""
     return _drive(world, sessions.fill_webs)
+
+
+def drive_hasty(world: World) -> list[str]:
+    """Run it with volleys and webs of which some have a time-out."""
+
+    def fill(session: Session) -> None:
+        session.volley_timeouts = VOLLEY_TIMEOUTS
+        session.random.choice((sessions.fill_many, sessions.fill_webs))(session)
+
+    return _drive(world, fill, [partial(Session.define, name=WIDE, variant=0)])
 
 
 def drive_totals(world: World) -> list[str]:

@@ -85,6 +85,9 @@ MANY = "many"
 WEBS = "webs"
 """The same of several functions, whose results many other calls wait for."""
 
+HASTY = "many/hasty"
+"""Both, with calls that have a time-out."""
+
 KEYED = "keyed"
 """The scenario of DAGs that are one task, though they have output keys and their later steps references."""
 
@@ -141,7 +144,7 @@ NESTED = "nested"
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
-IN_COMPANY = (MANY, WEBS, PARTS, TOTALS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
+IN_COMPANY = (MANY, WEBS, HASTY, PARTS, TOTALS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
 """Those in which calls travel together."""
 
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
@@ -150,6 +153,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
     WEBS: calls.drive_webs,
+    HASTY: calls.drive_hasty,
     PARTS: shuffles.drive,
     TOTALS: calls.drive_totals,
     KEYED: calls.drive_keyed,

@@ -124,6 +124,8 @@ class Session:
         """What its reads that go together have in common."""
         self.urgent_share = 0.0
         """Of the calls that it makes one by one."""
+        self.volley_timeouts: Sequence[float | None] = ()
+        """Of these each volley draws one for its calls."""
         self._blocks = 0
         self._ops = 0
         self._waits = False
@@ -320,11 +322,13 @@ class Session:
         operations' numbers."""
         calls: list[OwnedCall] = []
         ops: list[int] = []
+        timeout = self.random.choice(self.volley_timeouts) if self.volley_timeouts else None
         for row, name in zip(rows, cycle([names] if isinstance(names, str) else names), strict=False):
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
-            op = self._invoke(Act("call", name, {None: row}, dag, call=known_as, level=self.level), number)
-            call = OwnedCall(number, "dag" if dag else "function", name, {})
+            act = Act("call", name, {None: row}, dag, timeout, call=known_as, level=self.level)
+            op = self._invoke(act, number)
+            call = OwnedCall(number, "dag" if dag else "function", name, {}, timeout=timeout)
             call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
             call.args[None] = self._packed(row, call, refs)
