@@ -252,7 +252,7 @@ def test_a_dag_is_fusible_if_its_functions_ask_nobody() -> None:
         ("has a limit of its own", "ag"),
     ):
         world.define("c1", dag(name, functions, functions))
-        assert world.lease("c1", name, kind="dag").plan.fusible == (name == "plain")
+        assert world.lease("c1", name, kind="dag").plan.fusible == (functions in ("ab", "ag"))
     assert not world.lease("c1", "a").plan.fusible
     world.register("c1", fn("h", library=True, library_use="nothing"))
     world.define("c1", dag("only takes it", "ah", "ah"))

@@ -3,18 +3,27 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
+from cloudburst_runtime.client.fusing import in_one
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import limits
+from cloudburst_runtime.executor.functions import has_one_chance
+from cloudburst_runtime.executor.fusion import Walk
 from cloudburst_runtime.executor.tasks import Execute, Gave, Interrupt, Outcome, Ran
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
+    Call,
     Cancel,
     Failure,
     FunctionSpec,
     Handover,
+    Header,
+    Lease,
     Overdue,
     Pin,
+    Place,
+    Placed,
     Result,
     Shed,
     Trigger,
@@ -201,6 +210,61 @@ def test_a_step_that_was_handed_over_is_looked_after_there(bench):
     there.tell("node", Pin(FUNCTIONS, PLANS))
     there.now = 100.0
     assert due(there.tell("e1", moved)) == [2100.0]
+
+
+# ---------------------------------------------------------------- a DAG that is one task
+
+MIDDLE = 15
+
+
+def amid_a_whole():
+    """Of ``f >> brief >> g``, the first has run and printed, and the second begins at 10 ms."""
+    bench = Bench()
+    bench.tell("node", Pin(FUNCTIONS, [plan(MIDDLE, ["f", "brief", "g"], [(0, 1), (1, 2)])]))
+    bench.tell("c1", Call(Header("c1", 1, 0, -MIDDLE, ["e1"]), 0, in_one({})))
+    walk = Walk(bench.core.running[0], lambda task, keys: None)
+    turns = iter(walk)
+    next(turns)
+    walk.take(Outcome(encode(1), None, 0.0, 0.1, "first"))
+    next(turns)
+    bench.core.limits.begin(bench.core.running, 2.0, 10.0, walk)
+    return bench, walk, turns
+
+
+@pytest.mark.parametrize("has_gone_on", [False, True])
+def test_a_late_function_of_a_whole_dag_fails_as_its_step_would(has_gone_on):
+    bench, walk, turns = amid_a_whole()
+    assert messages(look(bench, 2_009.0)) == []
+    if has_gone_on:  # its own thread may, while the timer's is at work
+        walk.take(Outcome(encode(2), None, 10.0, 11.0))
+        next(turns)
+    effects = look(bench, 2_010.0)
+    _, result = one(effects, Result)
+    assert result.failure.message == "'brief', a step of 'p', took longer than its timeout of 2 s"
+    assert [(step.node, step.ended, step.stdout) for step in result.steps] == [
+        (0, 0.1, "first"),
+        (1, 2_010.0, ""),
+    ]
+    assert interrupted(effects) == [str(walk.whole.id)]
+    walk.take(Outcome(None, bench.core.limits.end(walk.whole, 2_011.0), 10.0, 2_011.0))
+    assert messages(bench.take(Ran([walk.whole], [walk.outcome()])), Result) == []
+    assert bench.core.tasks == {}
+
+
+def test_the_supervisor_names_that_function_and_so_does_the_client():
+    bench, _, _ = amid_a_whole()
+    word = bench.core.limits.timed[0].overdue()
+    assert word == Overdue([TaskId("c1", 1, 0, 1)], 2.0)
+    client = clients.Bench(fuse_after=0)
+    place = one(client.submit(1, "p"), Place)[1]
+    lease = Lease(replace(clients.PLANS["p"], fusible=True), [["e1"], ["e1"]], "locality", 1)
+    assert one(client.tell("node", Placed(place.req, lease)), Call)[1].header.plan < 0
+    failure = client.tell("node", word)[-1].result.failure
+    assert failure.message == "'b', a step of 'p', took longer than its timeout of 2 s"
+
+
+def test_such_a_dag_is_guarded_in_rows_as_that_function_is():
+    assert has_one_chance(amid_a_whole()[1].whole)
 
 
 # ---------------------------------------------------------------- the supervisor's word

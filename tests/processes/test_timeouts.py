@@ -29,6 +29,10 @@ def client(alone):
 
 @pytest.fixture
 def work(client):
+    return work_of(client)
+
+
+def work_of(client):
     @client.function(timeout=1)
     def work(how):
         if how == "sleeps":
@@ -121,3 +125,47 @@ def test_calls_with_a_time_out_of_their_own_travel_together_and_only_the_late_on
     with pytest.raises(CallTimeout, match=r"took longer than its timeout of 0\.5 s"):
         late.get(LIMIT)
     assert cb.gather([*before, *after], timeout=LIMIT) == [0] * 600
+
+
+# ---------------------------------------------------------------- a DAG that is one task
+
+LATE_STEP = r"^'work', a step of 'pipe', took longer than its timeout of 1 s$"
+
+
+@pytest.fixture
+def fusing(alone):
+    """A client whose DAGs are one task from their first call on, however long they take."""
+    with runtime(executors_min=1, executors_max=1, fuse_after=0, fuse_ms=1000 * LIMIT) as made:
+        yield made
+
+
+@pytest.mark.parametrize(("how", "executors"), [("sleeps", 1), ("stays in C", 2), ("ignores it", 2)])
+def test_of_many_calls_of_such_a_dag_only_the_one_fails_whose_step_is_late(fusing, how, executors):
+    same = fusing.function(lambda x: x, name="same", timeout=LIMIT)
+    pipe = fusing.dag("pipe", same >> work_of(fusing) >> fusing.function(abs))
+    warm = [pipe(number) for number in range(200)]
+    first = cb.gather(warm, timeout=LIMIT)
+    assert all(future._result.steps[0].laps is not None for future in warm)
+    futures = [pipe(each) for each in (*range(20), how, *range(200))]
+    with pytest.raises(CallTimeout, match=LATE_STEP):
+        futures.pop(20).get(LIMIT)
+    assert len({*first, *cb.gather(futures, timeout=LIMIT)}) == executors
+
+
+def test_the_steps_before_the_late_one_are_done_and_have_printed(fusing):
+    tell = fusing.function(lambda how: print("told") or how, name="tell")
+    future = fusing.dag("pipe", tell >> work_of(fusing) >> fusing.function(abs))("sleeps")
+    with pytest.raises(CallTimeout, match=LATE_STEP):
+        future.get(LIMIT)
+    if future._result.steps:  # else the supervisor's word has come first, on a very busy machine
+        assert [*future.node_states.values()][:2] == ["done", "failed"]
+        assert future.stdout == "told\n"
+
+
+def test_a_step_has_its_whole_time_whatever_those_before_and_after_it_take(fusing):
+    before, after = (
+        fusing.function(lambda x: time.sleep(1.2) or x, name=name) for name in ("before", "after")
+    )
+    future = fusing.dag("pipe", before >> work_of(fusing) >> after)(0)
+    assert future.get(LIMIT)
+    assert future._result.steps[0].laps is not None

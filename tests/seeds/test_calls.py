@@ -12,6 +12,7 @@ from cloudburst_runtime.sim.run import (
     FIRST,
     HASTY,
     KEYED,
+    KEYED_LIMITS,
     LIMITS,
     LOADS,
     MANY,
@@ -134,6 +135,12 @@ def test_calls_that_go_where_their_functions_are_loaded_are_right_under_every_ki
 def test_time_outs_of_functions_end_their_own_calls_alone():
     for seed in range(LIMITS_SEEDS):
         check(seed, LIMITS)
+
+
+def test_so_they_do_in_dags_that_are_one_task():
+    for seed in range(KEYED_SEEDS):
+        check(seed, KEYED_LIMITS)
+    assert sum(ran(seed, KEYED_LIMITS).met["late in a whole"] for seed in range(KEYED_SEEDS)) > 5
 
 
 @pytest.mark.parametrize("first", range(0, SILENT_SEEDS, 8))

@@ -387,7 +387,8 @@ class Recovery:
             if call is None or call.header is None or task.attempt != call.attempt:
                 continue
             assert call.held is not None
-            effects += self._resolve(call, call.held.lease.plan.overran(task.node, message.seconds), now)
+            plan = call.plan or call.held.lease.plan  # not the fused one
+            effects += self._resolve(call, plan.overran(task.node, message.seconds), now)
         return effects
 
     def on_kept(self, message: Kept, now: Millis) -> Effects:

@@ -11,8 +11,10 @@ session. It goes back in any case before a function whose references are missing
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from copy import copy
 
 from msgspec import field
+from msgspec.structs import replace
 
 from cloudburst_runtime.executor.tasks import Known, Outcome, Task
 from cloudburst_runtime.ids import PeerName
@@ -39,6 +41,8 @@ class Fused(FunctionSpec):
 
     Attributes
     ----------
+    timeout
+        Only says whether one of them has a time-out: each is held to its own (`limits`).
     whole
         The plan that it stands for.
     members
@@ -85,6 +89,7 @@ class Fused(FunctionSpec):
             plan.target,
             -plan.number,
             b"",
+            timeout=next((each.timeout for each in members if each.timeout is not None), None),
             whole=whole,
             members=tuple(members),
             turns=turns,
@@ -114,8 +119,8 @@ class Walk:
 
     Attributes
     ----------
-    whole
-        That task.
+    whole, known
+        That task, and the plan of its DAG.
     fixed, numbers
         By node, the arguments that it is given: encoded, or as they are.
     holed
@@ -141,7 +146,7 @@ class Walk:
         assert task.function.whole is not None
         assert task.args is not None
         self.whole = task
-        self._known = task.function.whole
+        self.known = task.function.whole
         self._fused = task.function
         self.fixed: dict[int | str, Value] = {}
         self.holed: dict[int, Args] = {}
@@ -227,7 +232,7 @@ class Walk:
 
     def member(self) -> Task:
         """The function whose turn it is, as a task of its own."""
-        header, node, known = self.whole.header, self.whole.doing, self._known
+        header, node, known = self.whole.header, self.whole.doing, self.known
         args = self.holed.get(node) or Args(
             self.fixed.get(node) or encode_numbers(self.numbers.get(node, ()))
         )
@@ -256,7 +261,7 @@ class Walk:
         steps = [Step(self.whole.doing, fused.executor, self.whole.ready_at, started, ended, laps=laps)]
         if self.whole.resolved:
             steps[0].intake = Intake(hits=self.whole.hits, misses=self.whole.misses)
-        sink = self._known.topology.sink
+        sink = self.known.topology.sink
         value = self.value_of(sink) if self.whole.doing == sink and self.failure is None else None
         if value is None or stdout or stderr or self._shown:
             steps = unfolded(steps)
@@ -268,9 +273,20 @@ class Walk:
         given = self._needed() if value is None and self.failure is None else None
         return Outcome(value, self.failure, started, ended, steps=steps, given=given)
 
+    def cut_short(self, node: int, last: Outcome) -> Outcome:
+        """What came of the whole if this failure is that of a node whose function has begun. It changes
+        nothing, and is for any thread: that function may run on, and even the next ones."""
+        turns, cut = len(self._fused.before(node)), copy(self)
+        cut.whole = replace(self.whole, doing=node)
+        cut.laps, cut._shown = self.laps[: turns * NUMBERS], self._shown.copy()
+        if self._reads is not None:
+            cut._reads = [*self._reads[:turns], (self.whole.hits, self.whole.misses)]
+        cut.take(last)
+        return cut.outcome()
+
     def _needed(self) -> dict[int, Value]:
         """What the nodes that are left need of those that have run."""
-        succs = self._known.topology.succs
+        succs = self.known.topology.succs
         ran = {node for node, _, _ in self._fused.turns[: len(self.laps) // NUMBERS]}
         return {node: self.value_of(node) for node in sorted(ran) if not ran.issuperset(succs[node])}
 

@@ -79,7 +79,7 @@ class Loaded(Struct, frozen=True):
 class Timing(Protocol):
     """Is told when the user code of a function with a time-out begins and ends, as `limits.Limits` is."""
 
-    def start(self, tasks: list[Task], seconds: float, now: float) -> None:
+    def start(self, tasks: list[Task], seconds: float, now: float, walk: Walk | None = None) -> None:
         """It begins."""
 
     def stop(self, task: Task, now: float) -> Failure | None:
@@ -284,6 +284,7 @@ class Sandbox:
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
         failure, ended = None, monotonic() * 1000.0
+        stopwatch, is_timed = None if fused.timeout is None else self.stopwatch, False
         args: Sequence[Any]
         for node, key, sources in walk:
             began = started = monotonic() * 1000.0 if sources else ended  # saves a look at the clock
@@ -314,6 +315,9 @@ class Sandbox:
                 if self.seeds is not None:
                     self.seeds.for_task(walk.member())
                 started = monotonic() * 1000.0
+                if stopwatch is not None and (seconds := fused.members[node].timeout) is not None:
+                    is_timed = True
+                    stopwatch.start(self.tasks, seconds, started, walk)
                 self.in_user_code = True
                 if task.cancelled:
                     raise Interrupted
@@ -327,6 +331,8 @@ class Sandbox:
             ended = monotonic() * 1000.0
             if self.forked or PYPLOT in sys.modules or not where.hears:
                 self._tidy()
+            if is_timed and stopwatch is not None:
+                failure, is_timed = stopwatch.stop(task, ended) or failure, False
             if failure is not None:
                 nbytes = 0
             elif type(result) in NUMBERS:

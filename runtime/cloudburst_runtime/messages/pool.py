@@ -245,7 +245,10 @@ class Retire(Wire, tag=86):
 
 
 class Overdue(Wire, tag=182):
-    """Supervisor → node → their clients: these tasks run on, though they had only so many seconds."""
+    """Supervisor → node → their clients: these tasks run on, though they had only so many seconds.
+
+    A DAG that runs as one task is named by the node whose function is late.
+    """
 
     tasks: list[TaskId]
     seconds: float

@@ -119,8 +119,8 @@ class DagSpec(Wire):
 class Plan(Wire):
     """A DAG with its function versions fixed: what a call runs. Immutable, named by its number.
 
-    ``fusible``: its functions may run as one task, for none waits for another, and they have no time-outs
-    of their own (`scheduler.dag.fused`). ``colocatable``: they might, but that its branches use the store.
+    ``fusible``: its functions may run as one task, for none waits for another (`scheduler.dag.fused`).
+    ``colocatable``: they might, but that its branches use the store.
     ``stateful``: one of them is a class, whose instances see in which order calls come.
     """
 

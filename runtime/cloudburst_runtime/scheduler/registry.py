@@ -375,12 +375,8 @@ class Registry:
         return self._number
 
     def _is_fusible(self, node: DagNode) -> bool:
-        """Whether it takes all its inputs at once, never waits for mail or calls, and has no time limit of
-        its own, which only a task by itself is held to."""
-        function = self.latest(node.function)
-        if node.invalid is not None or node.batching or function.timeout is not None:
-            return False
-        return function.may_ask != "all"
+        """Whether it takes all its inputs at once, and never waits for mail or calls."""
+        return node.invalid is None and not node.batching and self.latest(node.function).may_ask != "all"
 
     def _take_turns(self, plan: Plan, topology: Topology) -> bool:
         """Whether it is a chain, if it uses the store. A branch might wait for another one's write; and a

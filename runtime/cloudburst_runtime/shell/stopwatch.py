@@ -15,6 +15,7 @@ from operator import attrgetter
 import msgspec
 
 from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor.fusion import Walk
 from cloudburst_runtime.executor.limits import TIMER, Limits, Timed
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import Millis
@@ -97,9 +98,9 @@ class Stopwatch:
         self._dial = dial
         self._post = post
 
-    def start(self, tasks: list[Task], seconds: float, now: Millis) -> None:
+    def start(self, tasks: list[Task], seconds: float, now: Millis, walk: Walk | None = None) -> None:
         """As `Limits.begin`."""
-        if self._limits.begin(tasks, seconds, now):
+        if self._limits.begin(tasks, seconds, now, walk):
             self._post(Timer(TIMER))
         self._show()
 

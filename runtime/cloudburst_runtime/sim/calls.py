@@ -20,6 +20,7 @@ CLIENTS = 3
 LOAD_MS_MAX = (400.0, 2_500.0, 2_500.0)
 COPIES_MAX = (5, 24, 24)
 """So many executors there may be: a few are soon taken by other load, and then they refuse to build."""
+IN_SHORT_DAGS = (("left",), ("join",), ("left", "join"))
 VOLLEY_TIMEOUTS = (None, 0.002, 0.02, 3.0)
 TIMEOUTS = {
     "slow": 0.26,
@@ -126,6 +127,12 @@ def drive_limits(world: World) -> list[str]:
     """The same, and some functions have a time-out."""
     world.timeouts = dict(world.random("limits").sample(list(TIMEOUTS.items()), 3))
     return drive_loads(world)
+
+
+def drive_keyed_limits(world: World) -> list[str]:
+    """Run it with short DAGs, of whose functions some have a time-out."""
+    world.timeouts = {name: TIMEOUTS[name] for name in world.random("limits").choice(IN_SHORT_DAGS)}
+    return _drive(world, sessions.fill_keyed)
 
 
 def drive_urgent(world: World) -> list[str]:

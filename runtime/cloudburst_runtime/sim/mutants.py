@@ -91,7 +91,11 @@ class _Strict(ExecutorCore):
 class _Backdating(ExecutorCore):
     def start(self, now: Millis) -> Any:
         begin = self.limits.begin
-        self.limits.begin = lambda tasks, seconds, now: begin(tasks, seconds, tasks[0].ready_at)  # type: ignore[method-assign]
+
+        def early(tasks: list[Task], seconds: float, now: Millis, walk: Any = None) -> bool:
+            return begin(tasks, seconds, tasks[0].ready_at, walk)
+
+        self.limits.begin = early  # type: ignore[method-assign]
         return super().start(now)
 
 

@@ -457,7 +457,7 @@ class ExecutorProcess(Process):
             source = task.inputs[0].source if task.is_race and task.inputs else -1
             self.world.executions.append(Execution(self.name, task.id, source))
             self.world.record(self.name, f"runs {task.id}")
-        self.code = self.code_type(self, tasks, tasks[0] if self._walk is None else self._walk.whole)
+        self.code = self.code_type(self, tasks, self._walk)
         self.world.after(self.pace.uniform(0.01, 0.3), self._catch_up, self.code)
 
     def _catch_up(self, code: UserCode) -> None:

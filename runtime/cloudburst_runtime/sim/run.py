@@ -91,6 +91,9 @@ HASTY = "many/hasty"
 KEYED = "keyed"
 """The scenario of DAGs that are one task, though they have output keys and their later steps references."""
 
+KEYED_LIMITS = "keyed/limits"
+"""The same with functions that have time-outs."""
+
 BACKLOGS = "backlogs"
 """The scenario of many calls of one DAG, whose steps go along with their sources."""
 
@@ -157,6 +160,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     PARTS: shuffles.drive,
     TOTALS: calls.drive_totals,
     KEYED: calls.drive_keyed,
+    KEYED_LIMITS: calls.drive_keyed_limits,
     BACKLOGS: calls.drive_backlogs,
     SIBLINGS: calls.drive_siblings,
     LOADS: calls.drive_loads,
@@ -258,7 +262,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = faults.with_company(seed, config)
     if scenario == MANY and seed % 2 == 0:
         config = replace(config, chunks_min=1)
-    if FUSED in scenario or scenario == KEYED:
+    if FUSED in scenario or scenario.startswith(KEYED):
         config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith(OVERTAKING):
         config = faults.with_narrow_windows(seed, config)

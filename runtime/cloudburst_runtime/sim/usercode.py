@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor import limits
 from cloudburst_runtime.executor.functions import versions_of
+from cloudburst_runtime.executor.fusion import Walk
 from cloudburst_runtime.executor.session import Levels
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Op, Outcome, Task, wanted_of
 from cloudburst_runtime.ids import Millis
@@ -30,14 +31,17 @@ STEP_MS = 0.02
 
 
 class UserCode:
-    """One running call, or one batched call; ``asker``: the task in whose name it uses the store."""
+    """One running call, or one batched call; ``walk``: it is a function of that DAG, which is one task."""
 
-    def __init__(self, process: ExecutorProcess, tasks: list[Task], asker: Task) -> None:
+    def __init__(self, process: ExecutorProcess, tasks: list[Task], walk: Walk | None) -> None:
         self.process = process
         self.world = process.world
         self.tasks = tasks
         self._served = tasks
-        self._asker = asker
+        self._walk = walk
+        self._running = tasks if walk is None else [walk.whole]
+        """What runs, as the core knows it."""
+        self._asker = asker = self._running[0]
         self.spot = spot_of(tasks[0], process.name, self.world.executions)
         self._noted = len(self.world.executions) - len(tasks)
         """Where its tasks are among the executions."""
@@ -79,14 +83,16 @@ class UserCode:
             return
         self._is_timed = True
         self.world.after(1000 * function.timeout, self._overrun)
-        if self.process.core.limits.begin(self.tasks, function.timeout, self.world.now):
+        if self.process.core.limits.begin(self._running, function.timeout, self.world.now, self._walk):
             self.process.take(Timer(limits.TIMER))
 
     def _overrun(self) -> None:
         if self.process.alive and not self._over:
             for task in self.tasks:
                 self.world.history.overran.setdefault(str(task.id.call), self.world.now)
-            word = next(run for run in self.process.core.limits.timed if run.tasks is self.tasks).overdue()
+            self.world.met["late in a whole"] += self._walk is not None
+            timed = self.process.core.limits.timed
+            word = next(run for run in timed if run.tasks is self._running).overdue()
             self.world.after(self.process.pace.uniform(0, 2 * STEP_MS), self._bark, word)
 
     def _bark(self, word: Overdue) -> None:
@@ -230,7 +236,7 @@ class UserCode:
         node = self.tasks[0].node
         invalid = [decode(value) for value in (node.invalid or [])] if node is not None else []
         now = self.world.now
-        if self._is_timed and (late := self.process.core.limits.end(self.tasks[0], now)):
+        if self._is_timed and (late := self.process.core.limits.end(self._asker, now)):
             results = [(None, late)] * len(results)
         if self.tasks[0].is_race:
             self.world.history.tried(now, self.spot, results[0][1] is not None)
