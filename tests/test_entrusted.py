@@ -406,10 +406,9 @@ def test_who_has_begun_a_key_begins_others_without_the_store(marked: Bench) -> N
         lambda bench, key: bench.ask("e2", Get(1, [key], watch=True)),
         lambda bench, key: bench.ask("e2", Get(1, [key], wait=True)),
         lambda bench, key: bench.ask("e2", Get(1, [key, "other"])),
-        lambda bench, key: bench.put("e2", "theirs", key=key),
         lambda bench, key: bench.ask("e2", Delete(1, key, 50)),
     ],
-    ids=["held", "awaited", "read with others", "written", "deleted"],
+    ids=["held", "awaited", "read with others", "deleted"],
 )
 @pytest.mark.parametrize("exists", [False, True])
 def test_a_key_that_is_more_than_a_place_for_values_is_put_to_the_store(
@@ -419,6 +418,13 @@ def test_a_key_that_is_more_than_a_place_for_values_is_put_to_the_store(
     if exists:
         assert marked.put("e1", "before", key="k")
     use(marked, "k")
+    assert marked.put("e1", "mine") is False
+    assert marked.get("c1") == "mine"
+
+
+def test_so_is_one_that_another_has_begun_by_a_put_to_the_store(marked: Bench) -> None:
+    marked.put("e1", "first", key="begun")
+    marked.put("e2", "theirs")
     assert marked.put("e1", "mine") is False
     assert marked.get("c1") == "mine"
 
@@ -483,6 +489,35 @@ def test_who_lost_the_trust_asks_again_before_he_begins_a_key(marked: Bench) -> 
     marked.get("e2", watch=True)
     assert marked.put("e1", 1, key="new") is False
     assert marked.put("e1", 1, key="newer")
+
+
+@pytest.mark.parametrize("writer", ["e1", "e2"], ids=["has lost the trust", "has never had it"])
+def test_who_comes_upon_keys_that_are_there_waits_for_one_and_leaves_the_others_unmarked(
+    marked: Bench, writer: str
+) -> None:
+    """Each put in the ordinary way marks its key for good: all rounds from then on would wait."""
+    for n in range(3):
+        marked.put("e1", n)
+    assert all(marked.put("e1", "old", key=f"k{n}") for n in range(4))
+    marked.get("c1", watch=True)
+    assert [marked.put(writer, "new", key=f"k{n}") for n in range(4)] == [False, True, True, True]
+    assert [marked.get("c1", f"k{n}") for n in range(4)] == ["new"] * 4
+    assert all(marked.put(writer, "newer", key=f"k{n}") for n in range(4))
+
+
+@pytest.mark.parametrize("other", [Put(1, "k", Max(1)), Put(1, "k", delta(1, None, "e2", 90), once=True)])
+def test_any_other_put_of_such_a_key_marks_it(marked: Bench, other: Put) -> None:
+    marked.put("e1", 0, key="begun")
+    assert marked.put("e1", "left")
+    marked.ask("e2", other)
+    assert marked.put("e1", "mine") is False
+
+
+def test_who_writes_only_keys_with_a_mark_is_not_looked_after(marked: Bench) -> None:
+    for writer in ("e1", "e2", "e3"):
+        marked.put(writer, 0)
+    assert marked.store.entrusted is not None
+    assert list(marked.store.entrusted.writers) == ["e1"]
 
 
 def test_what_was_left_in_vain_does_not_bring_a_key_back(marked: Bench) -> None:

@@ -9,6 +9,7 @@ from cloudburst_runtime.sim import faults
 from cloudburst_runtime.sim.run import (
     ALONE,
     FILLING,
+    IN_TURN,
     VERSIONS,
     run,
 )
@@ -55,6 +56,12 @@ def test_several_stores_keep_counters_deletions_and_types():
 def test_the_versions_of_keys_go_from_store_to_store():
     for seed in range(VERSIONS_SEEDS):
         check(seed, VERSIONS)
+
+
+def test_who_writes_the_keys_of_others_need_not_wait_either():
+    for seed in range(6):
+        check(seed, IN_TURN)
+    assert sum(ran(seed, IN_TURN).left for seed in range(6)) > 500
 
 
 @pytest.mark.parametrize("first", range(0, ALONE_SEEDS, 8))

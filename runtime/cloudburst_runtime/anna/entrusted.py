@@ -19,7 +19,8 @@ the store withdraws from each (G. Zhang, W. Horn, D. Sanchez, "Exploiting commut
 updates to shared data in cache-coherent systems", MICRO 2015).
 
 Who has put a key that there was not yet may also leave plain values under keys that are nothing else than
-places for them (`marks`): to begin a key takes no longer than to go on with one.
+places for them (`marks`): to begin a key takes no longer than to go on with one. So may who has put a plain
+value under such a key, which stays what it is: a mark is for good, and would slow all later writers down.
 
 A key of one writer is in the exclusive state of processors' caches (M. S. Papamarcos, J. H. Patel, "A
 low-overhead coherence solution for multiprocessors with private cache memories", ISCA 1984). But what was
@@ -31,7 +32,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.anna.marks import Marks
-from cloudburst_runtime.anna.own import KEYS_MAX, Addition, addition_of
+from cloudburst_runtime.anna.own import KEYS_MAX, Addition, addition_of, may_begin
 from cloudburst_runtime.anna.results import RESULTS_PREFIX
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import Micros, PeerName
@@ -160,6 +161,12 @@ class Entrusted:
             return 0
         self.writers.setdefault(writer, {})
         return 1 + self._withdrawn.get(writer, 0)
+
+    def is_like_left(self, put: Put) -> bool:
+        """Whether a put, of a key that there is, might as well have been left: it need not make a mark."""
+        if self._marks is None or put.left or put.once or not may_begin(put.key, put.lattice):
+            return False
+        return not self._marks.bears(put.key)
 
     def noted(self, message: Any) -> bool:
         """Mark the keys that a request makes more than places for plain values; whether somebody may just

@@ -1,8 +1,8 @@
 """Which keys are more than a place for plain values: marks that the store makes, and that writers look at.
 
 Law: a key without a mark is watched by nobody, awaited by nobody and was never deleted; and whatever it
-holds is a plain value, that was left there. So another plain value can be left there, by anybody who may
-leave something (`entrusted`), and nothing can be amiss with it.
+holds is a plain value, that was left there or might have been. So another plain value can be left there, by
+anybody who may leave something (`entrusted`), and nothing can be amiss with it.
 
 Before the store does anything by which a key is more than that, it marks the key, and then takes all that
 was left until then. Who leaves a value looks afterwards whether there is a mark. So one of the two notices.

@@ -66,6 +66,11 @@ def addition_of(lattice: AnyLattice) -> Addition | None:
     return (type(lattice), None) if type(lattice) in ADDED else None
 
 
+def may_begin(key: str, delta: AnyLattice) -> bool:
+    """Whether this may be left under a key, if that has no mark (`marks`)."""
+    return type(delta) is LWW and delta.value.shared is None and not key.startswith(RESULTS_PREFIX)
+
+
 class Left(Record, frozen=True):
     """A write that is about to be left: what the store is to find, and what is then true.
 
@@ -160,7 +165,7 @@ class Own:
         self._long: dict[str, None] = {}  # the keys whose long values are kept, the latest last
 
     def told(self, put: Put, reply: PutReply) -> None:
-        """A put was acknowledged, and the key entrusted, or it was new."""
+        """A put was acknowledged, and the key entrusted, or it had no mark."""
         if reply.begins:
             self.begins = max(self.begins, reply.begins)  # it may come late
         elif put.generation >= self._shelf.generation(put.key):
@@ -250,7 +255,7 @@ class Own:
 
     def _begin(self, key: str, delta: AnyLattice, known: Callable[[], Vector]) -> Left | None:
         """`write` under a key that has no mark."""
-        if type(delta) is not LWW or delta.value.shared is not None or key.startswith(RESULTS_PREFIX):
+        if not may_begin(key, delta):
             return None
         stamp = self._clock.last
         put = Put(self._next_req(), key, delta, self.begins - 1, False, stamp, seen=known(), left=-1)

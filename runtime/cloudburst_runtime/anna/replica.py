@@ -168,7 +168,7 @@ class ReplicaCore:
         if self.entrusted is not None:
             if self.entrusted.writers and (writers := self.entrusted.disturbed(event.peer, message)):
                 return self._withdraw(writers, event)
-            if left is None and self.entrusted.noted(message):
+            if left is None and not self._is_like_left(message) and self.entrusted.noted(message):
                 return [TakeLeft(event)]
         if left is not None and left.left < 0 and not self._begins(event.peer, left):
             return []
@@ -184,6 +184,11 @@ class ReplicaCore:
         if self.records.warm_bytes > self._warm_bytes_max and not amid:
             effects += self.keeper.shrink()
         return effects
+
+    def _is_like_left(self, message: Message) -> bool:
+        if type(message) is not Put or self.entrusted is None or message.key not in self.records.live:
+            return False
+        return self.entrusted.is_like_left(message)
 
     def _begins(self, peer: PeerName, put: Put) -> bool:
         """Whether a value counts that was left where there was no mark; then it is as all that was left."""
@@ -317,7 +322,7 @@ class ReplicaCore:
                 self.deltas.note(change, part if goes_on(change) else None)
         except (LatticeMismatch, InvalidName, RecursionError) as error:
             return [_failed(peer, put.req, error)]
-        if record is not None:
+        if record is not None and not self._is_like_left(put):
             return self._conclude(peer, put, merged, record.writer == peer, effects)
         begins = 0 if self.entrusted is None or put.left else self.entrusted.welcome(peer)
         return [*effects, self._acknowledge(peer, put.req, put.generation, begins=begins)]

@@ -54,6 +54,11 @@ def drive_alone(world: World) -> list[str]:
     return _drive(world, sessions.fill_alone)
 
 
+def drive_in_turn(world: World) -> list[str]:
+    """Run it with keys that processes write in turn, and that are seldom read."""
+    return _drive(world, sessions.fill_in_turn)
+
+
 def drive_many(world: World) -> list[str]:
     """Run it with volleys of calls, which travel together."""
     return _drive(world, sessions.fill_many, [partial(Session.define, name=WIDE, variant=0)])

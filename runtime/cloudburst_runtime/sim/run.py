@@ -135,6 +135,9 @@ SWAPS = "swaps"
 ALONE = "alone"
 """The scenario of keys that are entrusted to whoever writes them, alone or jointly."""
 
+IN_TURN = "alone/turns"
+"""That of keys without a mark, which one after the other writes."""
+
 PARTS = "parts"
 """The scenario of calls that get one item each of what others give."""
 
@@ -174,6 +177,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     URGENT: calls.drive_urgent,
     SWAPS: calls.drive_swaps,
     ALONE: calls.drive_alone,
+    IN_TURN: calls.drive_in_turn,
     BLOCKS: executions.drive_blocks,
     VERSIONS: versions.drive,
     VERSIONS + TIGHT: versions.drive,

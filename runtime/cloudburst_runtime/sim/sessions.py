@@ -263,6 +263,28 @@ def fill_alone(session: Session) -> None:
         session.to_do.append(partial(kind, session))
 
 
+def fill_in_turn(session: Session) -> None:
+    """Give a session keys of which the client and functions take turns to write each once."""
+    for _ in range(VOLLEYS):
+        keys = [f"own/{session.client.name}/{session.unique()}" for _ in range(6)]
+        session.to_do += [partial(_turn, session, keys)] * session.random.randint(2, 5)
+        session.to_do += [*(partial(session.get, key) for key in keys), session.wait]
+
+
+def _turn(session: Session, keys: list[str]) -> None:
+    """Mostly nobody holds or deletes one of them then, and so they stay without a mark."""
+    random = session.random
+    if random.random() < 0.6:
+        steps = [_step(session, key, False, True) for key in keys]
+        rows: list[Any] = [partial(session.call, "touch", {None: [steps]})]
+    else:
+        rows = [partial(session.put, key) for key in keys]
+    rows += [
+        partial(each, random.choice(keys)) for each in (session.get, session.delete) if random.random() < 0.3
+    ]
+    session.to_do[:0] = [each for row in rows for each in (row, session.wait)]
+
+
 def _row(session: Session) -> None:
     """One process writes a key several times in a row, and looks now and then; then another one does."""
     if session.pending:
