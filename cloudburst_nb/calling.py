@@ -30,7 +30,7 @@ from cloudburst_nb.packaging import RETRIES_MAX
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.sessions import ENTERED, Session, current, level_of
 from cloudburst_runtime.anna.results import result_key
-from cloudburst_runtime.client.calls import OwnedCall, is_plain
+from cloudburst_runtime.client.calls import OwnedCall, is_common, is_plain
 from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Ref
@@ -124,9 +124,8 @@ class Caller(Connection):
             nodes = self._nodes.get(name, _NO_NODES)
             if not node_args:
                 return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level, limit(timeout))
-            is_bare = timeout is None and level in (None, "lww") and not (args or kwargs or ENTERED.get())
-            if kind == "dag" and is_bare:
-                return self._call_nodes(name, node_args, nodes)
+            if kind == "dag" and level in (None, "lww") and not (args or kwargs or ENTERED.get()):
+                return self._call_nodes(name, node_args, nodes, limit(timeout))
         by_node = _by_node(args, kwargs or {}, rows_of(node_args or {}))
         options = (output_key, timeout, continuation, retries)
         return self._submit(kind, name, by_node, level, *options, urgent=urgent)
@@ -159,29 +158,34 @@ class Caller(Connection):
         elif level:
             call.level = level
         if timeout is not None:
-            call.timeout, call.deadline = timeout, now + timeout * 1000
+            call.limit(timeout)
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
         return future
 
     def _make_in(self, session: ClientSession, call: OwnedCall, level: str | None = None) -> None:
-        """A plain call is made in this session, now; perhaps at a level of its own."""
+        """A call is made in this session, now; perhaps at a level of its own."""
         call.level, call.session = level or session.level, session
         if call.common:
             with self._shell.loop.lock:
                 call.take_past()
 
-    def _call_nodes(self, name: str, node_args: dict[str, Any], nodes: list[str]) -> CloudburstFuture:
+    def _call_nodes(
+        self, name: str, node_args: dict[str, Any], nodes: list[str], timeout: float | None = None
+    ) -> CloudburstFuture:
         """The same of a DAG whose functions are given numbers by name, outside of sessions."""
         shell = self._shell
         number = shell.begin("dag", name)
         rows = rows_of(node_args)
         if ENTERED.get() is not None or not are_numbers(rows):
-            return self._submit("dag", name, _by_node((), {}, rows), number=number)
+            return self._submit("dag", name, _by_node((), {}, rows), timeout=timeout, number=number)
         now = now_ms()
         future = CloudburstFuture(self, number, name, nodes, now)
-        shell.submit(OwnedCall(number, "dag", name, {}, submitted=now, numbers=rows), future)
+        call = OwnedCall(number, "dag", name, {}, False, True, submitted=now, numbers=rows)
+        if timeout is not None:
+            call.limit(timeout)
+        shell.submit(call, future)
         return future
 
     def _map_function(self, name: str, iterables: Sequence[Iterable[Any]]) -> list[CloudburstFuture]:
@@ -306,9 +310,12 @@ class Caller(Connection):
         for node, (args, kwargs) in by_node.items():
             packed = call.args[node] = pack_arguments(self, node or name, args, kwargs, call)
             refs += packed.refs
-        call.level, call.session = level, session
-        call.plain = is_plain(call)
-        call.submitted = now_ms()
+        call.level, call.submitted = level, now_ms()
+        call.plain, call.common = is_plain(call), is_common(call)
+        if session is not None:
+            self._make_in(session, call, level)
+        if call.timeout is not None:
+            call.limit(call.timeout)
         future = make(self, call.number, name, self._nodes.get(name, []), call.submitted)
         if output_key is not None:
             future._key, future._published = output_key, True

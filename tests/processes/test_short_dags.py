@@ -8,7 +8,7 @@ import time
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_nb.errors import CallTimeout
+from cloudburst_nb.errors import CallTimeout, InvalidDag
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("client", "functions")
@@ -194,6 +194,24 @@ def test_many_calls_of_a_short_dag_at_once():
         dag(1).get(LIMIT)
     assert cb.gather([dag(number) for number in range(2000)], timeout=LIMIT) == [
         2 * (number + 1) for number in range(2000)
+    ]
+
+
+@pytest.mark.parametrize("level", ["lww", "dsc"])
+def test_and_so_with_arguments_by_name_of_which_some_are_wrong(level):
+    dag = cb.dag("short-named", [[load, right] >> merge])
+    as_one_task(lambda: dag(load=[1], right=[1]))
+    with cb.session(level):
+        futures = [
+            dag(
+                load=[number if number % 3 else str(number)],
+                **{"right" if number % 100 else "wrong": [number]},
+            )
+            for number in range(1000)
+        ]
+    assert {type(future.exception(LIMIT)) for future in futures[::100]} == {InvalidDag}
+    assert [future.get(LIMIT) for number, future in enumerate(futures) if number % 100] == [
+        [number if number % 3 else str(number), 3 * number] for number in range(1000) if number % 100
     ]
 
 

@@ -164,7 +164,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     plain
         Whether it is like most calls (`is_plain`).
     common
-        Whether it is a plain call, and says nothing else but its level and its time-out: it may go with
+        Whether it has all its arguments, and says nothing else but its level and its time-out: it may go with
         others. So the core may hear of it late, and its maker gives it its ``past`` and its ``deadline``.
     asked
         The number of the latest question after it (`Probe`); 1 if there was none.
@@ -253,6 +253,10 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         """It is made now: note what a causal session has seen."""
         if self.session is not None and self.level in CAUSAL:
             self.past = self.session.past()
+
+    def limit(self, seconds: float) -> None:
+        """It may take so long, from when it was ``submitted``."""
+        self.timeout, self.deadline = seconds, self.submitted + seconds * 1000
 
     def spell_out(self) -> None:
         """Have all fixed arguments in ``args``."""
@@ -351,13 +355,23 @@ def is_plain(call: OwnedCall) -> bool:
     >>> is_plain(OwnedCall(1, "function", "f", {None: Args(Value(b""))}, output_key="k"))
     False
     """
-    return (
-        not call.stores_first
-        and call.continuation is None
-        and not (call.watched or call.pinned or call.urgent)
-        and len(call.args) == 1
-        and None in call.args
-    )
+    return _is_bare(call) and len(call.args) == 1 and None in call.args
+
+
+def is_common(call: OwnedCall) -> bool:
+    """As `OwnedCall.common`. That of a DAG may give arguments to functions by name.
+
+    Examples
+    --------
+    >>> is_common(OwnedCall(1, "dag", "pipe", {"f": Args(Value(b""))}, timeout=1.0))
+    True
+    """
+    is_whole = call.retries is None and not call.depends
+    return is_whole and (_is_bare(call) if call.kind == "dag" else is_plain(call))
+
+
+def _is_bare(call: OwnedCall) -> bool:
+    return not (call.stores_first or call.watched or call.pinned or call.urgent) and call.continuation is None
 
 
 # ---------------------------------------------------------------- events

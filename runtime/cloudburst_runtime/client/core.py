@@ -248,9 +248,9 @@ class ClientCore:
         return None if held is None else self.dispatcher.foresee(held)
 
     def is_one_task(self, call: OwnedCall) -> bool:
-        """Whether a plain call is known to be sent as a single task, and so may leave with others."""
+        """Whether a common call is known to be sent as a single task, and so may leave with others."""
         held = self.leases.usual(call.kind, call.target)
-        return held is not None and held.simple
+        return held is not None and held.simple and (call.plain or held.fusing is not None)
 
     def was_brief(self, kind: str, target: str) -> bool:
         """Whether each function of its last call was over in a moment."""
@@ -319,7 +319,7 @@ class ClientCore:
         self.calls[call.number] = call
         if call.session is not None and not call.common:
             call.take_past()
-        if call.common or (call.plain and call.retries is None and not call.depends):
+        if call.plain and (call.common or (call.retries is None and not call.depends)):
             held = self.leases.held.get((call.kind, call.target, None, call.refs))
             if held is not None and held.simple:
                 call.retries = held.lease.plan.retries

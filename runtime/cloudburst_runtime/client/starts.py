@@ -6,6 +6,7 @@ Law: functions of a call, its header and its lease. Where the tasks go, and when
 from __future__ import annotations
 
 from collections.abc import Container
+from operator import attrgetter
 from typing import Any
 
 import msgspec
@@ -22,6 +23,8 @@ Effects = list[Any]
 
 RIDING_MAX = 16
 """The arguments of so many later steps may travel in the header, which each hop decodes."""
+
+_is_plain = attrgetter("plain")
 
 
 def starts(call: OwnedCall, header: Header, held: Held, riding_bytes_max: int | None = None) -> Effects:
@@ -137,18 +140,28 @@ def make_one_task(call: OwnedCall, held: Held) -> None:
         args = numbers_in_one({names[name]: row for name, row in numbers.items()})
     elif len(sources := held.topology.sources) > 1:
         args = in_one(_args_by_node(call, held))
+    elif call.common and call.plain:
+        args = in_one({sources[0]: call.args[None]}, sources[0])
     else:
-        args = in_one({sources[0]: call.args[None]} if call.common else _args_by_node(call, held), sources[0])
+        args = in_one(_args_by_node(call, held), sources[0])
     call.plan, call.args_by_node, call.args = held.lease.plan, call.args, {None: args}
 
 
 def may_go_together(calls: list[OwnedCall], held: Held) -> bool:
-    """Whether plain calls are one task each."""
-    if held.fusing is None:
-        return held.simple
-    if calls[0].refs and any(map(held.fusing.refers_elsewhere, calls)):  # these go by a window
-        return False
-    return len(held.topology.sources) == 1 and all(map(held.fusing.takes, calls))
+    """Whether calls without options are one task each, and `make_one_task` will find no fault with them."""
+    fusing, are_plain = held.fusing, all(map(_is_plain, calls))
+    if fusing is None:
+        return held.simple and are_plain
+    has_one_source = len(held.topology.sources) == 1
+    if are_plain and not calls[0].refs:
+        return has_one_source and all(map(fusing.takes, calls))
+    names = {*held.names, None} if has_one_source else {*held.names}
+    return all(
+        names.issuperset(call.numbers or call.args)
+        and fusing.takes(call)
+        and not (call.refs and fusing.refers_elsewhere(call))  # such a one goes by a window
+        for call in calls
+    )
 
 
 def _args_by_node(call: OwnedCall, held: Held) -> dict[int, Args]:

@@ -48,7 +48,7 @@ def of_leased(calls: list[OwnedCall], held: Held, fewest: int) -> Iterator[Volle
     """Calls that have waited for this lease, as those of a new function's first map do."""
     for (is_fresh, _), group in groupby(calls, lambda call: (call.common and not call.attempt, _shape(call))):
         alike = list(group)
-        if is_fresh and held.simple and 0 < fewest <= len(alike):
+        if is_fresh and held.simple and alike[0].plain and 0 < fewest <= len(alike):
             yield alike, [_prepare(alike, held)]
         else:
             yield alike, []

@@ -70,10 +70,10 @@ def drive_webs(world: World) -> list[str]:
 
 
 def drive_hasty(world: World) -> list[str]:
-    """Run it with volleys and webs of which some have a time-out."""
+    """Run it with volleys and webs of which some have a time-out, or arguments by name."""
 
     def fill(session: Session) -> None:
-        session.volley_timeouts = VOLLEY_TIMEOUTS
+        session.volley_timeouts, session.named_share = VOLLEY_TIMEOUTS, 0.5
         session.random.choice((sessions.fill_many, sessions.fill_webs))(session)
 
     return _drive(world, fill, [partial(Session.define, name=WIDE, variant=0)])

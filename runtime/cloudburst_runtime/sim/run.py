@@ -86,7 +86,7 @@ WEBS = "webs"
 """The same of several functions, whose results many other calls wait for."""
 
 HASTY = "many/hasty"
-"""Both, with calls that have a time-out."""
+"""Both, with calls that have a time-out, or give arguments to functions by name."""
 
 KEYED = "keyed"
 """The scenario of DAGs that are one task, though they have output keys and their later steps references."""

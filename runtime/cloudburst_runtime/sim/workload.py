@@ -126,6 +126,8 @@ class Session:
         """Of the calls that it makes one by one."""
         self.volley_timeouts: Sequence[float | None] = ()
         """Of these each volley draws one for its calls."""
+        self.named_share = 0.0
+        """Of the calls of DAGs in a volley, those that give ``left`` an argument, too."""
         self._blocks = 0
         self._ops = 0
         self._waits = False
@@ -326,13 +328,16 @@ class Session:
         for row, name in zip(rows, cycle([names] if isinstance(names, str) else names), strict=False):
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
-            act = Act("call", name, {None: row}, dag, timeout, call=known_as, level=self.level)
+            args: dict[str | None, list[Any]] = {None: row}
+            if dag and self.named_share and self.random.random() < self.named_share:
+                args["left"] = [self.unique()]
+            act = Act("call", name, args, dag, timeout, call=known_as, level=self.level)
             op = self._invoke(act, number)
             call = OwnedCall(number, "dag" if dag else "function", name, {}, timeout=timeout)
             call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
-            call.args[None] = self._packed(row, call, refs)
-            call.refs, call.plain, call.common = tuple(refs), True, True
+            call.args = {node: self._packed(given, call, refs) for node, given in args.items()}
+            call.refs, call.plain, call.common = tuple(refs), len(args) == 1, True
             call.take_past()
             calls.append(call)
             self.results[op] = (number, None)
