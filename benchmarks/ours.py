@@ -223,6 +223,17 @@ class Cloudburst(Programs, State, Notebook):
         call = self.chaining(2)
         return timed(lambda: self.cb.gather([call() for _ in range(count)]), expect=[3] * count, each=count)
 
+    def chains_by_name(self, count: int) -> Probe:
+        dag = self._chain(2)
+        once = lambda: self.cb.gather([dag(link0=[1]) for _ in range(count)])  # noqa: E731
+        return timed(once, expect=[3] * count, each=count)
+
+    def timed_chains(self, count: int) -> Probe:
+        first, second = (self.cb.function(work.increment, name=f"timed{n}", timeout=60) for n in range(2))
+        dag = self.cb.dag("timed", first >> second)
+        once = lambda: self.cb.gather([dag(1, timeout=60) for _ in range(count)])  # noqa: E731
+        return timed(once, expect=[3] * count, each=count)
+
     def batched(self, count: int, seconds: float) -> Probe:
         """The same where the second function batches, and computes for so long whatever it is given."""
         model = self.cb.function(lambda xs: work.compute(seconds) and xs, name="model", batching=True)
@@ -255,6 +266,12 @@ class Cloudburst(Programs, State, Notebook):
             return sum(self.cb.get(key).values())
 
         return timed(once, expect=count, each=count)
+
+    def overwrites(self, count: int) -> Probe:
+        """Which executor writes a key differs from round to round."""
+        write = self._function("write", lambda cloudburst, index: cloudburst.put(f"state{index}", index))
+        once = lambda: self.cb.gather([write(index) for index in range(count)])  # noqa: E731
+        return timed(once, expect=[None] * count, each=count)
 
     def web(self, count: int) -> Probe:
         add, increment, square = (

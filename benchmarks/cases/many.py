@@ -11,10 +11,13 @@ WEB = 500
 OURS_ALONE = (
     ("map over {:,} references", "mapped_keys", "element"),
     ("{:,} calls of a chain of two", "chains", "call"),
+    ("{:,} calls of a chain of two, with arguments by name", "chains_by_name", "call"),
+    ("{:,} calls of a chain of two, with time-outs of each call and function", "timed_chains", "call"),
     ("{:,} calls of a chain of two, with a reference each", "chains_on_keys", "call"),
     ("{:,} calls of a chain of two, each given a future", "chains_on_futures", "pair"),
     ("{:,} calls of a chain of two that reads a key", "stateful_chains", "call"),
     ("{:,} calls that count a word each", "words", "call"),
+    ("{:,} calls that overwrite a key each, round after round", "overwrites", "call"),
     ("map over {:,} elements in a session at dsc", "mapped_in_session", "element"),
     ("{:,} calls of a session that refer to one new set", "sharing_in_session", "call"),
 )
