@@ -15,7 +15,6 @@ import contextlib
 import functools
 import inspect
 import os
-import pickle
 import sys
 import types
 import warnings
@@ -29,6 +28,7 @@ from cloudburst_runtime.annotated import signature
 from cloudburst_runtime.config import PYTHON
 from cloudburst_runtime.errors import SerializationError, check_name, fails
 from cloudburst_runtime.messages import Context, FunctionSpec, LibraryUse
+from cloudburst_runtime.payload import loads
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
 from cloudburst_runtime.sources import OURS
@@ -248,7 +248,7 @@ def unpack(spec: FunctionSpec) -> Packed:
     spec = msgspec.structs.replace(spec, version=0)
     try:
         bytecode.check(spec.name, spec.python)
-        loaded = pickle.loads(spec.payload)
+        loaded = loads(spec.payload)
     except Exception:
         return Packed(spec, None, [], [])
     raw, *init = loaded if spec.kind == "class" else (loaded,)

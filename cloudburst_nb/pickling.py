@@ -16,7 +16,7 @@ import types
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime import by_value, inplace, values
+from cloudburst_runtime import by_value, inplace, payload, values
 from cloudburst_runtime.by_name import Collect
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.sources import OURS
@@ -143,7 +143,7 @@ def modules_of(value: object) -> set[str]:
 
 
 def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:
-    """As `dump`, and those packages among its `modules_of` that an executor may have yet to import.
+    """Its `payload`, and those packages among its `modules_of` that an executor may have yet to import.
 
     Examples
     --------
@@ -152,11 +152,11 @@ def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:
     >>> dump_with_libraries(fit)[1]
     ['sklearn']
     """
-    listing = _Listing(file := io.BytesIO(), None)
+    listing = _Listing(file := io.BytesIO(), beside := payload.Beside())
     listing.dump(value)
     modules = listing.imported | listing.modules.difference(by_value.BY_VALUE.names)
     packages = {name.partition(".")[0] for name in modules}
-    return file.getvalue(), sorted(packages - sys.stdlib_module_names - AT_HAND)
+    return beside.after(file.getvalue()), sorted(packages - sys.stdlib_module_names - AT_HAND)
 
 
 def size_of(value: object) -> int:

@@ -36,7 +36,7 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.export.text import FUTURE, LOADER, Module, module_of
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.pickling import dump, modules_of
-from cloudburst_runtime import values
+from cloudburst_runtime import payload
 from cloudburst_runtime.messages import DagSpec
 
 if TYPE_CHECKING:
@@ -172,7 +172,7 @@ class _Writing:
     def function(self, made: CloudFunction) -> dict[str, Any]:
         """Write a function's module; its entry in the manifest."""
         spec = made._current_packed().spec
-        loaded = _loads(spec.payload)
+        loaded = payload.loads(spec.payload)
         raw, *init = loaded if spec.kind == "class" else (loaded,)
         module = module_of(raw, made.source)
         if module.reason:
@@ -248,10 +248,6 @@ class _Writing:
     def _file(self, name: str, content: str | bytes) -> None:
         data = content.encode("utf-8", "backslashreplace") if isinstance(content, str) else content
         (self.folder / name).write_bytes(data)
-
-
-def _loads(payload: bytes) -> Any:
-    return values.decode(values.Value(payload))
 
 
 def _docstring(text: str) -> str:

@@ -8,7 +8,6 @@ is kept all the same. What is kept goes to the `Log` that is given; nothing else
 from __future__ import annotations
 
 import functools
-import pickle
 from typing import Any
 
 import msgspec
@@ -32,6 +31,7 @@ from cloudburst_runtime.lattices import LWW, AnyLattice
 from cloudburst_runtime.lattices.layers import encodable
 from cloudburst_runtime.lattices.wrap import detached, is_lost, is_shared, plain, reveal
 from cloudburst_runtime.messages import Args, Failure, FunctionSpec, Seen, Step
+from cloudburst_runtime.payload import loads
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, decode
 
@@ -229,7 +229,7 @@ class Keeper:
     def _captured(spec: FunctionSpec) -> tuple[list[tuple[str, str, str]], str]:
         """What a function carries along, by name; and the digest of its own code."""
         try:
-            loaded = pickle.loads(spec.payload)
+            loaded = loads(spec.payload)
         except Exception:
             return [], digest_of(spec.payload)
         raw, given = (loaded[0], loaded[1:]) if spec.kind == "class" else (loaded, None)

@@ -17,7 +17,7 @@ import contextlib
 import enum
 import pickle
 import weakref
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from .alike import MISSING, are_alike, is_note, without_notes
@@ -58,12 +58,12 @@ class Edition:
         self.displaced: dict[type, Attributes] = {}
         self._filled: dict[type, Attributes] | None = None
 
-    def load(self, payload: bytes | memoryview) -> Any:
+    def load(self, data: bytes | memoryview, buffers: Iterable[memoryview] = ()) -> Any:
         """Unpickle its function. Classes are compared at the end, when all that it assigns is known."""
         self.enter()
         self._filled = {}
         try:
-            return pickle.loads(payload)
+            return pickle.loads(data, buffers=buffers)
         finally:
             filled, self._filled = self._filled, None
             for cls, before in filled.items():

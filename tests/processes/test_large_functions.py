@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import time
 
 import numpy as np
 import pytest
 
+import cloudburst_nb as cb
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.shell import arena_file
 from tests.packing import cell
@@ -19,9 +21,14 @@ pytestmark = [needs_arenas, pytest.mark.filterwarnings("ignore::cloudburst_nb.pa
 SIZE = 16 << 20
 
 
-def register(client, fill: int, size: int = SIZE):
-    table = np.full(size, fill, np.uint8)
-    return client.function(lambda: (int(table.min()), int(table.max()), table.flags.writeable), name="look")
+def register(client, fill: int, size: int = SIZE, kind=np.asarray):
+    table = kind(np.full(size, fill, np.uint8))
+
+    def look():
+        array = np.frombuffer(table, np.uint8)
+        return int(array.min()), int(array.max()), array.flags.writeable
+
+    return client.function(look)
 
 
 def private_bytes(pid: int) -> int:
@@ -39,10 +46,59 @@ def test_an_executor_that_does_not_run_it_has_no_copy():
         assert look().get(PATIENCE) == (1, 1, True)
 
 
-def test_only_the_latest_version_stays_there_and_each_call_runs_the_one_of_its_time():
+def test_nor_has_one_that_only_reads_its_arrays():
+    with runtime(executors_min=1, executors_max=1) as client:
+        pid = client.function(os.getpid)().get(PATIENCE)
+        before = private_bytes(pid)
+        assert register(client, 1)().get(PATIENCE) == (1, 1, True)
+        assert private_bytes(pid) < before + SIZE // 2
+
+
+@pytest.mark.parametrize("options", [{}, {"executor_memory_bytes": 1 << 29}], ids=["mapped", "copied"])
+def test_what_it_writes_to_them_stays_with_that_function_on_that_executor(options):
+    table = np.zeros((2, SIZE // 16), order="F")
+
+    class Bound:
+        def __init__(self, own):
+            self.own = own
+
+        def run(self):
+            self.own[-1, -1] += 1
+            return os.getpid(), self.own[-1, -1]
+
+    with runtime(executors_min=2, executors_max=2, policy="round-robin", **options) as client:
+        for name in ("one", "other"):
+            count = client.function(Bound, name=name).bind(table)
+            found = [count().get(PATIENCE) for _ in range(4)]
+            assert sorted(found) == [(pid, n) for pid in sorted({pid for pid, _ in found}) for n in (1, 2)]
+    assert not table.any()
+
+
+def test_an_older_version_keeps_its_arrays_while_later_ones_come_and_go(tmp_path):
+    table = np.full(SIZE, 7, np.uint8)
+
+    def look():
+        (tmp_path / "begun").touch()
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
+        return int(table.min()), int(table.max())
+
     with runtime(executors_min=2, executors_max=2) as client:
-        calls = [register(client, fill)() for fill in range(5)]
+        first = client.function(look)()
+        eventually((tmp_path / "begun").exists)
+        for fill in range(4):
+            assert register(client, fill)().get(PATIENCE) == (fill, fill, True)
+        (tmp_path / "go").touch()
+        assert first.get(PATIENCE) == (7, 7)
+
+
+# An executor that has mapped a version keeps it until it loads another function.
+@pytest.mark.parametrize(("kind", "executors"), [(bytearray, 2), (np.asarray, 1)], ids=["pickled", "mapped"])
+def test_only_the_latest_version_stays_there_and_each_call_runs_the_one_of_its_time(kind, executors):
+    with runtime(executors_min=executors, executors_max=executors) as client:
+        calls = [register(client, fill, kind=kind)() for fill in range(5)]
         assert [call.get(PATIENCE) for call in calls] == [(fill, fill, True) for fill in range(5)]
+        assert register(client, 5, kind=kind)().get(PATIENCE) == (5, 5, True)
         eventually(lambda: SIZE < used(client) < 2 * SIZE)
         assert register(client, 9, size=1)().get(PATIENCE) == (9, 9, True)
         eventually(lambda: used(client) < SIZE // 2)
@@ -68,6 +124,13 @@ def test_it_is_there_after_a_restart(tmp_path):
     with runtime(executors_min=1, state_dir=str(tmp_path)) as client:
         assert client.get_function("look")().get(PATIENCE) == (7, 7, True)
         assert used(client) > SIZE
+
+
+def test_its_calls_are_recorded_and_replayed(tmp_path):
+    with runtime(executors_min=1) as client, cb.record(tmp_path / "record"):
+        future = register(client, 3)()
+        future.get(PATIENCE)
+    assert cb.replay(future) == (3, 3, True)
 
 
 def test_what_earlier_versions_have_loaded_does_not_pile_up():

@@ -11,6 +11,7 @@ called per request.
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import sys
 import threading
@@ -21,7 +22,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Protocol, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cloudburst_runtime import bytecode, definitions, editions, inplace
+from cloudburst_runtime import bytecode, definitions, editions, inplace, payload
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
@@ -74,6 +75,8 @@ class Loaded(Struct, frozen=True):
     """An instance may have kept the one that its ``__init__`` got."""
     context: Context
     edition: editions.Edition
+    holds_shared: bool
+    """Its arrays may be a mapping of shared memory, which stays taken for as long as they live."""
 
 
 class Timing(Protocol):
@@ -525,17 +528,16 @@ class Sandbox:
         failures.remember_cells(function.cells)
         edition = editions.Edition()
         call = (
-            self._load_class(function, edition)
-            if function.kind == "class"
-            else edition.load(function.pickled())
+            self._load_class(function, edition) if function.kind == "class" else _unpickled(function, edition)
         )
-        loaded = Loaded(call, function.library, function.library_init, context, edition)
+        holds_shared = function.shared is not None and payload.has_buffers(function.pickled())
+        loaded = Loaded(call, function.library, function.library_init, context, edition, holds_shared)
         self._loaded[(function.name, function.version)] = loaded
         return loaded
 
     def _load_class(self, function: FunctionSpec, edition: editions.Edition) -> Any:
         """Build the instance: once per executor and version."""
-        made, args, kwargs = edition.load(function.pickled())
+        made, args, kwargs = _unpickled(function, edition)
         if self.seeds is not None:
             self.seeds.for_class(function.name, function.version)
         with self._at_lww() as task:
@@ -560,13 +562,19 @@ class Sandbox:
 
     def _unload(self) -> None:
         """Forget the versions that no call needs any more, with all that they captured or built."""
-        before = len(self._loaded)
+        before, held_shared = len(self._loaded), False
         for key in self._dropped():
-            self._loaded.pop(key, None)
+            held_shared |= key in self._loaded and self._loaded.pop(key).holds_shared
             self._setbacks.pop(key, None)
         if len(self._loaded) < before:
             definitions.forget()  # their methods may have its globals
+            if held_shared:  # which does not show as growth of this process
+                gc.collect()
             self.on_unloaded()
+
+
+def _unpickled(function: FunctionSpec, edition: editions.Edition) -> Any:
+    return edition.load(*payload.parts(function.pickled(), function.shared))
 
 
 def _end_child(error: BaseException | None = None) -> NoReturn:

@@ -32,7 +32,7 @@ class FunctionSpec(Wire):
     Attributes
     ----------
     payload
-        The cloudpickled callable, or for a class the pickled ``(class, args, kwargs)``.
+        The cloudpickled callable, or for a class ``(class, args, kwargs)``; as `cloudburst_runtime.payload`.
     kind
         ``"function"`` or ``"class"``.
     library, library_init
