@@ -211,8 +211,8 @@ WHY = {
     "down": "each process of the runtime is told to end, and waited for",
     "memory at rest": "the client, which is the user's own interpreter, is over a quarter of it, and NumPy, "
     "which the supervisor imports for all executors, a sixth. A forked process copies each page on which it "
-    "counts a reference: 4 to 5 MB. Where executors import NumPy themselves, "
-    "a cancel can leave it half imported for good",
+    "counts a reference: 4 to 5 MB. Without NumPy the goal would be met; but then each executor "
+    "that needs it would import its own, within a call",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "wake-ups at rest": "the count begins half a second after a call, and has the timers which that has "
     "left, each of which runs out once",

@@ -120,7 +120,13 @@ class Caller(Connection):
             raise TypeError(f"urgent is True or False, not {urgent!r:.80}")
         runtimes.settle(self)
         level = None if consistency is None else Consistency.parse(consistency).value
-        if level != "atomic" and not urgent and output_key is continuation is None and retries is None:
+        if (
+            level != "atomic"
+            and not urgent
+            and output_key is None
+            and continuation is None
+            and retries is None
+        ):
             nodes = self._nodes.get(name, _NO_NODES)
             if not node_args:
                 return self._call_plain(kind, name, tuple(args), kwargs or {}, nodes, level, limit(timeout))
@@ -158,7 +164,7 @@ class Caller(Connection):
         elif level:
             call.level = level
         if timeout is not None:
-            call.limit(timeout)
+            call.set_timeout(timeout)
         if packed.refs:
             call.refs = future._refs = keys_of(packed.refs)
         shell.submit(call, future)
@@ -184,7 +190,7 @@ class Caller(Connection):
         future = CloudburstFuture(self, number, name, nodes, now)
         call = OwnedCall(number, "dag", name, {}, False, True, submitted=now, numbers=rows)
         if timeout is not None:
-            call.limit(timeout)
+            call.set_timeout(timeout)
         shell.submit(call, future)
         return future
 
@@ -293,6 +299,7 @@ class Caller(Connection):
             check_name(output_key, "key")
         if continuation is not None:
             check_name(continuation, "DAG")
+        seconds = limit(timeout)
         call = OwnedCall(
             number,
             kind,
@@ -300,7 +307,6 @@ class Caller(Connection):
             {},
             continuation=continuation,
             output_key=output_key,
-            timeout=limit(timeout),
             retries=_retries(retries),
             watched=make is not CloudburstFuture,
             pinned=pinned or {},
@@ -314,8 +320,8 @@ class Caller(Connection):
         call.plain, call.common = is_plain(call), is_common(call)
         if session is not None:
             self._make_in(session, call, level)
-        if call.timeout is not None:
-            call.limit(call.timeout)
+        if seconds is not None:
+            call.set_timeout(seconds)
         future = make(self, call.number, name, self._nodes.get(name, []), call.submitted)
         if output_key is not None:
             future._key, future._published = output_key, True

@@ -495,7 +495,7 @@ def test_who_lost_the_trust_asks_again_before_he_begins_a_key(marked: Bench) -> 
 def test_who_comes_upon_keys_that_are_there_waits_for_one_and_leaves_the_others_unmarked(
     marked: Bench, writer: str
 ) -> None:
-    """Each put in the ordinary way marks its key for good: all rounds from then on would wait."""
+    """If each such put marked its key, which is for good, all rounds from then on would wait."""
     for n in range(3):
         marked.put("e1", n)
     assert all(marked.put("e1", "old", key=f"k{n}") for n in range(4))

@@ -28,7 +28,7 @@ from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.recorder import Recorder
 from cloudburst_nb.starting import up
 from cloudburst_runtime import messages
-from cloudburst_runtime.client.calls import OwnedCall, is_plain
+from cloudburst_runtime.client.calls import OwnedCall, is_common, is_plain
 from cloudburst_runtime.messages import Args, DagNode, DagSpec, Inline, Ref, Step
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.values import decode_own
@@ -249,7 +249,7 @@ class _Rerun:
         again.output_key, again.timeout = call.output_key, call.timeout
         again.level = call.level
         again.pinned = {name: self._record.value(kept) for name, kept in call.pinned.items()}
-        again.plain = again.common = is_plain(again)
+        again.plain, again.common = is_plain(again), is_common(again)
         names = [name for name, *_ in call.nodes]
         future = CloudburstFuture(self._client, again.number, call.target, names, now_ms())
         shell.submit(again, future)

@@ -112,7 +112,7 @@ def test_a_limit_may_be_of_any_length(client):
 
 
 @pytest.mark.parametrize("kind", ["function", "dag"])
-def test_calls_with_a_time_out_of_their_own_travel_together_and_only_the_late_one_fails(client, kind):
+def test_of_many_calls_with_a_time_out_of_their_own_only_the_late_one_fails(client, kind):
     nap = client.function(lambda seconds: seconds and time.sleep(seconds), name="nap")
     client.dag("naps", client.function(lambda x: x, name="same") >> nap)
     name = "nap" if kind == "function" else "naps"
@@ -154,12 +154,15 @@ def test_of_many_calls_of_such_a_dag_only_the_one_fails_whose_step_is_late(fusin
 
 def test_the_steps_before_the_late_one_are_done_and_have_printed(fusing):
     tell = fusing.function(lambda how: print("told") or how, name="tell")
-    future = fusing.dag("pipe", tell >> work_of(fusing) >> fusing.function(abs))("sleeps")
-    with pytest.raises(CallTimeout, match=LATE_STEP):
-        future.get(LIMIT)
-    if future._result.steps:  # else the supervisor's word has come first, on a very busy machine
-        assert [*future.node_states.values()][:2] == ["done", "failed"]
-        assert future.stdout == "told\n"
+    pipe = fusing.dag("pipe", tell >> work_of(fusing) >> fusing.function(abs))
+    for _ in range(10):  # on a very busy machine the supervisor's word may come first, which has no steps
+        future = pipe("sleeps")
+        with pytest.raises(CallTimeout, match=LATE_STEP):
+            future.get(LIMIT)
+        if future._result.steps:
+            break
+    assert [*future.node_states.values()][:2] == ["done", "failed"]
+    assert future.stdout == "told\n"
 
 
 def test_a_step_has_its_whole_time_whatever_those_before_and_after_it_take(fusing):

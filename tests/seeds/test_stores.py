@@ -61,7 +61,7 @@ def test_the_versions_of_keys_go_from_store_to_store():
 def test_who_writes_the_keys_of_others_need_not_wait_either():
     for seed in range(6):
         check(seed, IN_TURN)
-    assert sum(ran(seed, IN_TURN).left for seed in range(6)) > 500
+    assert sum(ran(seed, IN_TURN).left for seed in range(6)) > 1_050
 
 
 @pytest.mark.parametrize("first", range(0, ALONE_SEEDS, 8))

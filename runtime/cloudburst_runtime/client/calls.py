@@ -254,7 +254,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         if self.session is not None and self.level in CAUSAL:
             self.past = self.session.past()
 
-    def limit(self, seconds: float) -> None:
+    def set_timeout(self, seconds: float) -> None:
         """It may take so long, from when it was ``submitted``."""
         self.timeout, self.deadline = seconds, self.submitted + seconds * 1000
 

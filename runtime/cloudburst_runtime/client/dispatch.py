@@ -178,7 +178,7 @@ class Dispatcher:
         return [*self.waiting.take(), *sends] if self.waiting.count else sends
 
     def send_plain(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Effects:
-        """The same for a plain call of one node, as most are; it may go with those that follow."""
+        """The same for a bare call that is one task, as most are; it may go with those that follow."""
         if self.silence.doubted:
             self.silence.look()
         header = self._begin(call, held, floor, now)
@@ -204,7 +204,7 @@ class Dispatcher:
         return pick(lease.placement[source], self.load, lease.policy, self._uniform, self._turn + 1 + source)
 
     def _begin(self, call: OwnedCall, held: Held, floor: Vector, now: Millis) -> Header:
-        """A plain call of one node is under way, to the executor that suits it."""
+        """Such a call is under way, to the executor that suits it."""
         lease, load, near = held.lease, self.load, held.nearest
         self._turn = call.turn = self._turn + 1
         if near is None:
@@ -405,13 +405,11 @@ class Dispatcher:
             call.turn = turn
             call.probe_after = resend_ms
             call.probe_at = probe_at
-            call.header = Header(
+            call.header = header = Header(
                 name, call.number, 0, plan, schedule, b"", last, floor, None, record, False, session
             )
-        if calls[0].timeout is not None:
-            for call in calls:
-                assert call.header is not None
-                call.header.one_chance = True
+            if call.timeout is not None:
+                header.one_chance = True
         self._turn = turn
         self.load[peer] = self.load.get(peer, 0) + len(calls)
         self._owes_since.setdefault(peer, now)

@@ -148,7 +148,7 @@ def make_one_task(call: OwnedCall, held: Held) -> None:
 
 
 def may_go_together(calls: list[OwnedCall], held: Held) -> bool:
-    """Whether calls without options are one task each, and `make_one_task` will find no fault with them."""
+    """Whether common or plain calls are one task each, and `make_one_task` will find no fault with them."""
     fusing, are_plain = held.fusing, all(map(_is_plain, calls))
     if fusing is None:
         return held.simple and are_plain

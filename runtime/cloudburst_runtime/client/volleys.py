@@ -25,8 +25,12 @@ LeasedAs: TypeAlias = Callable[[OwnedCall], Hashable]
 """What is the same for the calls that go by one lease."""
 
 _target, _plan = attrgetter("kind", "target"), attrgetter("plan.number")
-_shape = attrgetter("plain", "timeout", "retries", "refs", "level", "session", "past", "record")
-"""Calls that have these in common may share a header and a lease."""
+_options = attrgetter("plain", "retries", "refs", "level", "session", "past", "record")
+
+
+def _shape(call: OwnedCall) -> Hashable:
+    """Calls that have this in common may share a header and a lease."""
+    return _options(call), call.timeout is None
 
 
 def of_submitted(calls: list[OwnedCall], leases: Leases, load: Load) -> list[Volley]:

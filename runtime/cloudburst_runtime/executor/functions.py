@@ -42,8 +42,10 @@ def versions_of(task: Task) -> list[tuple[str, int]]:
 def has_one_chance(task: Task) -> bool:
     """Whether its result would be lost, or late, should the next one in its row crash or stay in C."""
     assert task.known is not None
-    assert task.function is not None
-    return not task.known.plan.retries or task.function.timeout is not None
+    function = task.function
+    assert function is not None
+    is_timed = function.is_timed if isinstance(function, Fused) else function.timeout is not None
+    return is_timed or not task.known.plan.retries
 
 
 def one_of_each(tasks: list[Task]) -> list[Task]:

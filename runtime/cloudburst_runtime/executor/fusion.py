@@ -41,8 +41,6 @@ class Fused(FunctionSpec):
 
     Attributes
     ----------
-    timeout
-        Only says whether one of them has a time-out: each is held to its own (`limits`).
     whole
         The plan that it stands for.
     members
@@ -59,6 +57,8 @@ class Fused(FunctionSpec):
         As `Laps` have it.
     uses_store
         Whether some read or write keys, which they do as the whole task.
+    is_timed
+        Whether some have a time-out: each is held to its own (`limits`).
     writes
         Whether one of them was seen to print by descriptor, as C code does: then each is looked after.
     """
@@ -72,6 +72,7 @@ class Fused(FunctionSpec):
     apart_ms: float = 0.0
     course: bytes = b""
     uses_store: bool = False
+    is_timed: bool = False
     writes: bool = False
 
     @classmethod
@@ -89,7 +90,6 @@ class Fused(FunctionSpec):
             plan.target,
             -plan.number,
             b"",
-            timeout=next((each.timeout for each in members if each.timeout is not None), None),
             whole=whole,
             members=tuple(members),
             turns=turns,
@@ -99,6 +99,7 @@ class Fused(FunctionSpec):
             apart_ms=apart_ms,
             course=course_of((node, version, sources) for node, (_, version), sources in turns),
             uses_store=any(map(uses_store, members)),
+            is_timed=any(each.timeout is not None for each in members),
         )
 
     def before(self, node: int) -> list[int]:

@@ -287,7 +287,7 @@ class Sandbox:
         fixed, numbers, values, bare, laps = walk.fixed, walk.numbers, walk.values, walk.bare, walk.laps
         out, err = streams.stdout, streams.stderr
         failure, ended = None, monotonic() * 1000.0
-        stopwatch, is_timed = None if fused.timeout is None else self.stopwatch, False
+        stopwatch, is_timed = self.stopwatch if fused.is_timed else None, False
         args: Sequence[Any]
         for node, key, sources in walk:
             began = started = monotonic() * 1000.0 if sources else ended  # saves a look at the clock

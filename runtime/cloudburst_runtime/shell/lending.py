@@ -78,7 +78,7 @@ class Lending:
 
 
 class StoredLending:
-    """That of stored values which libraries may write to (`mutators`), in one executor.
+    """That of stored values which libraries may write to (`mutators`), and of the arrays in a `payload`.
 
     Parameters
     ----------
