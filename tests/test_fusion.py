@@ -259,6 +259,15 @@ def test_a_dag_is_fusible_if_its_functions_ask_nobody() -> None:
     assert world.lease("c1", "only takes it", kind="dag").plan.fusible
 
 
+@pytest.mark.parametrize(("timeout", "retries"), [(None, 0), (1.0, 1), (1.0, 0)])
+def test_a_late_step_is_not_to_cost_the_calls_before_it_their_only_chance(timeout: Any, retries: int) -> None:
+    world = World()
+    world.hello("e1")
+    world.register("c1", fn("a", retries=retries), fn("b", timeout=timeout))
+    world.define("c1", dag("chain", "ab", "ab"))
+    assert world.lease("c1", "chain", kind="dag").plan.fusible == (timeout is None or retries > 0)
+
+
 @pytest.mark.parametrize(("storing", "fusible"), [("", True), ("a", False), ("b", False), ("abcd", False)])
 def test_of_dags_that_use_the_store_only_chains_are_fusible(storing: str, fusible: bool) -> None:
     world = World()

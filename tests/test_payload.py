@@ -43,6 +43,15 @@ def test_without_large_arrays_it_is_a_plain_pickle():
     assert not payload.has_buffers(payload_of(payload.MARK))
 
 
+class Blob(bytearray):
+    def __reduce_ex__(self, protocol):
+        return type, (pickle.PickleBuffer(self),)
+
+
+def test_what_is_no_array_gets_the_bytearray_that_it_may_count_on():
+    assert payload.loads(payload_of(Blob(SHARED_BYTES_MIN))) is bytearray
+
+
 def test_large_ones_lie_behind_the_pickle_and_aligned():
     made = payload_of([np.full(SHARED_BYTES_MIN + 1, fill, "u1") for fill in (250, 251)])
     assert len(payload.parts(made)[0]) < 1_000

@@ -41,9 +41,10 @@ class Beside:
         self._buffers: list[memoryview] = []
 
     def __call__(self, buffer: pickle.PickleBuffer) -> bool:
-        """Whether it stays in the pickle. One that is read-only does: it would pass for one of the store."""
+        """Whether it stays in the pickle. One that is read-only does: it would pass for one of the store.
+        So does one of no array, whose owner may count on a bytearray."""
         raw = buffer.raw()
-        if raw.readonly or raw.nbytes < SHARED_BYTES_MIN:
+        if raw.readonly or raw.nbytes < SHARED_BYTES_MIN or not hasattr(raw.obj, "__array_interface__"):
             return True
         self._buffers.append(raw)
         return False

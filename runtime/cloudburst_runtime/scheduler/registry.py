@@ -357,7 +357,7 @@ class Registry:
         topology = Topology.of(plan)
         plan.retries = min(self.latest(node.function).retries for node in nodes)
         plan.stateful = any(self.latest(node.function).kind == "class" for node in nodes)
-        if len(nodes) > 1 and all(map(self._is_fusible, nodes)):
+        if len(nodes) > 1 and all(self._is_fusible(node, plan.retries) for node in nodes):
             plan.fusible = self._take_turns(plan, topology)
             plan.colocatable = not plan.fusible
         self.plans[self._number] = Planned(
@@ -374,9 +374,13 @@ class Registry:
         self._keys[self._number] = key
         return self._number
 
-    def _is_fusible(self, node: DagNode) -> bool:
-        """Whether it takes all its inputs at once, and never waits for mail or calls."""
-        return node.invalid is None and not node.batching and self.latest(node.function).may_ask != "all"
+    def _is_fusible(self, node: DagNode, retries: int) -> bool:
+        """Whether it takes all its inputs at once, and never waits for mail or calls. One that is late may be
+        ended with its executor, and so with the results of its row: these calls must have retries."""
+        function = self.latest(node.function)
+        if node.invalid is not None or node.batching or (function.timeout is not None and not retries):
+            return False
+        return function.may_ask != "all"
 
     def _take_turns(self, plan: Plan, topology: Topology) -> bool:
         """Whether it is a chain, if it uses the store. A branch might wait for another one's write; and a
