@@ -271,7 +271,7 @@ class Cloudburst(Programs, State, Notebook):
         """Which executor writes a key differs from round to round."""
         write = self._function("write", lambda cloudburst, index: cloudburst.put(f"state{index}", index))
         once = lambda: self.cb.gather([write(index) for index in range(count)])  # noqa: E731
-        return timed(once, expect=[None] * count, each=count)
+        return timed(once, expect=[True] * count, each=count)
 
     def web(self, count: int) -> Probe:
         add, increment, square = (
