@@ -589,6 +589,15 @@ def test_a_cancelled_call_that_runs_is_interrupted_and_gives_nothing(bench):
     assert messages(bench.ran(failure=Failure("CallCancelled", ""))) == []
 
 
+def test_a_second_cancel_does_not_cut_its_cleaning_up_short(bench):
+    """A client sends one when the news that the call runs has crossed the first."""
+    bench.call(1)
+    bench.tell("c1", Cancel("c1", 1, 0))
+    assert bench.tell("c1", Cancel("c1", 1, 0)) == []
+    assert messages(bench.ran(failure=Failure("CallCancelled", ""))) == []
+    assert bench.core.tasks == {}
+
+
 def test_a_call_that_comes_after_its_cancellation_does_not_run(bench):
     bench.tell("c1", Cancel("c1", 1, 0))
     assert bench.call(1) == []

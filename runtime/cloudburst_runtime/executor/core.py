@@ -490,8 +490,9 @@ class ExecutorCore:
         return self.operations.conclude(message.req, message.keys, now)
 
     def _drop(self, tasks: list[Task], now: Millis) -> Effects:
-        """Nobody wants these tasks any more."""
+        """Nobody wants these tasks any more. One that runs is told once: it may be cleaning up."""
         effects: Effects = []
+        tasks = [task for task in tasks if not (task.cancelled and task.state == "running")]
         for task in tasks:
             task.cancelled = True
         self.runner.queue.leave(sum(task.state == "queued" for task in tasks))
