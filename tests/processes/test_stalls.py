@@ -161,7 +161,8 @@ def test_a_cancel_is_read_while_its_call_runs(unattended_executors, tmp_path, do
             cloudburst.recv(0.01)
         try:
             (tmp_path / "began").touch()
-            time.sleep(HOURS_MS / 1000)
+            while True:  # a signal that comes just before a sleep is repeated by the thread that is off here
+                time.sleep(0.01)
         finally:
             (tmp_path / "ended").touch()
 
