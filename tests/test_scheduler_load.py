@@ -337,6 +337,19 @@ class TestLoad:
         assert len(given_within(RESERVE_MS - 100, load)) == 6
         assert len(given_within(1_000, load)) == (6 if calling else 7)
 
+    def test_executors_stay_kept_though_the_whole_machine_has_stood_still(self) -> None:
+        """The first to report afterwards may be a kept one, which has nothing to do."""
+        world = World(executors_min=2, executors_max=8)
+        world.hello("e1", "e2")
+        world.register("c1", fn("f"))
+        waits = Load(99, "f", ["f"], 99, calling=True, called=["g"])
+        world.hello(*spawned(world.say("e1", waits) + world.say("e1", waits)))
+        world.wait(300)
+        given = {name for shed in sent(world.say("e1", waits), Shed) for name in shed.to}
+        [kept] = {f"e{number}" for number in range(2, 9)} - given
+        world.now += RESERVE_MS + 500
+        assert kept not in {name for shed in sent(world.say(kept, Load(0, "")), Shed) for name in shed.to}
+
     def test_executors_are_kept_again_when_new_callers_come_amid_other_load(self) -> None:
         world = World(executors_min=2, executors_max=8)
         world.hello("e1", "e2")

@@ -88,6 +88,8 @@ class Reserve:
 
     def look(self, executors: Collection[Executor], now: Millis) -> None:
         """See whether there is room for all callers: before anything is given to anyone."""
+        if now - self._reported_at > PAUSE_MS:  # a machine that stood still has old reports, and goes by them
+            self.note_waiting([name for executor in executors for name in executor.waiting], now)
         heights = self._heights(now)
         if not heights:
             self._fit_since, self._is_overdue = now, False
