@@ -17,6 +17,7 @@ from cloudburst_runtime.executor.tasks import (
     StillRunning,
 )
 from cloudburst_runtime.messages import (
+    Awaits,
     Build,
     Built,
     Copies,
@@ -284,6 +285,40 @@ def test_where_the_pool_cannot_grow_those_are_asked_in_turn_that_seem_idle():
         assert receivers(world.say("e1", WANTED), Build) == [name]
         world.say(name, Built())
         world.wait(1)
+
+
+def test_an_executor_that_is_kept_for_awaited_calls_builds_no_caller():
+    """It was the only idle one, and so the one to be asked. Then callers had all, and nothing went on."""
+    world, waits = world_of(2, 8), Load(99, "f", ["f"], 99, calling=True, called=["g"])
+    world.hello(*spawned(world.say("e1", waits) + world.say("e1", waits)))
+    world.wait(300)
+    given = {name for shed in sent(world.say("e1", waits), Shed) for name in shed.to}
+    [kept] = {f"e{number}" for number in range(2, 9)} - given
+    for name in given:
+        world.say(name, Doing("f"))
+    assert receivers(world.say("e1", WANTED), Build) == []
+    assert receivers(world.say("e1", WantCopies([("g", 1)], LOAD_MS, along=["g", "f"])), Build) == [kept]
+    world.say(kept, Built([("g", 1)]))
+    assert kept in world.lease("c1", "g").placement[0]
+    assert kept not in world.lease("c1", "f").placement[0]
+
+
+@pytest.mark.parametrize("known_before", [True, False])
+def test_copies_of_a_caller_leave_an_executor_to_its_calls(known_before):
+    """Without any report of load, and also if it is seen to wait only while they are built."""
+    world, awaits = world_of(2, 8), Awaits("f", "function", "g", None)
+    for last in (False, False, True):
+        if known_before:
+            world.say("c1", awaits)
+        new = spawned(world.say("e1", replace(WANTED, count=2)))
+        builders = receivers(world.hello(*new), Build)
+        world.wait(5_000)
+        if last:
+            world.say("c1", awaits)
+        for name in builders:
+            world.say(name, Built(F))
+            world.say(name, Counted([]))
+    assert len(world.lease("c1", "f").placement[0]) == 7
 
 
 def test_where_all_have_a_queue_calls_go_to_those_that_do_not_build():

@@ -4,7 +4,8 @@ Law: no call waits for a copy. It is built where there is nothing to do, and is 
 
 An executor asks when calls keep waiting in it (`executor.loading`). New executors are taken first: they are
 in no lease, and give the memory back when they leave. To build is mostly to compute, so no more do that at a
-time than there are cores; and of what computes when it runs, there are no more copies.
+time than there are cores; and of what computes when it runs, there are no more copies. An executor that is
+kept from a function (`reserve`) does not get it in this way either.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ class Copier:
         order = _Order(asker, Build(wanted, PATIENCE_MS + PATIENCE_LOADS * wanted.load_ms), now)
         effects = pool.further(new, now)
         self._orders.update({each.name: order for each in effects if isinstance(each, Spawn)})
-        for executor in self._able(wanted)[: max(0, count - new)]:
+        for executor in self._able(wanted, now)[: max(0, count - new)]:
             self._orders[executor.name] = order
             effects += self.order(executor, now)
         return effects
@@ -90,8 +91,9 @@ class Copier:
         if message.failed:
             self._paused.update(dict.fromkeys(wanted.functions, now + PAUSE_MS))
         elif message.functions == wanted.functions and self._are_latest(wanted):
+            builder = self._pool.executors[name]
+            builder.functions.update(dict.fromkeys(self._pool.allowed(builder, wanted.along, now)))
             self._note(name, wanted)
-            self._pool.executors[name].functions.update(dict.fromkeys(wanted.along))
             self._unused[name] = wanted.functions
 
     def on_ran(self, name: PeerName) -> None:
@@ -135,13 +137,15 @@ class Copier:
             return True
         return all(executor.name in self._copies[name].executors for name, _ in wanted.functions)
 
-    def _able(self, wanted: WantCopies) -> list[Executor]:
+    def _able(self, wanted: WantCopies, now: Millis) -> list[Executor]:
         """Those that seem idle, and would be sent calls; last, who was asked last and may refuse again."""
-        places = [self._placing.able_to_run(name) for name, _ in wanted.functions]
+        names = [name for name, _ in wanted.functions]
+        places = [self._placing.able_to_run(name) for name in names]
         able = [
             e
             for e in self._pool.ready()
             if not (e.doing or e.avoided_until or e.name in self._orders or self._has(e, wanted))
             if not e.regular or all(e.name in some for some in places)
+            if self._pool.allowed(e, names, now) == names
         ]
         return sorted(able, key=lambda e: e.asked_at)

@@ -423,6 +423,12 @@ class Pool:
             effects += self._shedding.orders(gpu_only, now, to_held=True)[0]
         return effects + self.further(self._growth.due(now), now)
 
+    def allowed(self, executor: Executor, functions: list[str], now: Millis) -> list[str]:
+        """Calls of these functions wait: those that may be brought to it, as it is not kept from them."""
+        self._reserve.note_waiting(functions, now)
+        withheld = self._reserve.withheld_from(executor, self.executors.values(), now)
+        return [name for name in functions if name not in withheld]
+
     def further(self, count: int, now: Millis) -> list[Effect]:
         """Start so many beyond the minimum."""
         return [effect for _ in range(count) for effect in self.spawn(now, regular=False)]
