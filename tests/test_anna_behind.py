@@ -31,8 +31,8 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value
+from tests.stored import Disk
 from tests.test_logs import element
-from tests.test_records import Disk
 
 ALL = Members(["node", "s2", "s3"])
 VALUE_BYTES, MEMORY_BYTES = 10_000, 100_000

@@ -35,8 +35,8 @@ from cloudburst_runtime.messages import (
     Settled,
     Told,
 )
+from tests.stored import Disk, Store
 from tests.test_logs import element
-from tests.test_records import Disk, Store
 
 BOTH, THREE = Members(["node", "s2"]), Members(["node", "s2", "s3"])
 KEY, NEIGHBOUR = islice((key for n in count() if partition_of(key := f"k{n}") == partition_of("k0")), 2)

@@ -18,9 +18,9 @@ from cloudburst_runtime.effects import Received, Send, SetTimer, Timer
 from cloudburst_runtime.lattices import below
 from cloudburst_runtime.messages import Delete, Entry, Failed, Get, Members, Put, Ring, Settled
 from cloudburst_runtime.vectors import Vector, joined
+from tests.stored import Disk
 from tests.test_anna_damage import KEY, NEIGHBOUR
 from tests.test_logs import element
-from tests.test_records import Disk
 
 SEEDS = 200
 REGRESSIONS = (3024, 3048)  # an answer from before a write ended the doubt after it

@@ -19,7 +19,7 @@ from cloudburst_runtime.effects import Persist, Received, Send, SetTimer, Timer
 from cloudburst_runtime.lattices import AnyLattice, below, lub
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import Delete, Entry, Failed, Get, Put, PutReply
-from tests.test_records import Disk, Store
+from tests.stored import Disk, Store
 
 CONFIG = Config(state_dir="somewhere", history_max=3, history_bytes_max=2_000)
 WORDS = {f"word {number:035}" for number in range(500)}

@@ -38,8 +38,8 @@ from cloudburst_runtime.messages import (
     Wanted,
 )
 from cloudburst_runtime.scheduler.events import Spawn
+from tests.stored import Store
 from tests.test_logs import CountingDisk, element
-from tests.test_records import Store
 
 CONFIG = Config(state_dir="somewhere")
 BOTH = Members(["node", "s2"])
