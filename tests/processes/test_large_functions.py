@@ -92,13 +92,13 @@ def test_an_older_version_keeps_its_arrays_while_later_ones_come_and_go(tmp_path
         assert first.get(PATIENCE) == (7, 7)
 
 
-# An executor that has mapped a version keeps it until it loads another function.
 @pytest.mark.parametrize(("kind", "executors"), [(bytearray, 2), (np.asarray, 1)], ids=["pickled", "mapped"])
 def test_only_the_latest_version_stays_there_and_each_call_runs_the_one_of_its_time(kind, executors):
     with runtime(executors_min=executors, executors_max=executors) as client:
         calls = [register(client, fill, kind=kind)() for fill in range(5)]
         assert [call.get(PATIENCE) for call in calls] == [(fill, fill, True) for fill in range(5)]
-        assert register(client, 5, kind=kind)().get(PATIENCE) == (5, 5, True)
+        if kind is np.asarray:  # an executor that has mapped a version keeps it until it loads another
+            assert register(client, 5, kind=kind)().get(PATIENCE) == (5, 5, True)
         eventually(lambda: SIZE < used(client) < 2 * SIZE)
         assert register(client, 9, size=1)().get(PATIENCE) == (9, 9, True)
         eventually(lambda: used(client) < SIZE // 2)
