@@ -55,10 +55,13 @@ class Bench:
         self.now += seconds * 1000
         return self.take(Timer("tick"))
 
-    def submit(self, number, target="f", args=None, **options):
+    def submit(self, number, target="f", args=None, timeout=None, **options):
         kind = "dag" if target in ("p", "two", "wide", "race") else "function"
         given = {None: Args(encode(((number,), {})))} if args is None else args
-        return self.take(Submit(OwnedCall(number, kind, target, given, **options)))
+        call = OwnedCall(number, kind, target, given, submitted=self.now, **options)
+        if timeout is not None:
+            call.set_timeout(timeout)
+        return self.take(Submit(call))
 
     def place(self, effects, places=("e1",), serial=None):
         """Grant the lease that was asked for."""

@@ -83,7 +83,8 @@ def test_each_call_without_a_result_ends_at_its_very_deadline(calls):
 def volley(*timeouts):
     calls = plain_calls(*range(1, len(timeouts) + 1))
     for call, timeout in zip(calls, timeouts, strict=True):
-        call.common, call.timeout = True, timeout
+        call.common = True
+        call.set_timeout(timeout)
     return calls
 
 
@@ -101,7 +102,7 @@ def test_calls_with_time_outs_leave_in_one_message_and_each_ends_at_its_own_dead
 def test_the_time_runs_while_a_call_waits_for_company(is_leased):
     client, calls = Timed(), volley(1.0, 1.0)
     for call in calls:
-        call.target, call.deadline = "f" if is_leased else "slow", 1_000.0
+        call.target = "f" if is_leased else "slow"
     client.sleep(400.0)
     client.take(SubmitAll(calls))
     client.sleep(inf)

@@ -257,7 +257,8 @@ def test_so_it_may_of_those_whose_time_is_up_together(client: Client) -> None:
     client.executors = ["e1"]
     for timeout in (1.0, None, 1.0):
         call = client.made("again")
-        call.timeout = timeout
+        if timeout:
+            call.set_timeout(timeout)
         client.tell(Submit(call))
     client.tell(Timer("deadline"), 1_000.0)
     assert [*client.core.calls] == [2]

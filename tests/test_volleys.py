@@ -194,7 +194,7 @@ def waiting_client(followers):
     client.take(mixed("fgfg"))
     options = {
         "f": {"target": "f"},
-        "timeout": {"timeout": 5.0},
+        "timeout": {"timeout": 5.0, "deadline": 5_000.0},
         "retries": {"retries": 9},
         "output_key": {"output_key": "k"},
         "level": {"level": "sk"},
@@ -288,7 +288,11 @@ def test_no_other_function_can_cost_a_call_its_result_that_has_no_second_chance(
 
 @pytest.mark.parametrize(
     ("option", "row"),
-    [({"retries": 0}, [1, 2, 3, 4]), ({"timeout": 1.0}, [1, 2, 3, 4]), ({"retries": 2}, None)],
+    [
+        ({"retries": 0}, [1, 2, 3, 4]),
+        ({"timeout": 1.0, "deadline": 1_000.0}, [1, 2, 3, 4]),
+        ({"retries": 2}, None),
+    ],
 )
 @pytest.mark.parametrize("by_name", [False, True])
 @pytest.mark.parametrize("together_after", [0, 8])

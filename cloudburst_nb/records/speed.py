@@ -245,9 +245,10 @@ class _Rerun:
         shell = self._client._shell
         args = {name: self._args(kept) for name, kept in call.args}
         refs = tuple(dict.fromkeys(ref.key for each in args.values() for ref in each.refs))
-        again = OwnedCall(shell.new_number(), call.kind, call.target, args, refs=refs)
-        again.output_key, again.timeout = call.output_key, call.timeout
-        again.level = call.level
+        again = OwnedCall(shell.new_number(), call.kind, call.target, args, refs=refs, submitted=now_ms())
+        again.output_key, again.level = call.output_key, call.level
+        if call.timeout is not None:
+            again.set_timeout(call.timeout)
         again.pinned = {name: self._record.value(kept) for name, kept in call.pinned.items()}
         again.plain, again.common = is_plain(again), is_common(again)
         names = [name for name, *_ in call.nodes]

@@ -143,7 +143,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     retries
         None: as the plan says.
     timeout
-        Seconds from its submission (`deadlines`). Those of its functions are for their executors to keep.
+        Seconds from its submission, by `set_timeout`. Those of its functions are for their executors.
     held, header
         The lease of the present attempt, and what travels with it; no header while none is under way.
     level, session

@@ -325,11 +325,11 @@ class ClientCore:
                 call.retries = held.lease.plan.retries
                 sends = self.dispatcher.send_plain(call, held, self.floor, now)
                 if call.timeout is not None:
-                    sends += self._deadlines.add([call], now)
+                    sends += self._deadlines.add([call])
                 return sends if self._tick_armed else [*sends, *self._arm_tick(now)]
         effects: Effects = []
         if call.timeout is not None:
-            effects += self._deadlines.add([call], now)
+            effects += self._deadlines.add([call])
         effects += self._place(call, now)
         return effects + self._dependencies.add(call, now) if call.depends else effects
 
@@ -344,7 +344,7 @@ class ClientCore:
                 effects += [effect for call in some for effect in self._on_submit(call, now)]
                 continue
             if some[0].timeout is not None:
-                effects += self._deadlines.add(some, now)
+                effects += self._deadlines.add(some)
             effects += self.dispatcher.send_all(some, leases, self.floor, now)
             for call in some:  # only now: one that is known here is under way, whatever comes between
                 call.submitted = now

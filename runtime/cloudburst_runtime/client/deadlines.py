@@ -29,14 +29,12 @@ class Deadlines:
         self._heap: list[tuple[Millis, int]] = []
         self._due: Millis = inf
 
-    def add(self, calls: Sequence[OwnedCall], now: Millis) -> list[SetTimer]:
-        """These have time-outs, which count from now unless their maker has set their deadlines."""
+    def add(self, calls: Sequence[OwnedCall]) -> list[SetTimer]:
+        """These have time-outs (`OwnedCall.set_timeout`)."""
         if len(self._heap) > 2 * len(self._calls) + SPARE_MAX:
             self._heap = sorted(entry for entry in self._heap if entry[1] in self._calls)
         for call in calls:
-            if call.deadline is None:
-                assert call.timeout is not None
-                call.deadline = now + call.timeout * 1000
+            assert call.deadline is not None
             heapq.heappush(self._heap, (call.deadline, call.number))
             self._due = min(self._due, call.deadline)
         return [SetTimer(TIMER, self._due)]

@@ -99,9 +99,9 @@ class Company:
         """What the core is to hear, of all that wait; ``leaving`` gets them, and no signal comes between."""
         with suppress(IndexError):  # there are no more
             leaving.extend(iter(self.calls.popleft, None))
-        for _, alike in groupby(leaving, _shape):
+        for _, alike in groupby(leaving, _submitted_with):
             yield SubmitAll(list(alike))
 
 
-def _shape(call: OwnedCall) -> tuple[object, ...]:
+def _submitted_with(call: OwnedCall) -> tuple[object, ...]:
     return call.level, call.session, call.past, call.timeout is None

@@ -302,7 +302,8 @@ class Session:
         act = Act("call", name, args, dag, timeout, output_key, call=known_as, level=level)
         op = self._invoke(act, number)
         kind = "dag" if dag else "function"
-        call = OwnedCall(number, kind, name, {}, depends={}, output_key=output_key, timeout=timeout)
+        call = OwnedCall(number, kind, name, {}, depends={}, output_key=output_key)
+        self._time(call, timeout)
         call.level, call.session = level, session
         refs: dict[str, None] = {}
         for node, given in args.items():
@@ -333,7 +334,8 @@ class Session:
                 args["left"] = [self.unique()]
             act = Act("call", name, args, dag, timeout, call=known_as, level=self.level)
             op = self._invoke(act, number)
-            call = OwnedCall(number, "dag" if dag else "function", name, {}, timeout=timeout)
+            call = OwnedCall(number, "dag" if dag else "function", name, {})
+            self._time(call, timeout)
             call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
             call.args = {node: self._packed(given, call, refs) for node, given in args.items()}
@@ -344,6 +346,11 @@ class Session:
             ops.append(op)
         self.client.submit_all(calls, [partial(self._resolved, op) for op in ops])
         return ops
+
+    def _time(self, call: OwnedCall, timeout: float | None) -> None:
+        call.submitted = self.world.now
+        if timeout is not None:
+            call.set_timeout(timeout)
 
     def cancel_after(self, span: Millis, op: int) -> None:
         """Give a call up in a while, if it is under way then."""
