@@ -303,22 +303,39 @@ def test_an_executor_that_is_kept_for_awaited_calls_builds_no_caller():
     assert kept not in world.lease("c1", "f").placement[0]
 
 
-@pytest.mark.parametrize("known_before", [True, False])
-def test_copies_of_a_caller_leave_an_executor_to_its_calls(known_before):
-    """Without any report of load, and also if it is seen to wait only while they are built."""
-    world, awaits = world_of(2, 8), Awaits("f", "function", "g", None)
-    for last in (False, False, True):
-        if known_before:
-            world.say("c1", awaits)
-        new = spawned(world.say("e1", replace(WANTED, count=2)))
-        builders = receivers(world.hello(*new), Build)
-        world.wait(5_000)
-        if last:
-            world.say("c1", awaits)
-        for name in builders:
-            world.say(name, Built(F))
-            world.say(name, Counted([]))
-    assert len(world.lease("c1", "f").placement[0]) == 7
+def builders_of_copies(world, count=2):
+    return receivers(world.hello(*spawned(world.say("e1", replace(WANTED, count=count)))), Build)
+
+
+def build_and_use(world, builders):
+    for name in builders:
+        world.say(name, Built(F))
+        world.say(name, Counted([]))
+
+
+def test_no_executor_is_started_for_a_copy_that_it_would_be_kept_from():
+    """It would leave unused, and the next one build it again."""
+    world = world_of(2, 8)
+    world.say("c1", Awaits("f", "function", "g", None))
+    for _ in range(4):
+        build_and_use(world, builders_of_copies(world))
+    assert len(world.core.pool.executors) == len(world.lease("c1", "f").placement[0]) == 7
+
+
+def test_a_copy_of_what_has_become_a_caller_is_not_used_until_there_is_room_for_it():
+    world = world_of(2, 8)
+    for _ in range(2):
+        build_and_use(world, builders_of_copies(world))
+    builders = builders_of_copies(world)
+    world.say("c1", Awaits("f", "function", "g", None))
+    build_and_use(world, builders[:1])
+    world.say("e8", Built(F))
+    assert world.lease("c1", "f").placement[0] == [f"e{number}" for number in range(1, 8)]
+    world.say("e2", Doing("f"))
+    world.exit("e3")
+    assert receivers(world.say("e1", WANTED), Build) == ["e8"]
+    world.say("e8", Built(F))
+    assert "e8" in world.lease("c1", "f").placement[0]
 
 
 def test_where_all_have_a_queue_calls_go_to_those_that_do_not_build():

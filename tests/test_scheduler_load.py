@@ -317,8 +317,11 @@ class TestLoad:
         effects = world.say("e1", Load(99, "f", ["f"], 99, calling=True, called=[A_DAG]))
         assert len({name for shed in sent(effects, Shed) for name in shed.to}) == 6
 
-    @pytest.mark.parametrize("calling", [True, False])
-    def test_no_executor_is_kept_once_nobody_has_waited_for_calls_for_a_while(self, calling: bool) -> None:
+    @pytest.mark.parametrize(("calling", "queued", "given"), [(True, 7, 6), (False, 7, 7), (False, 8, 6)])
+    def test_no_executor_is_kept_once_nobody_has_waited_for_calls_for_a_while_if_all_fit(
+        self, calling: bool, queued: int, given: int
+    ) -> None:
+        """More than fit cannot all meet: they may rather work for long before they call."""
         world = World(executors_min=2, executors_max=8)
         world.hello("e1", "e2")
         world.register("c1", fn("f"))
@@ -333,9 +336,9 @@ class TestLoad:
             return {name for shed in sent(effects, Shed) for name in shed.to}
 
         world.wait(60_000)  # a time without load does not count
-        load = waits if calling else Load(99, "f", ["f"], 99)
+        load = Load(queued, "f", ["f"], queued, calling=calling, called=["g"] * calling)
         assert len(given_within(RESERVE_MS - 100, load)) == 6
-        assert len(given_within(1_000, load)) == (6 if calling else 7)
+        assert len(given_within(1_000, load)) == given
 
     def test_executors_stay_kept_though_the_whole_machine_has_stood_still(self) -> None:
         """The first to report afterwards may be a kept one, which has nothing to do."""

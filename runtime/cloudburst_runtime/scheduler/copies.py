@@ -62,7 +62,9 @@ class Copier:
         count = count if wanted.places is None else min(count, wanted.places - len(self._orders))
         if wanted.computing:
             count = min(count, config.cores - sum(self._has(e, wanted) for e in pool.executors.values()))
-        most = min(pool.maximum, config.cores) if wanted.computing else pool.maximum
+        pool.reserve.note_copied(wanted.along, now)
+        most = pool.reserve.places(_names(wanted), now)
+        most = min(most, config.cores) if wanted.computing else most
         new = 0 if pool.broken(now, further=True) else max(0, min(count, most - len(pool.executors)))
         order = _Order(asker, Build(wanted, PATIENCE_MS + PATIENCE_LOADS * wanted.load_ms), now)
         effects = pool.further(new, now)
@@ -91,10 +93,19 @@ class Copier:
         if message.failed:
             self._paused.update(dict.fromkeys(wanted.functions, now + PAUSE_MS))
         elif message.functions == wanted.functions and self._are_latest(wanted):
-            builder = self._pool.executors[name]
-            builder.functions.update(dict.fromkeys(self._pool.allowed(builder, wanted.along, now)))
-            self._note(name, wanted)
-            self._unused[name] = wanted.functions
+            self._bring(self._pool.executors[name], wanted, now)
+
+    def _bring(self, builder: Executor, wanted: WantCopies, now: Millis) -> None:
+        """It is to be sent calls; unless they were seen to wait for others meanwhile, and it is kept."""
+        self._pool.reserve.note_copied(wanted.along, now)
+        withheld = self._withheld_from(builder, now)
+        if withheld.isdisjoint(_names(wanted)):
+            self._note(builder.name, wanted)
+            builder.functions.update({name: None for name in wanted.along if name not in withheld})
+            self._unused[builder.name] = wanted.functions
+
+    def _withheld_from(self, executor: Executor, now: Millis) -> set[str]:
+        return self._pool.reserve.withheld_from(executor, self._pool.executors.values(), now)
 
     def on_ran(self, name: PeerName) -> None:
         """It has had calls."""
@@ -139,13 +150,17 @@ class Copier:
 
     def _able(self, wanted: WantCopies, now: Millis) -> list[Executor]:
         """Those that seem idle, and would be sent calls; last, who was asked last and may refuse again."""
-        names = [name for name, _ in wanted.functions]
+        names = _names(wanted)
         places = [self._placing.able_to_run(name) for name in names]
         able = [
             e
             for e in self._pool.ready()
             if not (e.doing or e.avoided_until or e.name in self._orders or self._has(e, wanted))
             if not e.regular or all(e.name in some for some in places)
-            if self._pool.allowed(e, names, now) == names
+            if self._withheld_from(e, now).isdisjoint(names)
         ]
         return sorted(able, key=lambda e: e.asked_at)
+
+
+def _names(wanted: WantCopies) -> list[str]:
+    return [name for name, _ in wanted.functions]

@@ -178,11 +178,11 @@ class Pool:
         self.is_waiting: Callable[[PeerName], bool | None] = lambda executor: None
         """The same whether it waits for them just now; None: there is no hint."""
         self._count = 0
-        self._reserve = Reserve(self.maximum, config.cores)
-        self.nesting = self._reserve.nesting
+        self.reserve = Reserve(self.maximum, config.cores)
+        self.nesting = self.reserve.nesting
         self.rations = Rations(config, self.nesting)
-        self._shedding = Shedding(self, self._reserve, self.rations)
-        self._growth = Growth(self, self._reserve, self.rations)
+        self._shedding = Shedding(self, self.reserve, self.rations)
+        self._growth = Growth(self, self.reserve, self.rations)
         self._failures: list[tuple[Millis, bool]] = []
         """When starts have failed, and whether of one of the minimum."""
         self._restarts: list[Millis] = []
@@ -353,7 +353,7 @@ class Pool:
         """Note a report: whoever has tasks that wait, or is in a long call, is avoided for a while."""
         executor = self.executors[name]
         if message.calling or self.is_calm():
-            self._reserve.renew(now)
+            self.reserve.renew(now)
         free = not message.queued and not message.running
         soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
         executor.share = 2 * executor.share if free and soon else 1
@@ -375,11 +375,11 @@ class Pool:
         if message.running in executor.given_rations:
             executor.given_rations[message.running] = now
         if executor.calling and message.called:  # else they are what an earlier function has left
-            self._reserve.note_calls(message.running, message.called)
+            self.reserve.note_calls(message.running, message.called)
         if self._is_stalled(executor, now):
             others = sum(count for name, count in executor.waiting.items() if name != message.running)
             executor.stalled = max(0, executor.queued - max(1, others))
-        self._reserve.note_waiting(message.functions, now)
+        self.reserve.note_waiting(message.functions, now)
         executor.runs = message.runs or message.queued
         executor.asking = message.asking
         executor.load_ms, executor.places = message.load_ms, message.places
@@ -388,7 +388,7 @@ class Pool:
 
     def _is_stalled(self, caller: Executor, now: Millis) -> bool:
         """Whether it runs a caller that waits for calls, and these can run nowhere."""
-        if not (caller.calling and self._reserve.is_kept_from(caller.running, now)):
+        if not (caller.calling and self.reserve.is_kept_from(caller.running, now)):
             return False
         return all(executor.calling or self.is_calling(executor.name) for executor in self.ready())
 
@@ -416,18 +416,12 @@ class Pool:
             Functions that only run where there is a GPU.
         """
         gpu_only = dict.fromkeys(needs_gpu)
-        self._reserve.look(self.executors.values(), now)
+        self.reserve.look(self.executors.values(), now)
         effects, gives = self._shedding.orders(gpu_only, now)
         effects += [] if gives else self.further(self._growth.wanted(now, gpu_only), now)
         if not self.starting():  # else a task would go round those that are held, and stay 0.1 s with each
             effects += self._shedding.orders(gpu_only, now, to_held=True)[0]
         return effects + self.further(self._growth.due(now), now)
-
-    def allowed(self, executor: Executor, functions: list[str], now: Millis) -> list[str]:
-        """Calls of these functions wait: those that may be brought to it, as it is not kept from them."""
-        self._reserve.note_waiting(functions, now)
-        withheld = self._reserve.withheld_from(executor, self.executors.values(), now)
-        return [name for name in functions if name not in withheld]
 
     def further(self, count: int, now: Millis) -> list[Effect]:
         """Start so many beyond the minimum."""

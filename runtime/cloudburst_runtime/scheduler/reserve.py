@@ -29,7 +29,8 @@ if TYPE_CHECKING:
 ONE_IN = 8
 """Of so many executors that there may be, one is kept; no more than the cores."""
 RESERVE_MS = 3_000.0
-"""None is kept if for so long no function was seen to wait for calls: they may wait for each other."""
+"""None is kept if for so long no function was seen to wait for calls, and all callers would fit: they may
+wait for each other."""
 PATIENCE_MS = 2_000.0
 """So long callers wait though there is room for all, until one more gets a kept executor."""
 PAUSE_MS = 2_000.0
@@ -78,6 +79,11 @@ class Reserve:
                 self.nesting.revive()
             self._reported_at = now
 
+    def note_copied(self, functions: list[str], now: Millis) -> None:
+        """Copies of these are wanted. So their calls come and go, and do not wait for each other."""
+        if not self.nesting.callers.isdisjoint(functions):
+            self.renew(now)
+
     def note_calls(self, caller: str, called: list[str]) -> None:
         """A function is seen to wait for calls of these, one at least."""
         if len(self._known) > PAIRS_MAX:
@@ -94,6 +100,8 @@ class Reserve:
         if not heights:
             self._fit_since, self._is_overdue = now, False
             return
+        if sum(_calls_of(heights, executor) for executor in executors) > self._maximum:
+            self.renew(now)  # they cannot all meet, but may work for long before they call
         waiting = sum(count for e in executors for name, count in e.waiting.items() if name in heights)
         running = sum((e.running or e.doing) in heights or self._is_held(e) for e in executors)
         lasts = any(e.doing in heights for e in executors)  # short ones are not seen, nor do they meet
@@ -120,9 +128,17 @@ class Reserve:
             f for f, height in heights.items() if height >= lowest and (height in tops or f not in needed)
         }
 
-    def _is_full(self, height: int, tops: list[float]) -> bool:
+    def places(self, functions: list[str], now: Millis) -> int:
+        """How many executors may have all of these."""
+        heights = self._heights(now)
+        return min((self._places(heights[f]) for f in functions if f in heights), default=self._maximum)
+
+    def _places(self, height: int) -> int:
         kept = self._size + (height - 1) * min(self._size, STEP_MAX)
-        return sum(top >= height for top in tops) >= self._maximum - min(kept, self._maximum // 2)
+        return self._maximum - min(kept, self._maximum // 2)
+
+    def _is_full(self, height: int, tops: list[float]) -> bool:
+        return sum(top >= height for top in tops) >= self._places(height)
 
     def _is_for_leaves(self, free: Executor, executors: Collection[Executor], now: Millis) -> bool:
         """Whether it is among the `_serving`, or is to be: for calls that lie behind a stalled run."""
@@ -188,6 +204,12 @@ class Reserve:
     def _heights(self, now: Millis) -> dict[str, int]:
         """Of the callers, while executors are kept from them."""
         return self.nesting.heights() if now < self._until else {}
+
+
+def _calls_of(functions: Collection[str], executor: Executor) -> int:
+    """About how many run or wait in it; not those that it was told to hand over."""
+    waiting = sum(count for name, count in executor.waiting.items() if name in functions)
+    return min(waiting, executor.queued) + ((executor.running or executor.doing) in functions)
 
 
 def _top(executor: Executor, heights: dict[str, int]) -> float:

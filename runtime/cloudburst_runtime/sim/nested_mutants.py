@@ -21,13 +21,13 @@ from cloudburst_runtime.sim.mutant import Mutant
 class _Unreserved(NodeCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self.scheduler.pool._reserve._size = 0
+        self.scheduler.pool.reserve._size = 0
 
 
 class _Shallow(NodeCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        reserve = self.scheduler.pool._reserve
+        reserve = self.scheduler.pool.reserve
         is_full = reserve._is_full
         reserve._is_full = lambda height, tops: is_full(1, tops)  # type: ignore[method-assign]
 
