@@ -32,6 +32,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.messages import Ran as Counted
 from cloudburst_runtime.scheduler.copies import PAUSE_MS
+from cloudburst_runtime.scheduler.reserve import RESERVE_MS
 from cloudburst_runtime.values import encode
 from tests.executor_bench import BATCH, CHAIN, SINGLE, Bench, executed, messages, one
 from tests.scheduling import World, fn, receivers, sent, spawned
@@ -319,10 +320,22 @@ def test_no_executor_is_started_for_a_copy_that_it_would_be_kept_from():
     world.say("c1", Awaits("f", "function", "g", None))
     for _ in range(4):
         build_and_use(world, builders_of_copies(world))
+        world.wait(2 * RESERVE_MS)
     assert len(world.core.pool.executors) == len(world.lease("c1", "f").placement[0]) == 7
 
 
-def test_a_copy_of_what_has_become_a_caller_is_not_used_until_there_is_room_for_it():
+def test_but_one_is_though_it_is_the_last_if_the_others_are_there_for_other_functions():
+    world = world_of(2, 8)
+    world.say("c1", Awaits("f", "function", "h", None))
+    for count in (2, 2, 1):
+        started = spawned(world.say("e1", WantCopies([("g", 1)], LOAD_MS, count, along=["g"])))
+        for name in receivers(world.hello(*started), Build):
+            world.say(name, Built([("g", 1)]))
+            world.say(name, Counted([]))
+    assert spawned(world.say("e1", WANTED)) == ["e8"]
+
+
+def test_a_copy_of_what_has_become_a_caller_is_not_used_and_prevents_no_other():
     world = world_of(2, 8)
     for _ in range(2):
         build_and_use(world, builders_of_copies(world))
@@ -331,11 +344,9 @@ def test_a_copy_of_what_has_become_a_caller_is_not_used_until_there_is_room_for_
     build_and_use(world, builders[:1])
     world.say("e8", Built(F))
     assert world.lease("c1", "f").placement[0] == [f"e{number}" for number in range(1, 8)]
-    world.say("e2", Doing("f"))
     world.exit("e3")
-    assert receivers(world.say("e1", WANTED), Build) == ["e8"]
-    world.say("e8", Built(F))
-    assert "e8" in world.lease("c1", "f").placement[0]
+    build_and_use(world, builders_of_copies(world, 1))
+    assert "e9" in world.lease("c1", "f").placement[0]
 
 
 def test_where_all_have_a_queue_calls_go_to_those_that_do_not_build():

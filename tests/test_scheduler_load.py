@@ -24,7 +24,7 @@ from cloudburst_runtime.messages import (
     Unread,
 )
 from cloudburst_runtime.scheduler.pool import SILENT_MS, Executor
-from cloudburst_runtime.scheduler.reserve import PATIENCE_MS, RESERVE_MS
+from cloudburst_runtime.scheduler.reserve import CROWDED_MS, PATIENCE_MS, RESERVE_MS
 from tests.scheduling import World, fn, receivers, sent, spawned
 
 
@@ -317,11 +317,13 @@ class TestLoad:
         effects = world.say("e1", Load(99, "f", ["f"], 99, calling=True, called=[A_DAG]))
         assert len({name for shed in sent(effects, Shed) for name in shed.to}) == 6
 
-    @pytest.mark.parametrize(("calling", "queued", "given"), [(True, 7, 6), (False, 7, 7), (False, 8, 6)])
-    def test_no_executor_is_kept_once_nobody_has_waited_for_calls_for_a_while_if_all_fit(
-        self, calling: bool, queued: int, given: int
+    @pytest.mark.parametrize(
+        ("calling", "first", "kept_ms"), [(True, 7, None), (False, 7, RESERVE_MS), (False, 14, CROWDED_MS)]
+    )
+    def test_no_executor_is_kept_once_nobody_has_waited_for_calls_for_a_while(
+        self, calling: bool, first: int, kept_ms: float | None
     ) -> None:
-        """More than fit cannot all meet: they may rather work for long before they call."""
+        """That is longer if there were more calls at ``first`` than fit, also for the last ones of these."""
         world = World(executors_min=2, executors_max=8)
         world.hello("e1", "e2")
         world.register("c1", fn("f"))
@@ -336,9 +338,10 @@ class TestLoad:
             return {name for shed in sent(effects, Shed) for name in shed.to}
 
         world.wait(60_000)  # a time without load does not count
-        load = Load(queued, "f", ["f"], queued, calling=calling, called=["g"] * calling)
-        assert len(given_within(RESERVE_MS - 100, load)) == 6
-        assert len(given_within(1_000, load)) == given
+        given_within(100, Load(first, "f", ["f"], first))
+        load = Load(7, "f", ["f"], 7, calling=calling, called=["g"] * calling)
+        assert len(given_within((kept_ms or RESERVE_MS) - 200, load)) == 6
+        assert len(given_within(1_000, load)) == (6 if calling else 7)
 
     def test_executors_stay_kept_though_the_whole_machine_has_stood_still(self) -> None:
         """The first to report afterwards may be a kept one, which has nothing to do."""

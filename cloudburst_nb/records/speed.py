@@ -252,7 +252,7 @@ class _Rerun:
         again.pinned = {name: self._record.value(kept) for name, kept in call.pinned.items()}
         again.plain, again.common = is_plain(again), is_common(again)
         names = [name for name, *_ in call.nodes]
-        future = CloudburstFuture(self._client, again.number, call.target, names, now_ms())
+        future = CloudburstFuture(self._client, again.number, call.target, names, again.submitted)
         shell.submit(again, future)
         self._futures[call.index] = future
 

@@ -568,7 +568,7 @@ class Sandbox:
             self._setbacks.pop(key, None)
         if len(self._loaded) < before:
             definitions.forget()  # their methods may have its globals
-            if held_shared and gc.isenabled():  # which does not show as growth of this process
+            if held_shared and gc.isenabled():  # shared memory does not show as growth of this process
                 gc.collect()
             self.on_unloaded()
 

@@ -5,7 +5,7 @@ Law: no call waits for a copy. It is built where there is nothing to do, and is 
 An executor asks when calls keep waiting in it (`executor.loading`). New executors are taken first: they are
 in no lease, and give the memory back when they leave. To build is mostly to compute, so no more do that at a
 time than there are cores; and of what computes when it runs, there are no more copies. An executor that is
-kept from a function (`reserve`) does not get it in this way either.
+kept from a function (`reserve`) does not get it in this way either: what it has built stays unused.
 """
 
 from __future__ import annotations
@@ -62,10 +62,10 @@ class Copier:
         count = count if wanted.places is None else min(count, wanted.places - len(self._orders))
         if wanted.computing:
             count = min(count, config.cores - sum(self._has(e, wanted) for e in pool.executors.values()))
-        pool.reserve.note_copied(wanted.along, now)
-        most = pool.reserve.places(_names(wanted), now)
-        most = min(most, config.cores) if wanted.computing else most
-        new = 0 if pool.broken(now, further=True) else max(0, min(count, most - len(pool.executors)))
+        pool.reserve.note_wanted(wanted.along, now)
+        room = pool.reserve.room_for(_names(wanted), pool.executors.values(), now) - len(self._orders)
+        most = min(pool.maximum, config.cores) if wanted.computing else pool.maximum
+        new = 0 if pool.broken(now, further=True) else max(0, min(count, room, most - len(pool.executors)))
         order = _Order(asker, Build(wanted, PATIENCE_MS + PATIENCE_LOADS * wanted.load_ms), now)
         effects = pool.further(new, now)
         self._orders.update({each.name: order for each in effects if isinstance(each, Spawn)})
@@ -97,7 +97,7 @@ class Copier:
 
     def _bring(self, builder: Executor, wanted: WantCopies, now: Millis) -> None:
         """It is to be sent calls; unless they were seen to wait for others meanwhile, and it is kept."""
-        self._pool.reserve.note_copied(wanted.along, now)
+        self._pool.reserve.note_wanted(wanted.along, now)
         withheld = self._withheld_from(builder, now)
         if withheld.isdisjoint(_names(wanted)):
             self._note(builder.name, wanted)

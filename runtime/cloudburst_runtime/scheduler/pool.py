@@ -352,7 +352,9 @@ class Pool:
     def loaded(self, message: Load, name: PeerName, now: Millis) -> list[Effect]:
         """Note a report: whoever has tasks that wait, or is in a long call, is avoided for a while."""
         executor = self.executors[name]
-        if message.calling or self.is_calm():
+        if self.is_calm():
+            self.reserve.begin(now)
+        elif message.calling:
             self.reserve.renew(now)
         free = not message.queued and not message.running
         soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms

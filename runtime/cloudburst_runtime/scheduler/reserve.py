@@ -29,8 +29,9 @@ if TYPE_CHECKING:
 ONE_IN = 8
 """Of so many executors that there may be, one is kept; no more than the cores."""
 RESERVE_MS = 3_000.0
-"""None is kept if for so long no function was seen to wait for calls, and all callers would fit: they may
-wait for each other."""
+"""None is kept if for so long no function was seen to wait for calls: they may wait for each other."""
+CROWDED_MS = 20_000.0
+"""The same in a load that has had more callers than fit. Such ones seldom meet; they work, and then call."""
 PATIENCE_MS = 2_000.0
 """So long callers wait though there is room for all, until one more gets a kept executor."""
 PAUSE_MS = 2_000.0
@@ -58,7 +59,8 @@ class Reserve:
         self.nesting = Nesting()
         self._known: set[str] = set()
         """The callers of which all functions were told once: no DAG had yet to be placed."""
-        self._until: Millis = 0.0
+        self._renewed_at: Millis = -math.inf
+        self._lasts_ms = RESERVE_MS
         self._fit_since: Millis = 0.0
         """Since when callers wait, and there is room for all of them."""
         self._waited_at: Millis = 0.0
@@ -67,20 +69,24 @@ class Reserve:
         """The same, also while no executor is kept."""
         self._is_overdue = False
 
+    def begin(self, now: Millis) -> None:
+        """A load begins."""
+        self._renewed_at, self._lasts_ms = now, RESERVE_MS
+
     def renew(self, now: Millis) -> None:
-        """A function waits for calls, or load begins."""
-        self._until = now + RESERVE_MS
+        """A function waits for calls."""
+        self._renewed_at = now
 
     def note_waiting(self, functions: list[str], now: Millis) -> None:
         """Calls of these wait. Other load says nothing of callers, so theirs begins by itself."""
         if not self.nesting.callers.isdisjoint(functions):
             if now - self._reported_at > PAUSE_MS:
-                self.renew(now)
+                self.begin(now)
                 self.nesting.revive()
             self._reported_at = now
 
-    def note_copied(self, functions: list[str], now: Millis) -> None:
-        """Copies of these are wanted. So their calls come and go, and do not wait for each other."""
+    def note_wanted(self, functions: list[str], now: Millis) -> None:
+        """A copy is to be sent calls of these. So their calls come and go, and do not wait for each other."""
         if not self.nesting.callers.isdisjoint(functions):
             self.renew(now)
 
@@ -100,8 +106,8 @@ class Reserve:
         if not heights:
             self._fit_since, self._is_overdue = now, False
             return
-        if sum(_calls_of(heights, executor) for executor in executors) > self._maximum:
-            self.renew(now)  # they cannot all meet, but may work for long before they call
+        if sum(_count_calls({*heights}, executor) for executor in executors) > self._maximum:
+            self._lasts_ms = CROWDED_MS
         waiting = sum(count for e in executors for name, count in e.waiting.items() if name in heights)
         running = sum((e.running or e.doing) in heights or self._is_held(e) for e in executors)
         lasts = any(e.doing in heights for e in executors)  # short ones are not seen, nor do they meet
@@ -128,17 +134,18 @@ class Reserve:
             f for f, height in heights.items() if height >= lowest and (height in tops or f not in needed)
         }
 
-    def places(self, functions: list[str], now: Millis) -> int:
-        """How many executors may have all of these."""
+    def room_for(self, functions: list[str], executors: Collection[Executor], now: Millis) -> int:
+        """How many more executors may have all of these."""
         heights = self._heights(now)
-        return min((self._places(heights[f]) for f in functions if f in heights), default=self._maximum)
+        tops = [_top(executor, heights) for executor in executors]
+        return min((self._room(heights[f], tops) for f in functions if f in heights), default=self._maximum)
 
-    def _places(self, height: int) -> int:
+    def _room(self, height: int, tops: list[float]) -> int:
         kept = self._size + (height - 1) * min(self._size, STEP_MAX)
-        return self._maximum - min(kept, self._maximum // 2)
+        return self._maximum - min(kept, self._maximum // 2) - sum(top >= height for top in tops)
 
     def _is_full(self, height: int, tops: list[float]) -> bool:
-        return sum(top >= height for top in tops) >= self._places(height)
+        return self._room(height, tops) <= 0
 
     def _is_for_leaves(self, free: Executor, executors: Collection[Executor], now: Millis) -> bool:
         """Whether it is among the `_serving`, or is to be: for calls that lie behind a stalled run."""
@@ -203,13 +210,13 @@ class Reserve:
 
     def _heights(self, now: Millis) -> dict[str, int]:
         """Of the callers, while executors are kept from them."""
-        return self.nesting.heights() if now < self._until else {}
+        return self.nesting.heights() if now < self._renewed_at + self._lasts_ms else {}
 
 
-def _calls_of(functions: Collection[str], executor: Executor) -> int:
-    """About how many run or wait in it; not those that it was told to hand over."""
-    waiting = sum(count for name, count in executor.waiting.items() if name in functions)
-    return min(waiting, executor.queued) + ((executor.running or executor.doing) in functions)
+def _count_calls(functions: set[str], executor: Executor) -> int:
+    """About how many run or wait in it; not those that it was told to hand over, which another may have."""
+    is_running = (executor.running or executor.doing) in functions
+    return is_running + executor.queued - executor.queued_but(functions)
 
 
 def _top(executor: Executor, heights: dict[str, int]) -> float:

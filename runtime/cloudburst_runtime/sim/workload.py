@@ -303,7 +303,7 @@ class Session:
         op = self._invoke(act, number)
         kind = "dag" if dag else "function"
         call = OwnedCall(number, kind, name, {}, depends={}, output_key=output_key)
-        self._time(call, timeout)
+        self._stamp(call, timeout)
         call.level, call.session = level, session
         refs: dict[str, None] = {}
         for node, given in args.items():
@@ -335,7 +335,7 @@ class Session:
             act = Act("call", name, args, dag, timeout, call=known_as, level=self.level)
             op = self._invoke(act, number)
             call = OwnedCall(number, "dag" if dag else "function", name, {})
-            self._time(call, timeout)
+            self._stamp(call, timeout)
             call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
             call.args = {node: self._packed(given, call, refs) for node, given in args.items()}
@@ -347,7 +347,7 @@ class Session:
         self.client.submit_all(calls, [partial(self._resolved, op) for op in ops])
         return ops
 
-    def _time(self, call: OwnedCall, timeout: float | None) -> None:
+    def _stamp(self, call: OwnedCall, timeout: float | None) -> None:
         call.submitted = self.world.now
         if timeout is not None:
             call.set_timeout(timeout)
