@@ -67,8 +67,11 @@ cluster.close()
         self._stations: list[Any] = []
 
     def start(self) -> None:
+        import dask
         import distributed
 
+        # Suspended for five minutes, while others are measured, it would take its workers for dead.
+        dask.config.set({"distributed.scheduler.worker-ttl": None})
         self.cluster = distributed.LocalCluster(
             n_workers=self.workers, threads_per_worker=1, processes=True, dashboard_address=None
         )
