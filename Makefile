@@ -93,7 +93,7 @@ $(VENV)/.bench: pyproject.toml $(VENV)/.base
 	@touch $@
 
 bench: $(VENV)/.bench  ## this project, its peers and the machine's limit: about an hour; QUICK=1: three
-	$(BIN)/python -m benchmarks $(if $(QUICK),--quick) --json out/bench.json
+	$(BIN)/python -m benchmarks $(if $(QUICK),--quick) $(if $(RESUME),--resume) --json out/bench.json
 
 bench-report: $(VENV)/.base  ## docs/benchmarks.md, docs/latency.md and the README's table, from make bench
 	$(BIN)/python -m benchmarks.report out/bench.json --readme README.md

@@ -1,4 +1,7 @@
-"""``python -m benchmarks [--quick] [--only TEXT] [--peers NAMES] [--json FILE]``: measure and print."""
+"""``python -m benchmarks [--quick] [--only TEXT] [--peers NAMES] [--json FILE] [--resume]``.
+
+Law: the file has the figures of a run that came to its end; those of one on its way lie beside it.
+"""
 
 from __future__ import annotations
 
@@ -6,12 +9,13 @@ import argparse
 import json
 import signal
 import sys
+from functools import partial
 from pathlib import Path
 
 import benchmarks.cases  # noqa: F401  registers the cases
 from benchmarks.case import CASES, FULL, QUICK, Case, Effort
 from benchmarks.contender import PEERS
-from benchmarks.run import Bench
+from benchmarks.run import Bench, Result
 from benchmarks.table import table
 
 ENDINGS = (signal.SIGTERM, signal.SIGHUP)
@@ -19,16 +23,37 @@ ENDINGS = (signal.SIGTERM, signal.SIGHUP)
 
 def main(arguments: list[str] | None = None) -> None:
     """Measure what was asked for, print the table, write the figures."""
-    options = parser().parse_args(arguments)
+    command = parser()
+    options = command.parse_args(arguments)
     effort = QUICK if options.quick else FULL
     peers = [name for name in options.peers.split(",") if name]
     bench = Bench(effort, peers, say=lambda line: print(line, flush=True))
-    result = bench.run(chosen(effort, options.only))
+    listed, target = chosen(effort, options.only), Path(options.json)
+    so_far, earlier = target.with_name(f"{target.name}.part"), None
+    if options.resume:
+        if not so_far.exists():
+            command.error(f"there is no run to go on with: {so_far} does not exist")
+        earlier = json.loads(so_far.read_text())
+        if why := bench.why_not_continued(earlier, listed):
+            command.error(f"this run cannot go on with that in {so_far}: {why}")
+    try:
+        result = bench.run(listed, partial(_write, so_far), earlier)
+    except BaseException:
+        if so_far.exists():
+            print(f"the figures so far are in {so_far}; --resume (make bench RESUME=1) goes on from them")
+        raise
+    _write(target, result)
+    so_far.unlink(missing_ok=True)
     print(table(result))
-    target = Path(options.json)
-    target.parent.mkdir(parents=True, exist_ok=True)
-    target.write_text(json.dumps(result, indent=1) + "\n")
     print(f"the figures are in {target}")
+
+
+def _write(target: Path, result: Result) -> None:
+    """The run may be killed meanwhile: the file has the old figures, or the new ones."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    new = target.with_name(f"{target.name}.new")
+    new.write_text(json.dumps(result, indent=1) + "\n")
+    new.replace(target)
 
 
 def parser() -> argparse.ArgumentParser:
@@ -40,6 +65,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--only", default="", help="cases whose group or name contains this")
     made.add_argument("--peers", default=",".join(PEERS), help="comma-separated; empty: none")
     made.add_argument("--json", default="out/bench.json", help="where the figures are written")
+    made.add_argument("--resume", action="store_true", help="go on with a run that was cut short")
     return made
 
 

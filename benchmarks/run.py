@@ -2,7 +2,8 @@
 
 Law: contenders are asked in turn, a block each, in every round; systems that are not asked are suspended, as
 some wake up hundreds of times a second with nothing to do. One that fails is left out of that case with a
-note. The points of a curve share their rounds (`benchmarks.curves`). The result is plain data, for JSON.
+note; one that is lost is started anew for the next. The points of a curve share their rounds
+(`benchmarks.curves`). The result is plain data, for JSON.
 """
 
 from __future__ import annotations
@@ -23,10 +24,11 @@ from benchmarks.case import Case, Effort
 from benchmarks.contender import PEERS, contender_class, missing, version_of
 from benchmarks.lives import Lives
 from benchmarks.measure import figures, ratio
-from benchmarks.stations import Station, StationError, at_once
+from benchmarks.stations import Station, StationError, StationLost, at_once
 
 OURS, MACHINE, BARE, LIFE = "cloudburst", "machine", "bare", "life"
 Say = Callable[[str], None]
+Result = dict[str, Any]
 
 
 class Source(Protocol):
@@ -147,6 +149,7 @@ class Bench:
         self._effort = effort
         self._say = say
         self._sources: dict[str, Source] = {}
+        self._lost: set[str] = set()
         self._calm = Calm(self._try_machine, effort.calm_seconds)
         self.peers: dict[str, dict[str, str]] = {}
         for name in peers:
@@ -158,22 +161,56 @@ class Bench:
                 "skipped": missing(kind),
             }
 
-    def run(self, chosen: Iterable[Case]) -> dict[str, Any]:
-        """Measure all cases; the whole result."""
-        started = time.time()
-        result = {"machine": about_machine(), "quick": self._effort.quick, "peers": self.peers}
-        done: list[dict[str, Any]] = []
+    def run(
+        self,
+        chosen: Iterable[Case],
+        keep: Callable[[Result], None] = lambda _: None,
+        earlier: Result | None = None,
+    ) -> Result:
+        """Measure all cases; the whole result.
+
+        Parameters
+        ----------
+        keep
+            Gets the result so far, after each case or curve.
+        earlier
+            What ``keep`` got in a run that was cut short, to go on from (`why_not_continued`).
+        """
+        started = time.time() - (earlier["seconds"] if earlier else 0.0)
+        done: list[dict[str, Any]] = list(earlier["cases"]) if earlier else []
         listed = list(chosen)
+
+        def result() -> Result:
+            return {**self._setting(), "seconds": time.time() - started, "cases": list(done)}
+
         try:
-            for points in curves.together(listed):
+            for points in curves.together(listed[len(done) :]):
                 begun = time.perf_counter()
                 done += self.measure(*points)
+                keep(result())
                 self._close_unused(listed[len(done) :])
                 took, name = time.perf_counter() - begun, points[0].series if points[1:] else points[0].name
                 self._say(f"  {len(done)}/{len(listed)}  {took:5.1f} s  {points[0].group}: {name}")
         finally:
             self.close()
-        return {**result, "seconds": time.time() - started, "cases": done}
+        return result()
+
+    def why_not_continued(self, earlier: Result, chosen: list[Case]) -> str:
+        """Why a run that was cut short and this one would not make a whole; empty if they do.
+
+        No ratio reaches from one case or curve into another, so time may pass between them.
+        """
+        setting, names = self._setting(), [(case["group"], case["name"]) for case in earlier["cases"]]
+        same = {
+            "machine or version": {**earlier["machine"], "date": ""} == {**setting["machine"], "date": ""},
+            "effort": earlier["quick"] == setting["quick"],
+            "choice of peers": _versions(earlier["peers"]) == _versions(self.peers),
+            "choice of cases": names == [(case.group, case.name) for case in chosen[: len(names)]],
+        }
+        return next((f"it had another {what}" for what, alike in same.items() if not alike), "")
+
+    def _setting(self) -> Result:
+        return {"machine": about_machine(), "quick": self._effort.quick, "peers": self.peers}
 
     def measure(self, *points: Case) -> list[dict[str, Any]]:
         """One case, or the points of a curve: rounds of blocks in turn."""
@@ -231,6 +268,8 @@ class Bench:
                 return None
             return source.block(entry.probe, entry.args, self._effort.count, self._effort.seconds)
         except StationError as error:
+            if isinstance(error, StationLost):
+                self._lost.add(_key(entry))
             notes[entry.label] = str(error)
             self._say(f"    {entry.label}: {error}")
             return None
@@ -269,13 +308,18 @@ class Bench:
         return Station(entry.contender, entry.options)
 
     def _close_unused(self, coming: list[Case]) -> None:
-        """Stations that no later case asks are not left to disturb the others."""
-        needed = {_key(entry) for case in coming for entry in entries(case, self.peers)}
+        """Stations that no later case asks are not left to disturb the others; lost ones make way."""
+        needed = {_key(entry) for case in coming for entry in entries(case, self.peers)} - self._lost
+        self._lost.clear()
         at_once([self._sources.pop(key).close for key in list(self._sources) if key not in needed])
 
     def close(self) -> None:
         """End all stations."""
         self._close_unused([])
+
+
+def _versions(peers: dict[str, dict[str, str]]) -> dict[str, str]:
+    return {name: peer["version"] for name, peer in peers.items()}
 
 
 def _key(entry: Entry) -> str:

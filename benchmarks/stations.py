@@ -33,6 +33,10 @@ class StationError(Exception):
     """A station did not start, did not answer, or answered that something failed."""
 
 
+class StationLost(StationError):
+    """It has ended, or was ended for not answering: a late answer would pass for that to the next request."""
+
+
 class Station:
     """One contender in a process of its own.
 
@@ -66,6 +70,8 @@ class Station:
         self._family: list[psutil.Process] = []
         """Who was suspended the last time, its own process first."""
         self._rests = False
+        self._lost = ""
+        """Why it is no more; its process number may be another one's by now."""
         self._directory = own_directory()
         self._printed = tempfile.TemporaryFile()  # noqa: SIM115  closed with the station
         extra = [] if address is None else [address]
@@ -80,7 +86,8 @@ class Station:
         try:
             self._read(patience)
         except BaseException:
-            self._kill()
+            if not self._lost:
+                self._kill()
             raise
 
     def block(self, probe: str, args: tuple[Any, ...], count: int, seconds: float) -> list[float] | None:
@@ -91,12 +98,14 @@ class Station:
     def ask(self, probe: str, args: tuple[Any, ...], count: int, seconds: float) -> None:
         """Have a block measured, without waiting for it."""
         request = {"probe": probe, "args": args, "count": count, "seconds": seconds}
+        if self._lost:
+            raise StationLost(self._lost)
         assert self._process.stdin is not None
         try:
             self._process.stdin.write(json.dumps(request).encode() + b"\n")
             self._process.stdin.flush()
         except OSError:
-            raise StationError(f"its process has ended: {self._last_words()}") from None
+            raise self._lose("its process has ended") from None
 
     def answer(self) -> list[float] | None:
         """What was asked for."""
@@ -110,7 +119,7 @@ class Station:
     def rest(self) -> None:
         """Suspend it with all that it has started, so that it takes no time from whoever is measured; unless
         it sleeps by itself (`Contender.stirs`)."""
-        if contender_class(self.name).stirs:
+        if contender_class(self.name).stirs and not self._lost:
             with contextlib.suppress(psutil.NoSuchProcess):
                 self._family = suspend(psutil.Process(self._process.pid), self._family[1:])
                 self._rests = True
@@ -124,6 +133,8 @@ class Station:
 
     def close(self) -> None:
         """Have it stop; what has not ended then is killed."""
+        if self._lost:
+            return
         self.wake()
         family = descendants(self._process.pid)
         assert self._process.stdin is not None
@@ -137,11 +148,14 @@ class Station:
         assert self._process.stdout is not None
         ready, _, _ = select.select([self._process.stdout], [], [], seconds)
         line = self._process.stdout.readline() if ready else b""
-        if not ready:
-            raise StationError(f"no answer within {seconds:g} s: {self._last_words()}")
         if not line:
-            raise StationError(f"its process has ended: {self._last_words()}")
+            raise self._lose("its process has ended" if ready else f"no answer within {seconds:g} s")
         return json.loads(line)
+
+    def _lose(self, why: str) -> StationLost:
+        self._lost = f"{why}: {self._last_words()}"
+        self._kill()
+        return StationLost(self._lost)
 
     def _last_words(self) -> str:
         self._printed.seek(0)
@@ -149,9 +163,10 @@ class Station:
         return lines[-1].strip()[:300] if lines else "it printed nothing"
 
     def _kill(self, family: list[psutil.Process] | None = None) -> None:
-        end_all(family if family is not None else descendants(self._process.pid))
-        self._process.kill()
+        below = family if family is not None else descendants(self._process.pid)
+        self._process.kill()  # first: while it hangs, its dead children stay, and would be waited for
         self._process.wait()
+        end_all(below)
         for pipe in (self._process.stdin, self._process.stdout, self._printed):
             if pipe is not None:
                 with contextlib.suppress(OSError):

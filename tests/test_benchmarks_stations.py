@@ -19,7 +19,7 @@ from typing import ClassVar
 import psutil
 import pytest
 
-from benchmarks import calm, machine, measure, report, run, work
+from benchmarks import calm, machine, measure, report, run, stations, work
 from benchmarks.__main__ import chosen, main
 from benchmarks.bare import Bare
 from benchmarks.case import FULL, QUICK, Case
@@ -27,12 +27,13 @@ from benchmarks.contender import CONTENDERS, Contender, contender_class
 from benchmarks.lives import Lives
 from benchmarks.processes import cpu_seconds
 from benchmarks.station import answer
-from benchmarks.stations import Station, at_once, descendants
+from benchmarks.stations import Station, StationLost, at_once, descendants
 from tests.benchmarking import TINY
 from tests.processes.watching import eventually
 
 ROOT = Path(__file__).parents[1]
 ENVIRONMENT = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+CALLS = [sys.executable, "-u", "-m", "benchmarks", "--quick", "--only", "Calls: ", "--peers", "futures"]
 
 
 def test_a_station_makes_each_probe_once_and_says_what_is_absent() -> None:
@@ -154,6 +155,34 @@ def test_a_station_that_rests_does_nothing_with_all_its_workers_until_it_is_woke
     assert not [process for process in family if process.is_running()]
 
 
+@pytest.mark.processes
+def test_a_late_answer_does_not_pass_for_that_to_the_next_request(monkeypatch: pytest.MonkeyPatch) -> None:
+    others = descendants(os.getpid())
+    station = Station("futures")
+    station.block("noop", (), 3, 60.0)
+    family = [process for process in descendants(os.getpid()) if process not in others]
+    station.rest()
+    eventually(lambda: family[0].status() == psutil.STATUS_STOPPED)
+    monkeypatch.setattr(stations, "BLOCK_SECONDS_MAX", 0.0)
+    with pytest.raises(StationLost, match="no answer within 0 s"):
+        station.block("noop", (), 3, 60.0)
+    monkeypatch.undo()
+    station.wake()
+    with pytest.raises(StationLost, match="no answer within 0 s"):
+        station.block("noop", (), 5, 60.0)
+    assert not [process for process in family if process.is_running()]
+    station.close()
+
+
+@pytest.mark.processes
+def test_dask_does_not_take_its_workers_for_dead_after_a_long_rest() -> None:
+    """It restarted them, was suspended in the midst of that, and never answered again."""
+    pytest.importorskip("distributed")
+    lines = "dask = Dask(1); dask.start(); print(dask.cluster.scheduler.worker_ttl); dask.stop()"
+    command = [sys.executable, "-c", f"from benchmarks.peers.dask import Dask; {lines}"]
+    assert subprocess.check_output(command, cwd=ROOT, env=ENVIRONMENT, timeout=120) == b"None\n"
+
+
 WITH_CHILDREN = {"machine": ("ring", (3, "two cores")), "bare": ("chain", (3,))}
 
 
@@ -214,6 +243,21 @@ def test_others_are_awake_only_while_a_crowd_is_what_is_measured(
     assert len(Watched.seen) == 4 * TINY.rounds
     assert all((len(awake) == 4) if crowded else awake == {0} for awake in Watched.seen)
     assert not Watched.awake
+
+
+def test_who_is_lost_is_left_out_of_that_case_and_started_anew(monkeypatch: pytest.MonkeyPatch) -> None:
+    class Lost(Watched):
+        def block(self, *_: object) -> list[float]:
+            raise StationLost("no answer")
+
+    bench, kinds = run.Bench(TINY, [], lambda _: None), [Lost, Watched]
+    monkeypatch.setattr(bench, "_open", lambda _: kinds.pop(0)(0))
+    cases = bench.run([Case("g", name, "noop") for name in "abc"])["cases"]
+    assert [(len(case["rows"]), list(case["notes"].values())) for case in cases] == [
+        (0, ["no answer"]),
+        (1, []),
+        (1, []),
+    ]
 
 
 def test_an_interrupt_leaves_nothing_starting_that_nobody_would_close() -> None:
@@ -298,8 +342,8 @@ def test_a_contender_that_does_not_start_is_left_out_with_the_reason(monkeypatch
 
 
 @pytest.mark.processes
-def test_a_run_that_is_asked_to_end_leaves_nobody_suspended() -> None:
-    command = [sys.executable, "-u", "-m", "benchmarks", "--quick", "--only", "Calls: ", "--peers", "futures"]
+def test_a_run_that_is_asked_to_end_leaves_nobody_suspended(tmp_path: Path) -> None:
+    command = [*CALLS, "--json", str(tmp_path / "bench.json")]
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, env=ENVIRONMENT) as process:
         assert process.stdout is not None
         assert b"no-op call" in process.stdout.readline()
@@ -312,9 +356,11 @@ def test_a_run_that_is_asked_to_end_leaves_nobody_suspended() -> None:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_a_signal_to_the_whole_group_reaches_the_run_alone_which_ends_its_stations(number: int) -> None:
+def test_a_signal_to_the_whole_group_reaches_the_run_alone_which_ends_its_stations(
+    number: int, tmp_path: Path
+) -> None:
     """Stations that died of it left ipyparallel's processes behind, which have sessions of their own."""
-    command = [sys.executable, "-u", "-m", "benchmarks", "--quick", "--only", "Calls: ", "--peers", "futures"]
+    command = [*CALLS, "--json", str(tmp_path / "bench.json")]
     with subprocess.Popen(
         command,
         cwd=ROOT,
@@ -341,6 +387,55 @@ def test_the_command_prints_a_table_and_writes_the_figures(
     main(["--quick", "--only", "nothing is called this", "--peers", "", "--json", str(target)])
     assert json.loads(target.read_text())["cases"] == []
     assert str(target) in capsys.readouterr().out
+
+
+@pytest.fixture
+def cut_short(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
+    """A run of the chains that was interrupted in its third case."""
+    measured: list[str] = []
+
+    def measure(_: run.Bench, case: Case) -> list[dict[str, object]]:
+        measured.append(case.name)
+        if len(measured) == 3:
+            raise KeyboardInterrupt
+        return [run.describe(case, [], {})]
+
+    monkeypatch.setattr(run.Bench, "measure", measure)
+    target = tmp_path / "bench.json"
+    target.write_text("of the last whole run")
+    arguments = ["--only", "chain of", "--peers", "", "--json", str(target)]
+    with pytest.raises(KeyboardInterrupt):
+        main(arguments)
+    return SimpleNamespace(arguments=arguments, target=target, measured=measured)
+
+
+def test_a_run_goes_on_where_it_was_cut_short(
+    capsys: pytest.CaptureFixture[str], cut_short: SimpleNamespace
+) -> None:
+    assert "--resume" in capsys.readouterr().out
+    assert cut_short.target.read_text() == "of the last whole run"
+    main([*cut_short.arguments, "--resume"])
+    names = [case.name for case in chosen(FULL, "chain of")]
+    assert cut_short.measured == names[:3] + names[2:]
+    assert [case["name"] for case in json.loads(cut_short.target.read_text())["cases"]] == names
+    assert list(cut_short.target.parent.iterdir()) == [cut_short.target]
+
+
+@pytest.mark.parametrize(
+    ("other", "why"),
+    [
+        (["--quick"], "another effort"),
+        (["--peers", "futures"], "another choice of peers"),
+        (["--only", "no-op"], "another choice of cases"),
+        (["--json", "nowhere.json"], "no run to go on with"),
+    ],
+)
+def test_a_run_does_not_go_on_with_another(
+    other: list[str], why: str, cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        main([*cut_short.arguments, "--resume", *other])
+    assert why in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("seconds_max", "trials"), [(60.0, 3), (1.0, 2), (0.0, 0)])
