@@ -6,6 +6,7 @@ Law: public names of `cloudburst_nb` only, but for what `benchmarks.writers` and
 from __future__ import annotations
 
 import asyncio
+import itertools
 import time
 from functools import partial
 from typing import Any
@@ -232,6 +233,11 @@ class Cloudburst(Programs, State, Notebook):
         first, second = (self.cb.function(work.increment, name=f"timed{n}", timeout=60) for n in range(2))
         dag = self.cb.dag("timed", first >> second)
         once = lambda: self.cb.gather([dag(1, timeout=60) for _ in range(count)])  # noqa: E731
+        return timed(once, expect=[3] * count, each=count)
+
+    def chains_into_keys(self, count: int) -> Probe:
+        dag, keys = self._chain(2), map("output {}".format, itertools.count())
+        once = lambda: self.cb.gather([dag(1, output_key=next(keys)) for _ in range(count)])  # noqa: E731
         return timed(once, expect=[3] * count, each=count)
 
     def batched(self, count: int, seconds: float) -> Probe:

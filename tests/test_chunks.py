@@ -126,7 +126,7 @@ def test_the_slate_knows_of_its_first_call_though_an_urgent_one_has_come_just_be
     """Had that stayed in C code, the others would have waited for good."""
     executor, process, slate = learned(queued()), Mock(), Mock()
     (chosen,) = [effect for effect in executor.ran(2.0) if type(effect) is Execute]
-    process._rows = Rows(executor.core, Mock(), Mock(read_at=0.0), slate, Mock(), Mock(), Mock())
+    process._rows = Rows(executor.core, Mock(), Mock(read_at=0.0), slate, Mock(), Mock(), Mock(), Mock())
     ExecutorProcess._execute(process, chosen)
     call(executor, 1_001, urgent=True)
     process._rows.run_row(chosen.tasks)

@@ -43,6 +43,7 @@ from cloudburst_runtime.trails import steps_of
 from cloudburst_runtime.values import decode, encode
 from tests import client_bench as clients
 from tests.test_fusion import LARGE, holed, plan_of
+from tests.together_bench import tasks_in
 
 WIDE = msgspec.structs.replace(clients.PLANS["wide"], fusible=True)
 QUICK = [Step(node, "e1", 0.0, 0.0, 0.1) for node in range(5)]
@@ -156,12 +157,13 @@ def test_one_long_call_ends_it(client: clients.Bench) -> None:
     assert plans_called(client.submit(11, "wide")) == [5]
 
 
-def test_a_call_with_an_output_key_is_one_task_with_a_header_of_its_own(client: clients.Bench) -> None:
+def test_a_call_with_an_output_key_is_one_task_with_that_key(client: clients.Bench) -> None:
     settle(client)
     numbers = range(10, 50)
     effects = [each for number in numbers for each in client.submit(number, "wide", output_key=f"k{number}")]
-    sent = [(call.header.plan, call.header.output_key) for _, call in clients.messages(effects, Call)]
-    assert sent == [(-5, f"k{number}") for number in numbers]
+    tasks = tasks_in(effects + client.take(SendNow()))
+    sent = {number: (header.plan, header.output_key) for number, (_, header, _) in tasks.items()}
+    assert sent == {number: (-5, f"k{number}") for number in numbers}
 
 
 @pytest.mark.parametrize("option", [{"record": True}, {"watched": True}])

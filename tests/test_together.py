@@ -147,7 +147,7 @@ def test_they_leave_by_themselves_when_they_are_many_or_time_has_passed(client):
 def test_what_has_options_leaves_at_once_and_after_what_waits(client):
     client.submit(*range(1, 10))
     call = own(10)
-    call.output_key, call.plain = "k", False
+    call.watched, call.plain = True, False
     assert shapes(client.take(Submit(call))) == [("e1", "Call", [9]), ("e1", "Call", [10])]
 
 
@@ -202,17 +202,15 @@ def test_only_calls_without_more_ado_that_are_known_to_be_short_make_a_row():
     executor = Executor()
     executor.calls(*range(1, 12))
     executor.calls(12, plan=G)
-    executor.tell(Call(Header("c1", 13, 0, F, ["e1"], output_key="k"), 0, Args(encode(((13,), {})))))
+    executor.tell(Call(Header("c1", 13, 0, F, ["e1"], watched=True), 0, Args(encode(((13,), {})))))
     executor.calls(14)
     for _ in range(8):
         executor.ran()
     rows = []
     while executor.core.running:
         rows.append(executor.row())
-        if rows[-1] == [13]:
-            break  # its result is to be stored first
         executor.ran()
-    assert rows == [[9, 10, 11], [12], [13]]
+    assert rows == [[9, 10, 11], [12], [13], [14]]
 
 
 def test_after_a_long_run_calls_run_one_by_one_again(executor):

@@ -5,7 +5,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from cloudburst_runtime.client.calls import CancelCall, Held, OwnedCall, SendNow, Submit, SubmitAll, plan_key
+from cloudburst_runtime.client.calls import (
+    CancelCall,
+    Held,
+    OwnedCall,
+    SendNow,
+    Submit,
+    SubmitAll,
+    is_plain,
+    plan_key,
+)
 from cloudburst_runtime.client.dispatch import BEHIND_MAX, BRIEF_MIN
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.client.warmth import Warmth, Warmths
@@ -15,7 +24,6 @@ from cloudburst_runtime.executor.pace import PLANS_MAX, ShortRuns
 from cloudburst_runtime.executor.tasks import Ran
 from cloudburst_runtime.messages import (
     Args,
-    Call,
     Calls,
     FunctionSpec,
     Header,
@@ -29,7 +37,7 @@ from cloudburst_runtime.values import decode, encode
 from cloudburst_runtime.wire import pack, unpack
 from tests.client_bench import Bench
 from tests.test_columns import row_of
-from tests.together_bench import PLANS, Client, Executor, F, G, own, resolved, sent, shapes
+from tests.together_bench import PLANS, Client, Executor, F, G, own, resolved, sent, shapes, tasks_in
 
 NEW_G = replace(PLANS[G], number=9, versions=[2])
 
@@ -52,26 +60,12 @@ def mixed(targets):
     return SubmitAll([own(number, target=target) for number, target in enumerate(targets, 1)])
 
 
-def tasks_in(effects):
-    """By number, all that a call is sent: its executor, its header, its arguments."""
-    tasks = {}
-    for peer, made in sent(effects):
-        message = unpack(pack(made))
-        if type(message) is Call:
-            tasks[message.header.number] = (peer, message.header, message.args)
-        elif type(message) is Calls:
-            plans = message.plans or [message.header.plan] * len(message.numbers)
-            for number, plan, args in zip(message.numbers, plans, message.args, strict=True):
-                tasks[number] = (peer, replace(message.header, number=number, plan=plan), args)
-    return tasks
-
-
 def follow(client, number, *awaited, target="g", refs=(), **options):
     """Submit a call that has the results of others as its arguments."""
     args = Args(encode(((None,) * len(awaited), {})), [Ref("r", key) for key in refs], [])
     depends = {each: [(args, slot)] for slot, each in enumerate(awaited)}
-    plain = "output_key" not in options
-    call = OwnedCall(number, "function", target, {None: args}, plain, depends=depends, refs=refs, **options)
+    call = OwnedCall(number, "function", target, {None: args}, depends=depends, refs=refs, **options)
+    call.plain = is_plain(call)
     return client.take(Submit(call))
 
 
@@ -179,6 +173,7 @@ OPTIONS = st.sampled_from(
         "timeout",
         "retries",
         "output_key",
+        "urgent",
         "level",
         "session",
         "record",
@@ -197,6 +192,7 @@ def waiting_client(followers):
         "timeout": {"timeout": 5.0, "deadline": 5_000.0},
         "retries": {"retries": 9},
         "output_key": {"output_key": "k"},
+        "urgent": {"urgent": True},
         "level": {"level": "sk"},
         "session": {"level": "dsc", "session": session},
         "record": {"record": True},

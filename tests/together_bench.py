@@ -1,5 +1,7 @@
 """The cores of a client and an executor with the same plans, for tests of what travels together."""
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.client.calls import (
     Held,
     OwnedCall,
@@ -28,6 +30,7 @@ from cloudburst_runtime.messages import (
     Returns,
 )
 from cloudburst_runtime.values import Value, encode
+from cloudburst_runtime.wire import pack, unpack
 
 F, G, JOIN, RACE = 1, 2, 3, 4
 INVALID = encode("no good")
@@ -61,6 +64,25 @@ def numbers(message):
     if isinstance(message, Results):
         return [result.number for result in message.results]
     return [message.header.number if isinstance(message, Call) else message.number]
+
+
+def tasks_in(effects):
+    """By number, all that a call is sent: its executor, its header, its arguments."""
+    tasks = {}
+    for peer, made in sent(effects):
+        message = unpack(pack(made))
+        if type(message) is Call:
+            tasks[message.header.number] = (peer, message.header, message.args)
+        elif type(message) is Calls:
+            plans = message.plans or [message.header.plan] * len(message.numbers)
+            keys = message.keys or [message.header.output_key] * len(message.numbers)
+            for number, plan, key, args in zip(message.numbers, plans, keys, message.args, strict=True):
+                tasks[number] = (
+                    peer,
+                    replace(message.header, number=number, plan=plan, output_key=key),
+                    args,
+                )
+    return tasks
 
 
 def resolved(effects):

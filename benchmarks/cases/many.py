@@ -13,6 +13,7 @@ OURS_ALONE = (
     ("{:,} calls of a chain of two", "chains", "call"),
     ("{:,} calls of a chain of two, with arguments by name", "chains_by_name", "call"),
     ("{:,} calls of a chain of two, with time-outs of each call and function", "timed_chains", "call"),
+    ("{:,} calls of a chain of two, with a new output key each", "chains_into_keys", "call"),
     ("{:,} calls of a chain of two, with a reference each", "chains_on_keys", "call"),
     ("{:,} calls of a chain of two, each given a future", "chains_on_futures", "pair"),
     ("{:,} calls of a chain of two that reads a key", "stateful_chains", "call"),

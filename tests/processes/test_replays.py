@@ -417,12 +417,12 @@ def test_a_call_that_is_timed_takes_the_way_that_it_took(
     monkeypatch.setattr(WatchedShell, "_watch", noted)
     with cb.record(tmp_path / "r"):
         cb.function(increment)
-        for options in ({}, {"timeout": 60.0}, {"output_key": "out"}):
+        for options in ({}, {"timeout": 60.0}, {"output_key": "out"}, {"consistency": "atomic"}):
             runtimes.ensure().call("increment", (1,), **options).get()
         cb.dag("by name", functions=["increment"], edges=[])(increment=[1]).get()
     cb.down()
     speed.measure(read(tmp_path / "r"))
-    assert ways[4:] == ways[:4] == [(True, True), (True, True), (False, False), (False, True)]
+    assert ways[5:] == ways[:5] == [*[(True, True)] * 3, (False, False), (False, True)]
 
 
 def test_a_call_whose_code_is_not_in_the_record_is_left_out(tmp_path: Path) -> None:

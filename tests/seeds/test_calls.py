@@ -13,6 +13,7 @@ from cloudburst_runtime.sim.run import (
     HASTY,
     KEYED,
     KEYED_LIMITS,
+    KEYED_MANY,
     LIMITS,
     LOADS,
     MANY,
@@ -117,6 +118,12 @@ def test_whole_dags_read_their_references_and_put_their_results_under_every_kind
 @pytest.mark.parametrize("seed", range(32, 40))
 def test_steps_that_go_along_are_right_under_every_kind_of_fault(seed):
     check(seed, BACKLOGS)
+
+
+def test_results_of_rows_are_under_their_output_keys_under_every_kind_of_fault():
+    for seed in range(KEYED_SEEDS):
+        check(seed, KEYED_MANY)
+    assert sum(ran(seed, KEYED_MANY).met["outputs in rows"] for seed in range(KEYED_SEEDS)) > 10
 
 
 def test_steps_that_run_in_rows_are_right_under_every_kind_of_fault():

@@ -164,8 +164,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     plain
         Whether it is like most calls (`is_plain`).
     common
-        Whether it has all its arguments, and says nothing else but its level and its time-out: it may go with
-        others. So the core may hear of it late, and its maker gives it its ``past`` and its ``deadline``.
+        Whether it has all its arguments, and says nothing else but its level, time-out and output key: it may
+        go with others. So the core may hear of it late; its maker gives it its ``past`` and its ``deadline``.
     asked
         The number of the latest question after it (`Probe`); 1 if there was none.
     args_by_node
@@ -344,7 +344,8 @@ def _pass_on(session: ClientSession, given: SeenByKey, waiting: list[OwnedCall])
 
 
 def is_plain(call: OwnedCall) -> bool:
-    """Whether what travels with a call is its arguments for the only source, and its session if any.
+    """Whether what travels with a call is its arguments for the only source, and perhaps its session and its
+    output key.
 
     At ``atomic`` it is not: there is something to publish before its result leaves.
 
@@ -352,7 +353,7 @@ def is_plain(call: OwnedCall) -> bool:
     --------
     >>> is_plain(OwnedCall(1, "function", "f", {None: Args(Value(b""))}))
     True
-    >>> is_plain(OwnedCall(1, "function", "f", {None: Args(Value(b""))}, output_key="k"))
+    >>> is_plain(OwnedCall(1, "function", "f", {None: Args(Value(b""))}, urgent=True))
     False
     """
     return _is_bare(call) and len(call.args) == 1 and None in call.args
@@ -371,7 +372,11 @@ def is_common(call: OwnedCall) -> bool:
 
 
 def _is_bare(call: OwnedCall) -> bool:
-    return not (call.stores_first or call.watched or call.pinned or call.urgent) and call.continuation is None
+    return (
+        call.level != "atomic"
+        and call.continuation is None
+        and not (call.watched or call.pinned or call.urgent)
+    )
 
 
 # ---------------------------------------------------------------- events

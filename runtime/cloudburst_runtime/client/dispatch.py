@@ -228,7 +228,7 @@ class Dispatcher:
         call.probe_after = self._resend_ms
         call.probe_at = now + self._resend_ms
         call.header = header = Header(
-            self._name, call.number, 0, plan, [peer], b"", last, floor, None, call.record
+            self._name, call.number, 0, plan, [peer], b"", last, floor, call.output_key, call.record
         )
         if call.session is not None or call.level != "lww":
             call.sent_at, header.floor = now, _floor_of(call, floor)
@@ -406,7 +406,18 @@ class Dispatcher:
             call.probe_after = resend_ms
             call.probe_at = probe_at
             call.header = header = Header(
-                name, call.number, 0, plan, schedule, b"", last, floor, None, record, False, session
+                name,
+                call.number,
+                0,
+                plan,
+                schedule,
+                b"",
+                last,
+                floor,
+                call.output_key,
+                record,
+                False,
+                session,
             )
             if call.timeout is not None:
                 header.one_chance = True

@@ -60,13 +60,16 @@ class Gathered:
             first: Any = self.sends[opened.place].message
             calls = opened.calls = Calls(first.header, [first.header.number], [first.node], [first.args])
             self.sends[opened.place] = Send(peer, calls)
+        if calls.keys or header.output_key != calls.header.output_key:
+            calls.keys = calls.keys or [calls.header.output_key] * len(calls.numbers)
+            calls.keys.append(header.output_key)
         calls.numbers.append(header.number)
         calls.nodes.append(node)
         calls.args.append(args)
 
     def add_all(self, peer: PeerName, calls: list[OwnedCall], are_mixed: bool) -> None:
-        """Calls whose headers differ in the number alone, and if they ``are_mixed`` in the plan, for
-        ``peer``; with nothing else added for it."""
+        """Calls whose headers differ in number and output key alone, and if they ``are_mixed`` in the plan,
+        for ``peer``; with nothing else added for it."""
         args: list[Args] = []
         begin = size = 0
         for call in calls:
@@ -101,9 +104,9 @@ class _Open:
         self.calls: Calls | None = None
 
 
-_number, _plan = attrgetter("number"), attrgetter("header.plan")
+_number, _plan, _key = attrgetter("number"), attrgetter("header.plan"), attrgetter("output_key")
 _shape = attrgetter("plan", "clock", "floor", "record", "schedule", "session", "one_chance")
-"""Headers that have these in common differ in the number at most."""
+"""Headers that have these in common differ in the number and the output key at most."""
 
 
 def _in_one(calls: list[OwnedCall], args: list[Args], are_mixed: bool) -> Call | Calls:
@@ -112,7 +115,8 @@ def _in_one(calls: list[OwnedCall], args: list[Args], are_mixed: bool) -> Call |
     if len(calls) == 1:
         return Call(header, 0, args[0])
     plans = list(map(_plan, calls)) if are_mixed else []
-    return Calls(header, list(map(_number, calls)), [0] * len(calls), args, plans)
+    keys = list(map(_key, calls)) if any(map(_key, calls)) else []
+    return Calls(header, list(map(_number, calls)), [0] * len(calls), args, plans, keys)
 
 
 def _size(args: Args) -> int:

@@ -7,8 +7,8 @@ pass its calls in the queue ends it.
 After a millisecond of user code the processor's caches have forgotten ours, and the client is asleep: to end
 such a call by itself costs several times what a whole tiny one does.
 
-A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that uses the user
-library or was seen to use a client: it may write. What else a function changes is not known here.
+A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that may write: it has
+an output key, uses the user library or was seen to use a client. What else it changes is not known here.
 """
 
 from __future__ import annotations
@@ -71,7 +71,8 @@ class Chunks:
             return []
 
         def fits(task: Task) -> bool:
-            return task.header.plan == plan and task.plain and not task.header.one_chance
+            header = task.header
+            return header.plan == plan and task.plain and not (header.one_chance or header.output_key)
 
         return list(takewhile(fits, islice(queue, most - 1)))
 
@@ -82,6 +83,7 @@ def _may_lead(task: Task) -> bool:
         or task.is_sequel
         or task.header.urgent
         or task.header.one_chance
+        or task.header.output_key
         or has_one_chance(task)
     ):
         return False

@@ -129,7 +129,7 @@ from cloudburst_runtime.messages import (
 from cloudburst_runtime.unanswered import at_rest
 
 Effects = list[Any]
-_is_plain = attrgetter("plain")
+_is_plain, _output_key = attrgetter("plain"), attrgetter("header.output_key")
 
 
 class ExecutorCore:
@@ -536,9 +536,13 @@ class ExecutorCore:
         effects: Effects = []
         if tasks[0].given is not None:
             effects = self.endings.after_giving(tasks[0], outcomes[0], now)
-        elif all(map(_is_plain, tasks)):
+        elif all(map(_is_plain, tasks)) and not any(map(_output_key, tasks)):
             effects = self.endings.plain(tasks, outcomes)
-        elif len(tasks) > 1 and not tasks[0].batching and self.endings.are_simple(tasks, outcomes):
+        elif (
+            len(tasks) > 1
+            and not (tasks[0].batching or tasks[0].plain)
+            and self.endings.are_simple(tasks, outcomes)
+        ):
             effects = self.endings.siblings(tasks, outcomes, now)
         else:
             for task, outcome in zip(tasks, outcomes, strict=True):

@@ -104,6 +104,8 @@ class Endings:
         self._releases = releases
         self._deliver = deliver
         self._storing = Storing(operations.cache.store_of)
+        self._offered = TaskId("", 0, 0, 0)
+        """The last task whose output the shell was to leave."""
         operations.cache.on_reroute = self._storing.recount
 
     # ------------------------------------------------------------ a value
@@ -267,13 +269,18 @@ class Endings:
     # ------------------------------------------------------------ an output key
 
     def output_to_leave(self, task: Task, outcome: Outcome, now: Millis) -> LWW | None:
-        """What the shell may leave under the output key (`anna.own`), before it says that a task has run."""
-        value = outcome.value
+        """What the shell may leave under the output key (`anna.own`), before it says that a task has run.
+
+        In a row, nothing after one that it could not leave: few such are remembered until they are put.
+        """
+        value, before = outcome.value, self._tasks.get(self._offered)
+        if before is not None and before.state == "running" and before.header.output_key is not None:
+            return None
         if value is None or value.shared is not None or outcome.invalid:
             return None
         if task.cancelled or task.targets or task.session is not None:
             return None
-        task.output = LWW(self._clock.tick(now), self._name, value)
+        self._offered, task.output = task.id, LWW(self._clock.tick(now), self._name, value)
         return task.output
 
     def output_left(self, task: Task) -> None:

@@ -602,7 +602,7 @@ def _settled(value: Value, task: Task, waits: bool) -> Value:
     that is not kept for a repetition, becomes that function's own.
     """
     large = value.nbytes > KEPT_BYTES
-    if large and task.plain and not waits:
+    if large and task.plain and task.prompt_for and not waits:
         return value
     sole = large and task.known is not None and len(task.targets) == 1
     return value.copied(writable=sole)

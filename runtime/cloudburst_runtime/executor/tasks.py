@@ -125,7 +125,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     batching: bool = False
     """Whether its DAG or its function says that waiting requests become one call."""
     plain: bool = False
-    """Whether it is all of a call that `is_prompt`: nothing comes of it but a result for the client."""
+    """Whether it is all of a call that `is_bare`: nothing comes of it but a result for the client, which may
+    have to be under an output key first."""
     prompt_for: PeerName = ""
     """Who is sent what it gives, if it does, before all else that its end takes (`Gave`); empty: nobody."""
     function: FunctionSpec | None = None
@@ -253,6 +254,13 @@ def is_prompt(header: Header) -> bool:
         and (header.session is None or header.session.level != "atomic")
         and header.output_key is None
         and not (header.record or header.watched)
+    )
+
+
+def is_bare(header: Header) -> bool:
+    """The same, but for an output key."""
+    return is_prompt(
+        header if header.output_key is None else msgspec.structs.replace(header, output_key=None)
     )
 
 

@@ -24,7 +24,7 @@ class Call(Wire, tag=60):
 class Calls(Wire, tag=77):
     """Client → executor: several `Call` whose headers differ in the number alone; this is the first one.
 
-    With ``plans`` they differ in that as well, and each has one node.
+    With ``plans`` they differ in that as well, with ``keys`` in the output key; then each has one node.
     """
 
     header: Header
@@ -32,6 +32,7 @@ class Calls(Wire, tag=77):
     nodes: list[int]
     args: list[Args]
     plans: list[int] = []
+    keys: list[str | None] = []
 
 
 class Trigger(Wire, tag=61):

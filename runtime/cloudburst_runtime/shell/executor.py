@@ -75,6 +75,7 @@ from cloudburst_runtime.shell.lending import Lending, StoredLending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.names import LOG_NAME
+from cloudburst_runtime.shell.outputs import Outputs
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
@@ -210,9 +211,12 @@ class ExecutorProcess:
         self._calling = Calling(
             self.core, self.sandbox, self.loop, slate, board, self._catch_up, self._run_inline
         )
-        self._rows = Rows(self.core, self.sandbox, self.loop, slate, board, self._sentry, self._calling)
-        self._quick = self.core.runner.pace.quick
         self._leaving = Leaving(self.loop, self.core.cache.own)
+        self._outputs = Outputs(self.core.endings, self.loop, self._leaving, self._usage)
+        self._rows = Rows(
+            self.core, self.sandbox, self.loop, slate, board, self._sentry, self._calling, self._outputs
+        )
+        self._quick = self.core.runner.pace.quick
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
         self._alarms = {key: Alarm(fire) for key in (runner.TIMER, stealing.TIMER)}
         """For the timers that user code is not to hold up."""
@@ -305,13 +309,13 @@ class ExecutorProcess:
         if inplace.answers != self._calling.heard:
             self._calling.hear(task)
         if task.header.output_key is not None and len(tasks) == 1:
-            self._leave_output(task, task.header.output_key, outcomes[0])
+            self._outputs.leave(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.feeds_last(task, outcomes[0]):
                 self._courtesy.step_aside()
-        elif wait_ms := self.core.endings.wait_ms(tasks, outcomes):
-            self._wait_for_store(tasks, wait_ms)
+        else:
+            self._outputs.wait_for_store(tasks, outcomes)
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
 
@@ -342,11 +346,6 @@ class ExecutorProcess:
         with contextlib.suppress(OSError), FileIO(os.path.join(self.hub.directory, LOG_NAME), "a") as log:
             log.write(text.encode(errors="replace"))
 
-    def _wait_for_store(self, tasks: list[Task], wait_ms: Millis) -> None:
-        """These have run, and would add to what a store is behind with."""
-        with self._usage.store_is_behind():  # or more executors would come, each to add as much
-            self.loop.wait(lambda: all(map(self.core.endings.may_end, tasks)), now_ms() + wait_ms)
-
     def _run_taken_over(self, tasks: list[Task]) -> list[Outcome]:
         """The last one is measured, for there may be more like it."""
         if self.core.runner.queue.count:
@@ -355,12 +354,6 @@ class ExecutorProcess:
         outcomes = self.sandbox.run(tasks)
         self.loop.post(Computed(surplus_ms() - before))
         return outcomes
-
-    def _leave_output(self, task: Task, key: str, outcome: Outcome) -> None:
-        """As a put at the function's end; what cannot be left the core puts, while other tasks run."""
-        output = self.core.endings.output_to_leave(task, outcome, now_ms())
-        if output is not None and self._leaving.write(key, output, partial(Levels.known, task, key)):
-            self.core.endings.output_left(task)
 
     def _on_client_asks(self, kind: str, keys: Sequence[str]) -> None:
         """As `inplace.asks`: a write counts as answered, for it may never be."""

@@ -17,6 +17,7 @@ from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.calling import Calling
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.outputs import Outputs
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 
@@ -40,6 +41,7 @@ class Rows:
         board: Board,
         sentry: Sentry,
         calling: Calling,
+        outputs: Outputs,
     ) -> None:
         self._core = core
         self._sandbox = sandbox
@@ -48,6 +50,7 @@ class Rows:
         self._board = board
         self._sentry = sentry
         self._calling = calling
+        self._outputs = outputs
         self._row = Row(())
         self.is_chunk = False
         """What the last `Execute` has said; the next comes only when all its tasks have ended."""
@@ -60,12 +63,15 @@ class Rows:
             outcome = run(task, True)
             if inplace.answers != self._calling.heard:
                 self._calling.hear(task)
+            if (key := task.header.output_key) is not None:
+                self._outputs.leave(task, key, outcome)
             outcomes.append(outcome)
             done((task, outcome))
         if self._board.own:
             self._board.wipe()
         ran = row.ran()
         if ran is not None:
+            self._outputs.wait_for_store(ran.tasks, ran.outcomes)
             self._loop.post(ran)
         self._sentry.end()
         return outcomes

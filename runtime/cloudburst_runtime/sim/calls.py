@@ -90,6 +90,11 @@ def drive_keyed(world: World) -> list[str]:
     return _drive(world, sessions.fill_keyed)
 
 
+def drive_keyed_many(world: World) -> list[str]:
+    """Run it with volleys of calls whose results are put."""
+    return _drive(world, sessions.fill_keyed_many)
+
+
 def drive_relief(world: World) -> list[str]:
     """Run it with volleys alone, of which no call is to begin twice."""
     return [*_drive(world, sessions.fill_volleys), *checkers.begun_once(world.begun)]

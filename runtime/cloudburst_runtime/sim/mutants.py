@@ -331,6 +331,13 @@ class _Unkeyed(ExecutorCore):
         return super()._on_outcome(task, outcome, batch, now)
 
 
+class _OneKeyed(ExecutorCore):
+    def handle(self, event: Any, now: Millis) -> Any:
+        if type(event) is Received and type(event.message) is Calls:
+            event.message.keys = []
+        return super().handle(event, now)
+
+
 class _Misgiving(ClientCore):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -417,6 +424,9 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "executor-drops-output": Mutant(
         "a whole DAG that cannot leave its output does not put it", executor=_Unkeyed, scenario="keyed"
+    ),
+    "executor-keeps-one-key": Mutant(
+        "calls that came together have the first one's output key", executor=_OneKeyed, scenario="keyed/many"
     ),
     "executor-drops-writes": Mutant(
         "a whole DAG at atomic publishes nothing", executor=_Unkeyed, scenario="atomic/fused"

@@ -430,6 +430,7 @@ class ExecutorProcess(Process):
         else:
             self._row = Row(effect.tasks)
             self.world.met["siblings"] += len(effect.tasks) > 1 and not effect.tasks[0].plain
+            self.world.met["outputs in rows"] += any(task.header.output_key for task in effect.tasks[1:])
             self.world.met["chunks"] += effect.is_chunk
             self._rest = iter(self._row)
             self._begin([next(self._rest)])

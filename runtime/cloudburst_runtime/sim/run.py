@@ -94,6 +94,9 @@ KEYED = "keyed"
 KEYED_LIMITS = "keyed/limits"
 """The same with functions that have time-outs."""
 
+KEYED_MANY = "keyed/many"
+"""The scenario of calls with output keys that travel together, and run in rows."""
+
 BACKLOGS = "backlogs"
 """The scenario of many calls of one DAG, whose steps go along with their sources."""
 
@@ -150,7 +153,20 @@ NESTED = "nested"
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
-IN_COMPANY = (MANY, WEBS, HASTY, PARTS, TOTALS, SIBLINGS, LOADS, LIMITS, SILENT, URGENT, *BEGUN_ONCE)
+IN_COMPANY = (
+    KEYED_MANY,
+    MANY,
+    WEBS,
+    HASTY,
+    PARTS,
+    TOTALS,
+    SIBLINGS,
+    LOADS,
+    LIMITS,
+    SILENT,
+    URGENT,
+    *BEGUN_ONCE,
+)
 """Those in which calls travel together."""
 
 SCENARIOS: dict[str, Callable[[World], list[str]]] = {
@@ -164,6 +180,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     TOTALS: calls.drive_totals,
     KEYED: calls.drive_keyed,
     KEYED_LIMITS: calls.drive_keyed_limits,
+    KEYED_MANY: calls.drive_keyed_many,
     BACKLOGS: calls.drive_backlogs,
     SIBLINGS: calls.drive_siblings,
     LOADS: calls.drive_loads,

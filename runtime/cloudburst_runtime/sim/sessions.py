@@ -125,6 +125,24 @@ def _keyed(session: Session) -> None:
     session.to_do[:0] = rows
 
 
+def fill_keyed_many(session: Session) -> None:
+    """Give a session volleys of one function or short DAG, in which most calls have an output key."""
+    _fill_around(session, [_keyed_volleys] * 2)
+
+
+def _keyed_volleys(session: Session) -> None:
+    """Small ones first, after which a DAG may be one task. A result of each is read where it was put."""
+    random = session.random
+    name = random.choice(("plain", "plain", "chain"))
+    rows: list[Any] = []
+    for count in (1, 1, 1, random.randint(4, 16), random.randint(4, 16)):
+        keys = [f"out/{session.unique()}" if random.random() < 0.8 else None for _ in range(count)]
+        given = [[session.unique()] for _ in keys]
+        rows += [partial(session.call_all, name, given, name in DAGS, keys), session.wait]
+        rows += [partial(session.get, key) for key in keys[-1:] if key is not None]
+    session.to_do[:0] = rows
+
+
 def fill_webs(session: Session) -> None:
     """Give a session volleys of several functions, and calls that wait for these and for each other."""
     _fill_around(session, [*[_web] * WEBS, _fed, _fed])

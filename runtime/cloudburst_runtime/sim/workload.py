@@ -320,21 +320,29 @@ class Session:
             self.world.after(cancel_after, self._cancel, op, number)
         return op
 
-    def call_all(self, names: str | Sequence[str], rows: list[list[Any]], dag: bool = False) -> list[int]:
-        """Call a function or DAG, or these in turn, once per row of arguments, all at once; return the
-        operations' numbers."""
+    def call_all(
+        self,
+        names: str | Sequence[str],
+        rows: list[list[Any]],
+        dag: bool = False,
+        keys: Sequence[str | None] = (None,),
+    ) -> list[int]:
+        """Call a function or DAG, or these in turn, once per row of arguments, all at once and with these
+        output keys in turn; return the operations' numbers."""
         calls: list[OwnedCall] = []
         ops: list[int] = []
         timeout = self.random.choice(self.volley_timeouts) if self.volley_timeouts else None
-        for row, name in zip(rows, cycle([names] if isinstance(names, str) else names), strict=False):
+        for row, name, key in zip(
+            rows, cycle([names] if isinstance(names, str) else names), cycle(keys), strict=False
+        ):
             number = self.client.new_number()
             known_as = f"{self.client.name}.{number}"
             args: dict[str | None, list[Any]] = {None: row}
             if dag and self.named_share and self.random.random() < self.named_share:
                 args["left"] = [self.unique()]
-            act = Act("call", name, args, dag, timeout, call=known_as, level=self.level)
+            act = Act("call", name, args, dag, timeout, key, call=known_as, level=self.level)
             op = self._invoke(act, number)
-            call = OwnedCall(number, "dag" if dag else "function", name, {})
+            call = OwnedCall(number, "dag" if dag else "function", name, {}, output_key=key)
             self._stamp(call, timeout)
             call.level, call.session = self.level, self.session
             refs: dict[str, None] = {}
