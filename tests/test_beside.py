@@ -240,6 +240,14 @@ def test_what_pip_has_put_into_a_folder_of_the_project_is_installed(
     assert [module.__name__ for module in beside.beside_modules()] == ["own"]
 
 
+def test_the_working_directory_may_be_the_root(project: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As in a container, or of a service: the search for an environment above a module never ended."""
+    project(own="X = 1")
+    names = cell("import own")
+    monkeypatch.chdir("/")
+    assert names["own"] in beside.beside_modules()
+
+
 def test_a_module_can_be_asked_to_travel(project: Any) -> None:
     project()
     names = cell("import colorsys\ndef f(): return colorsys.ONE_THIRD")

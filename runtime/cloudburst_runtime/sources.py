@@ -71,7 +71,7 @@ def _found_in(path: str, roots: tuple[str, ...], installed: tuple[str, ...]) -> 
 
 def _in_environment(folder: str, root: str) -> bool:
     """True if a virtual environment lies between the root and this folder of it."""
-    while len(folder) + 1 > len(root):
+    while len(folder) > len(root):
         if any(os.path.exists(os.path.join(folder, mark)) for mark in ENVIRONMENT_MARKS):
             return True
         folder = os.path.dirname(folder)
