@@ -51,15 +51,19 @@ _executed: set[str] = set()
 """Modules that were executed again, and whose former cloud functions may still be in use."""
 
 
-def refresh(target: Any, modules: Iterable[types.ModuleType] = ()) -> Any:
+def include(modules: Iterable[types.ModuleType]) -> None:
+    """These modules travel by value from now on, besides those that are found; each as it is loaded."""
+    _asked_for.update({module.__name__: module for module in modules})
+    BY_VALUE.set(beside_modules())
+
+
+def refresh(target: Any) -> Any:
     """Find the modules that travel by value, bring them up to date, and make them known to `BY_VALUE`.
 
     Parameters
     ----------
     target
         What is about to be packed.
-    modules
-        Further modules that shall travel by value from now on.
 
     Returns
     -------
@@ -71,10 +75,6 @@ def refresh(target: Any, modules: Iterable[types.ModuleType] = ()) -> Any:
     SerializationError
         If an edited module cannot be executed; it then is as it was before.
     """
-    for module in modules:
-        if not isinstance(module, types.ModuleType):
-            raise TypeError(f"only modules can be made to travel by value, not {type(module).__name__}")
-        _asked_for[module.__name__] = module
     found = beside_modules()
     BY_VALUE.set(found)
     edited = [module for module in found if _was_edited(module)]

@@ -18,7 +18,7 @@ import os
 import sys
 import types
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 import msgspec
@@ -137,7 +137,7 @@ def pack(
     source: str | None = None,
     library: bool | None = None,
     init: Init | None = None,
-    values: Iterable[types.ModuleType] = (),
+    refresh: bool = True,
 ) -> Packed:
     """Pack a callable, or a class with a ``run`` method, for registration.
 
@@ -161,8 +161,8 @@ def pack(
         ``cloudburst``. True: always, to a class's ``__init__`` too.
     init
         For a class, the ``(args, kwargs)`` of its ``__init__``.
-    values
-        Modules that shall travel by value, besides those beside the notebook.
+    refresh
+        Whether to look for new and edited modules beside the notebook first, at the file of each.
 
     Raises
     ------
@@ -200,7 +200,7 @@ def pack(
     if is_marked(obj):
         raw_reduce(obj)  # raises if its code is not in this process
     with descriptors.needed(f"{name!r} cannot be registered"):
-        raw = beside.refresh(raw_of(obj), values)
+        raw = beside.refresh(raw_of(obj)) if refresh else raw_of(obj)
     label = f"{'class' if isinstance(raw, type) else 'function'} {name!r}"
     entry, dropped = _entry_of(raw, label)
     arguments = _init_of(raw, init, label)

@@ -252,9 +252,9 @@ def test_a_module_can_be_asked_to_travel(project: Any) -> None:
     project()
     names = cell("import colorsys\ndef f(): return colorsys.ONE_THIRD")
     small = len(pack(names["f"]).spec.payload)
-    assert len(pack(names["f"], values=[sys.modules["colorsys"]]).spec.payload) > 3 * small
-    with pytest.raises(TypeError, match="only modules can be made to travel by value, not str"):
-        pack(names["f"], values=["colorsys"])  # type: ignore[list-item]
+    beside.include([sys.modules["colorsys"]])
+    for refresh in (False, True):
+        assert len(pack(names["f"], refresh=refresh).spec.payload) > 3 * small
 
 
 REGISTERED = """

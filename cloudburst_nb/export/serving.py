@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
+from cloudburst_nb import beside
 from cloudburst_nb.export.package import FORMAT, MANIFEST
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.packaging import pack
@@ -112,6 +113,7 @@ def register(client: Client, package: Package) -> list[str]:
     >>> register(client, load("digits"))  # doctest: +SKIP
     ['preprocess', 'vote', 'digits']
     """
+    beside.include(package.modules)
     for name, entry in package.manifest["functions"].items():
         packed = pack(
             package.objects[name],
@@ -119,7 +121,7 @@ def register(client: Client, package: Package) -> list[str]:
             source=entry["source"],
             library=entry["library"],
             init=package.inits.get(name),
-            values=package.modules,
+            refresh=False,  # each function has a module of its own, and all would be looked at for each
             **entry["options"],
         )
         client.register(packed)

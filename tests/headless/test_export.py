@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_nb import export
+from cloudburst_nb import beside, export
 from cloudburst_nb.cli import main
 from cloudburst_nb.headless.errors import UsageError
 from tests.notebooks_at_hand import environment, load, save, start, texts
@@ -57,6 +57,17 @@ def test_the_package_gives_what_the_notebook_gives(package: Path, elsewhere: Pat
         assert sorted(names) == ["Adder", "negate", "noted", "pipe", "scale"]
         pipe = client.get_dag("pipe")
         assert f"{pipe(12).get(30)} {client.get('last')}" == said == "70.0 36"
+
+
+def test_its_files_are_not_looked_at_again_for_each_function(
+    package: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A thousand functions took a million looks."""
+    looks, found = [], beside.beside_modules
+    monkeypatch.setattr(beside, "beside_modules", lambda: looks.append(1) or found())
+    with cb.up() as client:
+        export.register(client, export.load(package))
+    assert len(looks) == 1
 
 
 def test_it_is_plain_python_too(package: Path) -> None:
