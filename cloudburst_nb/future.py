@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
-import pickle
 import sys
 import threading
 from collections.abc import Callable, Generator, Iterable
@@ -20,18 +19,18 @@ import msgspec
 
 from cloudburst_nb.display.amounts import duration
 from cloudburst_nb.elsewhere import FUTURE, no_value, told
-from cloudburst_nb.errors import CallCancelled, CallTimeout, ErrorKinds, RemoteTraceback, SerializationError
+from cloudburst_nb.errors import CallCancelled, CallTimeout, SerializationError
+from cloudburst_nb.failures import exception_of
 from cloudburst_nb.interrupting import refusing, shorten
 from cloudburst_nb.part import Part
 from cloudburst_nb.past import PastCall
 from cloudburst_nb.picture import Picture
 from cloudburst_nb.typed import T_co
-from cloudburst_runtime import inplace
 from cloudburst_runtime.anna.results import result_key
 from cloudburst_runtime.client.parts import Apart
 from cloudburst_runtime.errors import fails
 from cloudburst_runtime.laps import unfolded
-from cloudburst_runtime.messages import Failure, Result, Running, Step
+from cloudburst_runtime.messages import Result, Running, Step
 from cloudburst_runtime.parted import Index, pick
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.values import Value, decode_own
@@ -676,29 +675,6 @@ def _awaits_many(loop: Loop) -> bool:
     from cloudburst_nb.awaiting import awaits_many  # as above
 
     return awaits_many(loop)
-
-
-def exception_of(failure: Failure) -> BaseException:
-    """The exception to raise for a failure; the remote traceback is its cause."""
-    if failure.kind == "user" and failure.exception is not None:
-        try:
-            error = pickle.loads(failure.exception.data)
-        except Exception as problem:
-            error = SerializationError(f"{failure.message} (and its class cannot be read here: {problem})")
-    else:
-        error = ErrorKinds.revive(failure.kind, failure.message)
-    if failure.traceback:
-        inplace.complete(error, {"__cause__": RemoteTraceback(_named(failure.traceback))})
-    assert isinstance(error, BaseException)
-    return error
-
-
-def _named(traceback: str) -> str:
-    try:
-        from cloudburst_nb.display.tracebacks import named  # most calls do not fail
-    except (OSError, ImportError):  # no descriptor is left to import with: the call's error matters more
-        return traceback
-    return named(traceback)
 
 
 def give_up(futures: Iterable[CloudburstFuture]) -> None:

@@ -13,7 +13,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from cloudburst_nb.future import CloudburstFuture, exception_of
+from cloudburst_nb.failures import exception_of
+from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.folder import Files
 from cloudburst_nb.records.record import Record, read, read_draft
