@@ -12,6 +12,7 @@ import threading
 import time
 import weakref
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -492,3 +493,15 @@ def test_failures_of_an_init_before_a_call_came_do_not_count_against_it(build):
     Unbuildable.failures = 3
     assert all(build().failure for _ in range(2))
     assert [build(ready_at=1599.0).failure is None for _ in range(2)] == [False, True]
+
+
+@pytest.mark.parametrize("is_enabled", [True, False])
+def test_unloading_what_held_shared_memory_collects_garbage_unless_that_is_turned_off(
+    is_enabled, monkeypatch
+):
+    collector = Mock(**{"isenabled.return_value": is_enabled})
+    monkeypatch.setattr("cloudburst_runtime.executor.sandbox.gc", collector)
+    sandbox = Sandbox(SimpleNamespace(), Streams(100), dropped=lambda: [("f", 1)])
+    sandbox._loaded["f", 1] = SimpleNamespace(holds_shared=True)
+    sandbox._unload()
+    assert (sandbox._loaded, collector.collect.called) == ({}, is_enabled)
