@@ -106,7 +106,8 @@ class Reserve:
         if not heights:
             self._fit_since, self._is_overdue = now, False
             return
-        if sum(_count_calls({*heights}, executor) for executor in executors) > self._maximum:
+        callers = set(heights)
+        if sum(_count_calls(callers, executor) for executor in executors) > self._maximum:
             self._lasts_ms = CROWDED_MS
         waiting = sum(count for e in executors for name, count in e.waiting.items() if name in heights)
         running = sum((e.running or e.doing) in heights or self._is_held(e) for e in executors)
