@@ -36,6 +36,8 @@ def main(arguments: list[str] | None = None) -> None:
         earlier = json.loads(so_far.read_text())
         if why := bench.why_not_continued(earlier, listed):
             command.error(f"this run cannot go on with that in {so_far}: {why}")
+    else:
+        so_far.unlink(missing_ok=True)
     try:
         result = bench.run(listed, partial(_write, so_far), earlier)
     except BaseException:

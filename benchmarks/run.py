@@ -9,12 +9,14 @@ note; one that is lost is started anew for the next. The points of a curve share
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import json
 import os
 import platform
 import time
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from benchmarks import case as cases
@@ -149,6 +151,7 @@ class Bench:
         self._effort = effort
         self._say = say
         self._sources: dict[str, Source] = {}
+        self._code = _digest_of_code()
         self._lost: set[str] = set()
         self._calm = Calm(self._try_machine, effort.calm_seconds)
         self.peers: dict[str, dict[str, str]] = {}
@@ -178,6 +181,7 @@ class Bench:
         """
         started = time.time() - (earlier["seconds"] if earlier else 0.0)
         done: list[dict[str, Any]] = list(earlier["cases"]) if earlier else []
+        self.peers.update(earlier["peers"] if earlier else {})  # who did not start then has no rows
         listed = list(chosen)
 
         def result() -> Result:
@@ -202,7 +206,8 @@ class Bench:
         """
         setting, names = self._setting(), [(case["group"], case["name"]) for case in earlier["cases"]]
         same = {
-            "machine or version": {**earlier["machine"], "date": ""} == {**setting["machine"], "date": ""},
+            "machine": {**earlier["machine"], "date": ""} == {**setting["machine"], "date": ""},
+            "state of the code": earlier["code"] == setting["code"],
             "effort": earlier["quick"] == setting["quick"],
             "choice of peers": _versions(earlier["peers"]) == _versions(self.peers),
             "choice of cases": names == [(case.group, case.name) for case in chosen[: len(names)]],
@@ -210,7 +215,12 @@ class Bench:
         return next((f"it had another {what}" for what, alike in same.items() if not alike), "")
 
     def _setting(self) -> Result:
-        return {"machine": about_machine(), "quick": self._effort.quick, "peers": self.peers}
+        return {
+            "machine": about_machine(),
+            "code": self._code,
+            "quick": self._effort.quick,
+            "peers": self.peers,
+        }
 
     def measure(self, *points: Case) -> list[dict[str, Any]]:
         """One case, or the points of a curve: rounds of blocks in turn."""
@@ -316,6 +326,18 @@ class Bench:
     def close(self) -> None:
         """End all stations."""
         self._close_unused([])
+
+
+def _digest_of_code() -> str:
+    """Of this project's sources, whose version stays the same from commit to commit."""
+    import cloudburst_nb
+    import cloudburst_runtime
+
+    digest = hashlib.sha256()
+    for package in (cloudburst_nb, cloudburst_runtime):
+        for path in sorted(Path(package.__path__[0]).rglob("*.py")):
+            digest.update(path.read_bytes())
+    return digest.hexdigest()
 
 
 def _versions(peers: dict[str, dict[str, str]]) -> dict[str, str]:

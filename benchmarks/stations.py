@@ -166,7 +166,7 @@ class Station:
         below = family if family is not None else descendants(self._process.pid)
         self._process.kill()  # first: while it hangs, its dead children stay, and would be waited for
         self._process.wait()
-        end_all(below)
+        end_all([*below, *self._family[1:]])  # those of one that has died are below it no more
         for pipe in (self._process.stdin, self._process.stdout, self._printed):
             if pipe is not None:
                 with contextlib.suppress(OSError):
@@ -237,9 +237,17 @@ def at_once(calls: Iterable[Callable[[], T]]) -> list[T]:
 def together(stations: list[Station], probe: str, args: tuple[Any, ...]) -> float:
     """Seconds until every one of several stations has measured one sample, all having begun at once."""
     start = time.perf_counter()
-    for station in stations:
-        station.ask(probe, args, 1, 0.0)
-    for station in stations:
-        if station.answer() is None:
-            raise StationError(f"{station.name} has no {probe}")
+    asked: list[Station] = []
+    try:
+        for station in stations:
+            station.ask(probe, args, 1, 0.0)
+            asked.append(station)
+        while asked:
+            if (station := asked.pop(0)).answer() is None:
+                raise StationError(f"{station.name} has no {probe}")
+    except StationError:
+        for station in asked:  # or its answer would pass for that to the next request
+            with contextlib.suppress(StationError):
+                station.answer()
+        raise
     return time.perf_counter() - start

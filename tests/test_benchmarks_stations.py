@@ -175,6 +175,24 @@ def test_a_late_answer_does_not_pass_for_that_to_the_next_request(monkeypatch: p
 
 
 @pytest.mark.processes
+def test_a_station_that_dies_leaves_no_worker_and_no_answer_of_another_unread() -> None:
+    dying, other = Station("futures"), Station("futures")
+    try:
+        dying.block("noop", (), 3, 60.0)
+        dying.rest()
+        workers = descendants(dying._process.pid)
+        dying._process.kill()
+        dying._process.wait()
+        with pytest.raises(StationLost, match="its process has ended"):
+            stations.together([other, dying], "noop", ())
+        assert len(other.block("noop", (), 3, 60.0) or ()) == 3
+        assert workers
+        assert not psutil.wait_procs(workers, timeout=60)[1]
+    finally:
+        at_once([dying.close, other.close])
+
+
+@pytest.mark.processes
 def test_dask_does_not_take_its_workers_for_dead_after_a_long_rest() -> None:
     """It restarted them, was suspended in the midst of that, and never answered again."""
     pytest.importorskip("distributed")
@@ -436,6 +454,15 @@ def test_a_run_does_not_go_on_with_another(
     with pytest.raises(SystemExit):
         main([*cut_short.arguments, "--resume", *other])
     assert why in capsys.readouterr().err
+
+
+def test_nor_with_one_of_other_code(
+    cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Path, "read_bytes", lambda _: b"edited")
+    with pytest.raises(SystemExit):
+        main([*cut_short.arguments, "--resume"])
+    assert "another state of the code" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("seconds_max", "trials"), [(60.0, 3), (1.0, 2), (0.0, 0)])
