@@ -46,14 +46,14 @@ class _Stamp(NamedTuple):
 
 _UNKNOWN = _Stamp(0, 0, b"")
 _stamps: dict[str, _Stamp] = {}
-_asked_for: dict[str, types.ModuleType] = {}
+_asked_for: set[str] = set()
 _executed: set[str] = set()
 """Modules that were executed again, and whose former cloud functions may still be in use."""
 
 
 def include(modules: Iterable[types.ModuleType]) -> None:
     """These modules travel by value from now on, besides those that are found; each as it is loaded."""
-    _asked_for.update({module.__name__: module for module in modules})
+    _asked_for.update(module.__name__ for module in modules)
     BY_VALUE.set(beside_modules())
 
 

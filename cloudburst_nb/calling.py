@@ -1,8 +1,8 @@
 """Calls of functions and DAGs by name, and the sessions in which they are made.
 
 Law: a call is checked and encoded here, and leaves together with its future; where it runs, and what becomes
-of it, is the client core's business. The common call, which has no option but perhaps its level and its
-time-out, takes the shortest way.
+of it, is the client core's business. A call that has no option but perhaps its level and its
+time-out takes the shortest way.
 """
 
 from __future__ import annotations
@@ -146,7 +146,7 @@ class Caller(Connection):
         level: str | None = None,
         timeout: float | None = None,
     ) -> CloudburstFuture:
-        """The common call: arguments for the only source, perhaps a level below ``atomic`` and a time-out."""
+        """A call with arguments for the only source, perhaps a level below ``atomic`` and a time-out."""
         shell = self._shell
         number = shell.begin(kind, name)
         session = ENTERED.get() and current(self)  # mostly there is none, and no function is called

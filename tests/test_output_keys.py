@@ -106,11 +106,11 @@ def test_a_call_that_fails_in_a_row_writes_nothing():
 
 def test_the_shell_offers_each_output_of_a_row_and_waits_for_a_store_that_is_behind():
     core, shell = in_a_row(["a", None, "b"]).core, Mock()
-    rows = Rows(core, Mock(), shell.loop, Mock(), Mock(), Mock(), Mock(), shell.outputs)
+    rows = Rows(core, Mock(), shell.loop, Mock(), Mock(), Mock(), Mock(), shell.store)
     rows.run_row(core.running)
     assert [name for name, *_ in shell.mock_calls] == [
-        *["outputs.leave"] * 2,
-        "outputs.wait_for_store",
+        *["store.leave_output"] * 2,
+        "store.wait_if_behind",
         "loop.post",
     ]
 

@@ -39,7 +39,8 @@ MAP_BYTES_MAX = 1 << 16
 """The same of plain values in a map, which never lie in an arena."""
 
 MISSING_MAX = 8
-"""So many writes that were left in vain are remembered: each thread has one at most, until it puts that."""
+"""So many writes that were left in vain are remembered: each thread has one at most, until it puts that,
+and a row one more, until it ends (`executor.endings`)."""
 
 ADDED: frozenset[type] = WITHOUT_VALUES - {OrderedSet}
 """Types whose elements are added to each other, which cannot fail. An ordered set is often read after each

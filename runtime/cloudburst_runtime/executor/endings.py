@@ -148,7 +148,7 @@ class Endings:
         return self._let_go(task, type(given) is Result, now)
 
     def plain(self, tasks: list[Task], outcomes: list[Outcome]) -> Effects:
-        """The common case, without detours: plain tasks give their client a result."""
+        """The common case, without detours: plain tasks with nothing left to store give a result."""
         name, clock, seen = self._name, self._clock.last, self._operations.cache.floor
         limit = self._output_kept_bytes_max
         if len(tasks) > 1 and (

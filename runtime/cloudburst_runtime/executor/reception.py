@@ -20,7 +20,7 @@ from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import Outputs, carried, has_writes, probes_behind, sending
 from cloudburst_runtime.executor.past import Past
 from cloudburst_runtime.executor.runner import Runner
-from cloudburst_runtime.executor.tasks import Task, is_bare, is_prompt, sole_recipient
+from cloudburst_runtime.executor.tasks import Task, is_prompt, may_be_plain, sole_recipient
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.ids import HybridClock, Millis, PeerName, TaskId
 from cloudburst_runtime.messages import (
@@ -101,7 +101,7 @@ class Reception:
         """A client calls one function, or starts a node of a DAG."""
         header, args = message.header, message.args
         ready = self._catalog.ready(header.plan)
-        if ready is not None and (is_prompt(header) or is_bare(header)):
+        if ready is not None and may_be_plain(header):
             task = self._begin_plain(header, header.number, args, ready, now)
             if task is not None:
                 return self._runner.start(task, now)
@@ -110,15 +110,15 @@ class Reception:
     def on_calls(self, message: Calls, now: Millis) -> Effects:
         """Calls whose headers differ in number, and perhaps plan and output key; or nodes of one call."""
         header, numbers, begun = message.header, message.numbers, []
-        plans, are_bare = message.plans or [header.plan] * len(numbers), is_bare(header)
+        plans, are_plain = message.plans or [header.plan] * len(numbers), may_be_plain(header)
         keys = message.keys or [header.output_key] * len(numbers)
-        ready = self._catalog.ready(header.plan) if are_bare else None
+        ready = self._catalog.ready(header.plan) if are_plain else None
         effects: Effects = []
         for number, plan, key, node, args in zip(
             numbers, plans, keys, message.nodes, message.args, strict=True
         ):
             if plan != header.plan:
-                header, ready = replace(header, plan=plan), self._catalog.ready(plan) if are_bare else None
+                header, ready = replace(header, plan=plan), self._catalog.ready(plan) if are_plain else None
             if key != header.output_key:
                 header = replace(header, output_key=key)
             if ready is not None:

@@ -125,8 +125,8 @@ class Task(msgspec.Struct, eq=False, gc=False):
     batching: bool = False
     """Whether its DAG or its function says that waiting requests become one call."""
     plain: bool = False
-    """Whether it is all of a call that `is_bare`: nothing comes of it but a result for the client, which may
-    have to be under an output key first."""
+    """Whether it is all of a call that `may_be_plain`: nothing comes of it but a result for the client,
+    which may have to be under an output key first."""
     prompt_for: PeerName = ""
     """Who is sent what it gives, if it does, before all else that its end takes (`Gave`); empty: nobody."""
     function: FunctionSpec | None = None
@@ -190,10 +190,10 @@ class Task(msgspec.Struct, eq=False, gc=False):
         self.floor, self.told = joined(self.floor, floor), joined(self.told, floor)
 
     def hurry(self, executor: PeerName) -> None:
-        """If its call `is_prompt`, note who hears first of what it gives here. Its plan must be known."""
+        """Note whether it is plain, and who hears first of what it gives here. Its plan must be known."""
         assert self.known is not None
+        self.plain = self.known.single and may_be_plain(self.header)
         if is_prompt(self.header):
-            self.plain = self.known.single
             self.prompt_for = sole_recipient(self.known, self.header, self.id.node, executor)
 
     def batches_with(self, other: Task) -> bool:
@@ -244,24 +244,21 @@ class Task(msgspec.Struct, eq=False, gc=False):
         return [self.header.place(target) for target in targets] if targets else [self.id.client]
 
 
-def is_prompt(header: Header) -> bool:
-    """Whether the steps of a call have nothing to store or to tell before they hand on what they give.
+def may_be_plain(header: Header) -> bool:
+    """Whether the steps of a call have nothing to tell, and nothing to store but under an output key.
 
-    One that is made again is not: perhaps it kills its executor, and is to be known then.
+    Not those of one that is made again: perhaps it kills its executor, and is to be known then.
     """
     return (
         header.attempt == 0
         and (header.session is None or header.session.level != "atomic")
-        and header.output_key is None
         and not (header.record or header.watched)
     )
 
 
-def is_bare(header: Header) -> bool:
-    """The same, but for an output key."""
-    return is_prompt(
-        header if header.output_key is None else msgspec.structs.replace(header, output_key=None)
-    )
+def is_prompt(header: Header) -> bool:
+    """Whether they have nothing to store or to tell at all, before they hand on what they give."""
+    return header.output_key is None and may_be_plain(header)
 
 
 def sole_recipient(known: Known, header: Header, node: int, executor: PeerName) -> PeerName:

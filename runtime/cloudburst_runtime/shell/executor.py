@@ -75,7 +75,6 @@ from cloudburst_runtime.shell.lending import Lending, StoredLending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
 from cloudburst_runtime.shell.memory import check, places
 from cloudburst_runtime.shell.names import LOG_NAME
-from cloudburst_runtime.shell.outputs import Outputs
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
@@ -83,6 +82,7 @@ from cloudburst_runtime.shell.rows import LOOK_MS, SILENT_MS, Rows
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.stopwatch import Stopwatch
+from cloudburst_runtime.shell.storing import StoreSide
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.shell.usage import Polls, Usage, started_ms, surplus_ms
 from cloudburst_runtime.steady import monotonic
@@ -212,9 +212,9 @@ class ExecutorProcess:
             self.core, self.sandbox, self.loop, slate, board, self._catch_up, self._run_inline
         )
         self._leaving = Leaving(self.loop, self.core.cache.own)
-        self._outputs = Outputs(self.core.endings, self.loop, self._leaving, self._usage)
+        self._store = StoreSide(self.core.endings, self.loop, self._leaving, self._usage)
         self._rows = Rows(
-            self.core, self.sandbox, self.loop, slate, board, self._sentry, self._calling, self._outputs
+            self.core, self.sandbox, self.loop, slate, board, self._sentry, self._calling, self._store
         )
         self._quick = self.core.runner.pace.quick
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
@@ -309,13 +309,13 @@ class ExecutorProcess:
         if inplace.answers != self._calling.heard:
             self._calling.hear(task)
         if task.header.output_key is not None and len(tasks) == 1:
-            self._outputs.leave(task, task.header.output_key, outcomes[0])
+            self._store.leave_output(task, task.header.output_key, outcomes[0])
         if len(tasks) == 1 and task.prompt_for:
             self.loop.post(Gave(task, outcomes[0]))
             if not task.plain and self.core.feeds_last(task, outcomes[0]):
                 self._courtesy.step_aside()
         else:
-            self._outputs.wait_for_store(tasks, outcomes)
+            self._store.wait_if_behind(tasks, outcomes)
         self.loop.post(Ran(tasks, outcomes))
         self._count(tasks, outcomes)
 

@@ -17,9 +17,9 @@ from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.calling import Calling
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
-from cloudburst_runtime.shell.outputs import Outputs
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
+from cloudburst_runtime.shell.storing import StoreSide
 
 LOOK_MS = 1.0
 """How often an executor that runs one queued task after the other looks for messages. It would leave that to
@@ -41,7 +41,7 @@ class Rows:
         board: Board,
         sentry: Sentry,
         calling: Calling,
-        outputs: Outputs,
+        store: StoreSide,
     ) -> None:
         self._core = core
         self._sandbox = sandbox
@@ -50,7 +50,7 @@ class Rows:
         self._board = board
         self._sentry = sentry
         self._calling = calling
-        self._outputs = outputs
+        self._store = store
         self._row = Row(())
         self.is_chunk = False
         """What the last `Execute` has said; the next comes only when all its tasks have ended."""
@@ -64,14 +64,14 @@ class Rows:
             if inplace.answers != self._calling.heard:
                 self._calling.hear(task)
             if (key := task.header.output_key) is not None:
-                self._outputs.leave(task, key, outcome)
+                self._store.leave_output(task, key, outcome)
             outcomes.append(outcome)
             done((task, outcome))
         if self._board.own:
             self._board.wipe()
+        self._store.wait_if_behind(tasks[: len(outcomes)], outcomes)  # meanwhile the alarm reports them
         ran = row.ran()
         if ran is not None:
-            self._outputs.wait_for_store(ran.tasks, ran.outcomes)
             self._loop.post(ran)
         self._sentry.end()
         return outcomes

@@ -16,8 +16,8 @@ from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.usage import Usage
 
 
-class Outputs:
-    """Those of the executor of this process, whose parts it is given."""
+class StoreSide:
+    """That of the executor of this process, whose parts it is given."""
 
     def __init__(self, endings: Endings, loop: Loop, leaving: Leaving, usage: Usage) -> None:
         self._endings = endings
@@ -25,14 +25,14 @@ class Outputs:
         self._leaving = leaving
         self._usage = usage
 
-    def leave(self, task: Task, key: str, outcome: Outcome) -> None:
+    def leave_output(self, task: Task, key: str, outcome: Outcome) -> None:
         """As a put at the function's end; what cannot be left the core puts, while other tasks run."""
         output = self._endings.output_to_leave(task, outcome, now_ms())
         if output is not None and self._leaving.write(key, output, partial(Levels.known, task, key)):
             self._endings.output_left(task)
 
-    def wait_for_store(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
-        """If these would add to what a store is behind with."""
+    def wait_if_behind(self, tasks: list[Task], outcomes: list[Outcome]) -> None:
+        """These have run, and may add to what a store is behind with."""
         if wait_ms := self._endings.wait_ms(tasks, outcomes):
             with self._usage.store_is_behind():  # or more executors would come, each to add as much
                 self._loop.wait(lambda: all(map(self._endings.may_end, tasks)), now_ms() + wait_ms)
