@@ -22,7 +22,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.shell.rows import Rows
 from cloudburst_runtime.values import decode, encode
-from tests.together_bench import Client, Executor, F, numbers, own, sent, shapes, tasks_in
+from tests.together_bench import PLANS, Client, Executor, F, numbers, own, sent, shapes, tasks_in
 
 
 @given(st.lists(st.sampled_from([None, "a", "b"]), min_size=1, max_size=40), st.booleans())
@@ -97,6 +97,16 @@ def test_after_an_output_that_was_left_in_vain_the_row_leaves_none():
     assert [is_offered(task) for task in (second, third, fourth)] == [True, False, False]
     assert [put.key for _, put in sent(end(executor), Put)] == ["b", "c", "d"]
     assert is_offered(executor.core.running[0])
+
+
+@pytest.mark.parametrize("whose", ["the call's", "the function's"])
+def test_no_call_follows_one_with_a_key_and_no_retries(whose, monkeypatch):
+    """Should that crash, the first one would fail and yet have written."""
+    monkeypatch.setitem(PLANS, F, replace(PLANS[F], retries=int(whose == "the call's")))
+    executor, keys = Executor().settled(0), [None, None, "a", "b"]
+    header = Header("c1", 21, 0, F, ["e1"], one_chance=whose == "the call's")
+    executor.tell(Calls(header, [21, 22, 23, 24], [0] * 4, [Args(encode(((), {})))] * 4, [], keys))
+    assert executor.row() == [21, 22, 23]
 
 
 def test_a_call_that_fails_in_a_row_writes_nothing():

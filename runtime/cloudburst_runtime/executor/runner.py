@@ -242,6 +242,8 @@ class Runner:
         each_ms, is_guarded = self._short.each_ms[plan], first.header.one_chance
         left_ms = self._row_ms + ROUNDING_MS - each_ms
         for task in islice(self.queue, self._row_max - 1):
+            if row[-1].header.output_key and (is_guarded or has_one_chance(row[-1])):
+                break  # a crash would have it fail, though its key has its result
             if task.header.plan != plan:
                 if is_guarded or has_one_chance(row[-1]):
                     break
