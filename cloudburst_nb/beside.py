@@ -120,6 +120,15 @@ def _not_beside(*roots: str) -> dict[str, types.ModuleType]:
     return {}
 
 
+def would_import(name: str) -> bool:
+    """Whether ``import name`` finds a module or a package beside the notebook; it is not imported."""
+    spec = importlib.machinery.PathFinder.find_spec(name)
+    if spec is None:
+        return False
+    inits = [os.path.join(folder, "__init__.py") for folder in spec.submodule_search_locations or ()]
+    return any(Sources(roots()).has(name, path) for path in [spec.origin, *inits])
+
+
 def _folders_of(found: dict[str, types.ModuleType]) -> list[types.ModuleType]:
     """Packages without an ``__init__.py`` of which nothing else is imported: by name they would be empty."""
     above = {name.rsplit(".", up)[0] for name in found for up in range(1, name.count(".") + 1)}

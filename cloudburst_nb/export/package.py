@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from cloudburst_nb import runtimes
+from cloudburst_nb import beside, runtimes
 from cloudburst_nb.export.text import FUTURE, LOADER, Module, module_of
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.pickling import dump, modules_of
@@ -177,6 +177,12 @@ class _Writing:
         module = module_of(raw, made.source)
         if module.reason:
             self.notes.append(f"{spec.name} is kept pickled, and needs cloudburst-nb: {module.reason}")
+        self.notes += [
+            f"{spec.name} imports {name} as it runs, which lies beside the notebook and is not exported: "
+            "put it on the import path where the package is used, or import it outside the function"
+            for name in spec.libraries
+            if beside.would_import(name)
+        ]
         stem = self._stem(spec.name)
         self.modules[stem] = module.text
         self._file(f"functions/{stem}.py", self._module(spec.name, module))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -162,6 +163,19 @@ def test_a_function_whose_name_is_no_identifier_is_found_by_its_name(tmp_path: P
     )
     assert ran.stdout.startswith("2 6 -1 ['_my_step']\n"), ran.stderr
     assert "getattr(package, 'my-step')" in (tmp_path / "odd" / "__init__.py").read_text()
+
+
+def test_it_says_which_modules_beside_the_notebook_a_function_will_lack(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "helper.py").touch()
+    (tmp_path / "tools").mkdir()
+    (tmp_path / "tools" / "saw.py").touch()
+    function = (
+        "import cloudburst_nb as cb\n@cb.function\ndef f():\n    import helper, json, psutil, tools.saw"
+    )
+    assert main(["export", str(save(tmp_path / "n.ipynb", function)), "-o", str(tmp_path / "made")]) == 0
+    assert re.findall(r"f imports (\w+) as it runs", "".join(capsys.readouterr())) == ["helper", "tools"]
 
 
 def test_the_manifest_lists_what_only_pickled_data_needs(tmp_path: Path) -> None:
