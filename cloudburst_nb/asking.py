@@ -15,6 +15,7 @@ from typing import NamedTuple, TypeGuard
 
 from cloudburst_runtime.config import STORES_MAX
 from cloudburst_runtime.shell.cgroups import cores
+from cloudburst_runtime.sources import is_text
 
 EXECUTORS_MAX = 32
 """How many executors there may be if nobody says, unless it begins with more."""
@@ -55,7 +56,12 @@ def directory(state_dir: str | os.PathLike[str]) -> str:
         raise ValueError("state_dir='' names no directory: give a path, or None to keep nothing")
     if "\0" in given:
         raise ValueError(f"state_dir={given!r:.80} names no directory: a path has no NUL in it")
-    return os.path.abspath(os.path.expanduser(given))
+    path = os.path.abspath(os.path.expanduser(given))
+    if not is_text(path):
+        raise ValueError(
+            f"state_dir={path!r:.200} cannot be used: its path is not UTF-8; a link to it will do"
+        )
+    return path
 
 
 def executor_range(executors: int | tuple[int, int] | None) -> tuple[int, int]:

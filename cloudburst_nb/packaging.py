@@ -31,7 +31,7 @@ from cloudburst_runtime.messages import Context, FunctionSpec, LibraryUse
 from cloudburst_runtime.payload import loads
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
-from cloudburst_runtime.sources import OURS
+from cloudburst_runtime.sources import OURS, is_text
 from cloudburst_runtime.values import type_name
 
 from . import beside
@@ -485,19 +485,10 @@ def current_context() -> Context:
     cwd = ""
     with contextlib.suppress(FileNotFoundError):  # it was removed
         cwd = os.getcwd()
-    if not _is_text(cwd):  # executors begin there, and stay
+    if not is_text(cwd):  # executors begin there, and stay
         cwd = ""
-    path = [entry or cwd for entry in sys.path if isinstance(entry, str) and _is_text(entry)]
-    environ = {name: value for name, value in os.environ.items() if _is_text(name) and _is_text(value)}
-    if (present := Context(cwd, path, environ, list(filter(_is_text, beside.roots())))) != _context:
+    path = [entry or cwd for entry in sys.path if isinstance(entry, str) and is_text(entry)]
+    environ = {name: value for name, value in os.environ.items() if is_text(name) and is_text(value)}
+    if (present := Context(cwd, path, environ, list(filter(is_text, beside.roots())))) != _context:
         _context = present
     return _context
-
-
-def _is_text(text: str) -> bool:
-    """False for what the system holds as bytes that are no UTF-8, and that no message can hold."""
-    try:
-        text.encode()
-    except UnicodeEncodeError:
-        return False
-    return True

@@ -21,6 +21,7 @@ import pytest
 from cloudburst_nb import beside
 from cloudburst_nb.packaging import pack
 from cloudburst_runtime import guards, values
+from cloudburst_runtime.sources import Sources
 from tests.packing import RUNTIME, cell, elsewhere, forget_modules, refused
 
 
@@ -240,12 +241,12 @@ def test_what_pip_has_put_into_a_folder_of_the_project_is_installed(
     assert [module.__name__ for module in beside.beside_modules()] == ["own"]
 
 
-def test_the_working_directory_may_be_the_root(project: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As in a container, or of a service: the search for an environment above a module never ended."""
-    project(own="X = 1")
-    names = cell("import own")
-    monkeypatch.chdir("/")
-    assert names["own"] in beside.beside_modules()
+def test_the_working_directory_may_be_the_root() -> None:
+    """As in a container: the search for an environment never ended, and then libraries travelled by value."""
+    sources = Sources(["/", "/app/"])
+    own = [("a", "/a.py"), ("p.a", "/p/a.py"), ("p", "/p/__init__.py"), ("a", "/app/src/a.py")]
+    assert all(sources.has(*each) for each in own)
+    assert not sources.has("a", "/opt/lib/a.py")
 
 
 def test_a_module_can_be_asked_to_travel(project: Any) -> None:

@@ -23,6 +23,8 @@ ENVIRONMENT_MARKS = ("pyvenv.cfg", "conda-meta")
 class Sources:
     """Those under some folders, each with a closing separator. It looks into a folder only once.
 
+    Under ``/`` lies everything, so there only those count that are imported from ``/`` itself.
+
     Examples
     --------
     >>> sources = Sources(["/notes/"])
@@ -32,6 +34,7 @@ class Sources:
 
     def __init__(self, roots: Iterable[str]) -> None:
         self._roots = tuple(roots)
+        self._proper = tuple(root for root in self._roots if root != os.sep)
         self._installed = (*libraries(), os.path.join(sys.prefix, ""), os.path.join(sys.base_prefix, ""))
         self._in_environment = functools.cache(_in_environment)
         self._listed_in = functools.cache(_listed_in)
@@ -40,7 +43,8 @@ class Sources:
         """Whether the module of this name and file is among them."""
         if not isinstance(path, str) or not path.endswith(".py") or name.partition(".")[0] in OURS:
             return False
-        place = _found_in(path, self._roots, self._installed)
+        is_deep = self._proper != self._roots and _imported_from(name, path)[0]
+        place = _found_in(path, self._proper if is_deep else self._roots, self._installed)
         return place is not None and not self._in_environment(*place) and not self._is_listed(name, path)
 
     def may_lie_in(self, folder: object) -> bool:
@@ -52,9 +56,13 @@ class Sources:
 
     def _is_listed(self, name: str, path: str) -> bool:
         """Whether an installer has put it where it is: ``pip install --target`` leaves no other mark."""
-        depth = name.count(".") + 1 + path.endswith("__init__.py")
-        folder, *parts = os.path.abspath(path).rsplit(os.sep, depth)
+        folder, *parts = _imported_from(name, path)
         return "/".join(parts) in self._listed_in(folder)
+
+
+def _imported_from(name: str, path: str) -> list[str]:
+    """The entry of the import path that a module's file lies in, and the names from there to it."""
+    return os.path.abspath(path).rsplit(os.sep, name.count(".") + 1 + path.endswith("__init__.py"))
 
 
 @functools.lru_cache(maxsize=4_096)  # the user's are asked for with each function, folders with each import
@@ -102,3 +110,12 @@ def libraries() -> list[str]:
     """The standard library, and where packages are installed: `sysconfig` takes 250 KB to say the same."""
     paths = [os.path.dirname(functools.__file__), *site.getsitepackages()]
     return [os.path.join(path, "") for path in paths]
+
+
+def is_text(text: str) -> bool:
+    """False for what the system holds as bytes that are no UTF-8, and that no message can hold."""
+    try:
+        text.encode()
+    except UnicodeEncodeError:
+        return False
+    return True

@@ -237,8 +237,8 @@ def test_whoever_waits_for_a_state_is_told_so(monkeypatch: pytest.MonkeyPatch) -
             process.stdin.flush()
 
         monkeypatch.setattr("warnings.warn", answer)
-        local._await_state(process, "/state")  # returns, since it was told and then answered
         assert process.stdout is not None
+        local._await_state(process, process.stdout, "/state")  # returns, since it was told and then answered
         assert process.stdout.readline() == b"ready\n"
 
 
@@ -247,7 +247,7 @@ def test_a_start_that_is_interrupted_lets_go_of_the_state(
 ) -> None:
     started: list[int] = []
 
-    def interrupted(process: subprocess.Popen[bytes], directory: str) -> None:
+    def interrupted(process: subprocess.Popen[bytes], *_: object) -> None:
         supervisor = psutil.Process(process.pid)
         node = eventually(supervisor.children, DEADLINE)[0]
         node.suspend()  # as if it had much to read

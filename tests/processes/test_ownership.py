@@ -127,7 +127,7 @@ def test_an_owner_that_is_killed_while_the_runtime_starts_leaves_nothing(home):
         from cloudburst_runtime.launch import local
 
         ready = local._await_ready
-        def die(process, directory):
+        def die(process, answers, directory):
             print(directory, flush=True)
             os.kill(os.getpid(), signal.SIGKILL)
         local._await_ready = die

@@ -20,10 +20,13 @@ from typing import Any
 
 from cloudburst_runtime.config import THREAD_VARIABLES
 from cloudburst_runtime.messages import Context
+from cloudburst_runtime.sources import is_text
 
 CONTEXTS_MAX = 8
 OWN_ENVIRONMENT = dict(os.environ)
 """What the runtime was started with; the environments of clients are laid over it."""
+UNTOLD_PATH = [entry for entry in sys.path if not is_text(str(entry))]
+"""What the runtime was started with, and no client can send."""
 
 
 class Whereabouts:
@@ -63,14 +66,9 @@ class Whereabouts:
             self._suspended[-1] = sys.path.copy(), os.environ.copy()
         self.context = None  # should it fail, the next call is not to take this place for that one
         if context.cwd:
-            try:
-                os.chdir(context.cwd)
-            except OSError as error:
-                raise FileNotFoundError(
-                    f"the notebook's directory {context.cwd!r} is gone: {error}"
-                ) from None
+            _go_to(context.cwd)
         if context.sys_path:
-            sys.path[:] = context.sys_path
+            sys.path[:] = [*context.sys_path, *UNTOLD_PATH]
         if context.environ:
             self._lay_over(context.environ)
         self._directory = _directory()
@@ -151,6 +149,16 @@ class _Telling:
 
     def __reduce__(self) -> str:
         return self._move.__name__
+
+
+def _go_to(cwd: str) -> None:
+    try:
+        os.chdir(cwd)
+    except PermissionError:
+        if _directory() != cwd:  # one may be begun where one may not go, as by `sudo -u`
+            raise PermissionError(f"the notebook's directory {cwd!r} is closed to this executor") from None
+    except OSError as error:
+        raise FileNotFoundError(f"the notebook's directory {cwd!r} is gone: {error}") from None
 
 
 def _directory() -> str:

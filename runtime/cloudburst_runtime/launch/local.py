@@ -20,7 +20,7 @@ import time
 import uuid
 import warnings
 from collections.abc import Iterator
-from typing import TextIO
+from typing import BinaryIO, TextIO
 
 import msgspec
 
@@ -158,53 +158,73 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         raise RuntimeUnavailable(
             f"no runtime can be started in {base}: {error.strerror}; make room, or set TMPDIR to elsewhere"
         ) from None
-    environment = {
-        **os.environ,
-        **dict.fromkeys(THREAD_VARIABLES, str(config.threads)),
-        "PYTHONHASHSEED": "0",
-    }
-    code = (  # what imports make stays, and to look for garbage among it takes a tenth of the time
-        f"import gc, sys; gc.disable(); sys.path[:] = {sys.path!r}; "
-        f"import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
-        "from cloudburst_runtime.launch.zygote import main; main()"
-    )
     try:
-        process = subprocess.Popen(
-            # Unbuffered: else what C code prints in one call would show in a later one.
-            [sys.executable, "-u", "-c", code, directory, "detached" if detached else "owned"],
-            stdin=subprocess.DEVNULL if detached else subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            env=environment,
-            start_new_session=True,
-        )
+        process, answers = _spawn(config, directory, detached)
     except BlockingIOError as error:
         from cloudburst_runtime.launch.children import unforked
 
         arena_file.remove_runtime(directory)
         raise RuntimeUnavailable(f"the runtime did not start: {unforked(error)}") from None
     try:
-        importlib.import_module(NEXT)
-        if config.state_dir:
-            _await_state(process, config.state_dir)
-        _await_ready(process, directory)
+        with answers:
+            importlib.import_module(NEXT)
+            if config.state_dir:
+                _await_state(process, answers, config.state_dir)
+            _await_ready(process, answers, directory)
     except BaseException:
         _end_at_once(process)
         if process.stdin is not None:
             process.stdin.close()
         arena_file.remove_runtime(directory)
         raise
-    finally:
-        for pipe in (process.stdout, process.stderr):
-            if pipe is not None:
-                pipe.close()
     return LocalRuntime(directory, process)
 
 
-def _await_ready(process: subprocess.Popen[bytes], directory: str) -> None:
-    assert process.stdout is not None
-    ready, _, _ = select.select([process.stdout], [], [], START_SECONDS_MAX)
-    line = process.stdout.readline() if ready else b""
+def _spawn(config: Config, directory: str, detached: bool) -> tuple[subprocess.Popen[bytes], BinaryIO]:
+    """The supervisor, and where it answers. What its interpreter prints as it starts goes to the log."""
+    ignored = "PYTHON" if sys.flags.ignore_environment else ()  # its own `-E` would cost it the hash seed
+    environment = {
+        **{name: value for name, value in os.environ.items() if not name.startswith(ignored)},
+        **dict.fromkeys(THREAD_VARIABLES, str(config.threads)),
+        "PYTHONHASHSEED": "0",
+    }
+    path = [str.__str__(entry) for entry in sys.path if isinstance(entry, str)]  # imports skip the others
+    with contextlib.ExitStack() as ours, contextlib.ExitStack() as its:
+        log = os.open(os.path.join(directory, LOG_NAME), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        its.callback(os.close, log)
+        reading, writing = os.pipe()
+        its.callback(os.close, writing)
+        answers = ours.enter_context(open(reading, "rb"))
+        pipe = fcntl.fcntl(writing, fcntl.F_DUPFD_CLOEXEC, 3)  # our standard streams may be closed
+        its.callback(os.close, pipe)
+        code = (  # what imports make stays, and to look for garbage among it takes a tenth of the time
+            f"import gc, os, sys; gc.disable(); os.dup2({pipe}, 1); os.close({pipe}); "
+            f"sys.path[:] = {path!a}; import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
+            "from cloudburst_runtime.launch.zygote import main; main()"
+        )
+        process = subprocess.Popen(
+            # Unbuffered: else what C code prints in one call would show in a later one.
+            [sys.executable, "-u", "-c", code, directory, "detached" if detached else "owned"],
+            stdin=subprocess.DEVNULL if detached else subprocess.PIPE,
+            stdout=log,
+            stderr=log,
+            pass_fds=[pipe],
+            env=environment,
+            start_new_session=True,
+        )
+        ours.pop_all()
+    return process, answers
+
+
+def _has_answered(answers: BinaryIO, seconds: float) -> bool:
+    poll = select.poll()  # `select` knows no descriptor from 1,024 on
+    poll.register(answers, select.POLLIN)
+    return bool(poll.poll(seconds * 1000))
+
+
+def _await_ready(process: subprocess.Popen[bytes], answers: BinaryIO, directory: str) -> None:
+    ready = _has_answered(answers, START_SECONDS_MAX)
+    line = answers.readline() if ready else b""
     if line == b"ready\n":
         return
     said = f"it did not answer within {START_SECONDS_MAX:g} s" if not ready else "it ended at once"
@@ -214,16 +234,15 @@ def _await_ready(process: subprocess.Popen[bytes], directory: str) -> None:
     )
 
 
-def _await_state(process: subprocess.Popen[bytes], state_dir: str) -> None:
+def _await_state(process: subprocess.Popen[bytes], answers: BinaryIO, state_dir: str) -> None:
     """Wait until it answers, however long it reads: what is kept has no bound, and all of it is wanted.
 
     Whoever does not want to wait interrupts. That the process has ended does not show at its pipe, which
     those that it has forked may hold.
     """
-    assert process.stdout is not None
     since = monotonic()
     told = False
-    while process.poll() is None and not select.select([process.stdout], [], [], LOOK_SECONDS)[0]:
+    while process.poll() is None and not _has_answered(answers, LOOK_SECONDS):
         if not told and monotonic() - since >= START_SECONDS_MAX:
             told = True
             warnings.warn(
@@ -242,11 +261,9 @@ def _end_at_once(process: subprocess.Popen[bytes]) -> None:
 
 def _end_of_log(process: subprocess.Popen[bytes], directory: str) -> str:
     _end_at_once(process)
-    assert process.stderr is not None
-    text = process.stderr.read().decode(errors="replace")
     with contextlib.suppress(OSError), open(os.path.join(directory, LOG_NAME), errors="replace") as log:
-        text += log.read()
-    return text[-4000:]
+        return log.read()[-4000:]
+    return ""
 
 
 # ---------------------------------------------------------------- directories
@@ -280,11 +297,11 @@ def base_directory() -> str:
 
 
 def _parents() -> list[str]:
-    """Where it may be, the best place first."""
+    """Where it may be, the best place first. Its address is to be one line, and to hold in any directory."""
     given = os.environ.get("XDG_RUNTIME_DIR", "")
     others = [os.environ.get("TMPDIR", ""), "/tmp"]
     places = [*others, given] if given.startswith(LOGINS) else [given, *others]
-    return [*dict.fromkeys(filter(None, places))]
+    return [*dict.fromkeys(place for place in places if os.path.isabs(place) and place.isprintable())]
 
 
 def runtimes() -> list[str]:

@@ -51,7 +51,7 @@ from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.clock import make_clock, now_ms
 from cloudburst_runtime.shell.executor import ExecutorProcess
-from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_MARK, UNSAVED_STATUS
+from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, UNSAVED_MARK, UNSAVED_STATUS
 from cloudburst_runtime.shell.node import run_node
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.threads import NoThread, fork_unwarned
@@ -493,15 +493,8 @@ def _report(pipe: int, trouble: str) -> None:
 
 
 def main() -> NoReturn:
-    """``python -m cloudburst_runtime.launch.zygote DIRECTORY owned|detached``."""
+    """Its arguments are ``DIRECTORY owned|detached``; it answers on standard output, the other is its log."""
     directory, mode = sys.argv[1:3]
-    log = os.open(os.path.join(directory, LOG_NAME), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
-    os.dup2(log, 2)
-    os.close(log)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     adopt_orphans()
     Supervisor(directory, mode == "owned").run()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,0 +1,97 @@
+"""A runtime starts and works wherever its owner does: in containers, services and odd interpreters."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import cloudburst_nb as cb
+from cloudburst_runtime.executor.whereabouts import Whereabouts
+from cloudburst_runtime.messages import Context
+from tests.processes.watching import PATIENCE
+
+SCRIPT = """
+import os, sys
+sys.path += {path!a}
+{before}
+import cloudburst_nb as cb, early
+
+def f(x):
+    import late
+    return early.ONE + late.TWO + x
+
+cb.up({options})
+{after}
+assert cb.function(f)(3).get({patience}) == 6
+"""
+MANY_FILES = """
+import resource
+resource.setrlimit(resource.RLIMIT_NOFILE, (2_048, 2_048))
+files = [os.open(os.devnull, os.O_RDONLY) for _ in range(1_100)]
+"""
+
+
+def works(folder: Path, *flags, before="", options="", after="", cwd=None, **environment):
+    """Run a script that has two modules beside it."""
+    folder.mkdir(exist_ok=True)
+    (folder / "early.py").write_text("ONE = 1")
+    (folder / "late.py").write_text("TWO = 2")
+    path = [str(folder), *map(os.path.abspath, sys.path)]
+    text = SCRIPT.format(path=path, before=before, options=options, after=after, patience=PATIENCE)
+    (folder / "script.py").write_text(text)
+    ran = subprocess.run(
+        [sys.executable, *flags, folder / "script.py"],
+        cwd=cwd or folder,
+        env={**os.environ, **environment},
+        capture_output=True,
+        timeout=4 * PATIENCE,
+    )
+    assert ran.returncode == 0, ran.stderr.decode(errors="replace")[-2_000:]
+
+
+@pytest.mark.parametrize(
+    "how",
+    [
+        {"cwd": "/"},
+        {"before": "import pathlib; sys.path.append(pathlib.Path('/nowhere'))"},
+        {"before": MANY_FILES, "options": "state_dir='state'"},
+        {"before": "os.closerange(0, 3)"},
+        {"before": "os.environ['PYTHONVERBOSE'] = '1'", "options": "state_dir='state'"},
+        {"TMPDIR": "relative", "XDG_RUNTIME_DIR": "too", "after": "os.chdir('/usr')"},
+    ],
+    ids=["root", "path object", "many files", "no streams", "verbose", "relative TMPDIR"],
+)
+def test_it_works(how, tmp_path):
+    works(tmp_path, **how)
+
+
+def test_it_works_though_each_interpreter_prints_as_it_starts(tmp_path):
+    (tmp_path / "sitecustomize.py").write_text("print('a banner')")
+    works(tmp_path, PYTHONPATH=str(tmp_path))
+
+
+def test_variables_that_its_owner_ignores_do_not_count(tmp_path):
+    works(tmp_path, "-E", PYTHONHOME="/nowhere")
+
+
+def test_modules_are_found_in_a_folder_whose_name_is_not_utf_8(tmp_path):
+    works(tmp_path / "f\udcfcr")
+
+
+def test_but_no_state_is_kept_there(tmp_path, alone):
+    with pytest.raises(ValueError, match="its path is not UTF-8; a link to it will do"):
+        cb.up(state_dir=tmp_path / "f\udcfcr")
+
+
+def test_an_executor_may_stay_where_it_may_not_go(tmp_path, monkeypatch):
+    """As after ``sudo -u`` in somebody's home."""
+
+    def refuse(path):
+        raise PermissionError(path)
+
+    monkeypatch.setattr(os, "chdir", refuse)
+    Whereabouts().enter(Context(os.getcwd()))
+    with pytest.raises(PermissionError, match="is closed to this executor"):
+        Whereabouts().enter(Context(str(tmp_path)))
