@@ -106,6 +106,8 @@ def beside_modules() -> list[types.ModuleType]:
     loaded.pop("__main__", None)
     # Those that are not known to be others, picked without a step of Python for each of thousands.
     for name, module in compress(loaded.items(), map(is_not, map(others.get, loaded), loaded.values())):
+        if type(module).__name__ == "_LazyModule":  # of `LazyLoader`: any look at it would execute it
+            continue
         path = _fact(module, "__file__")
         if _fact(module, "__name__") == name and (name in _asked_for or sources.has(name, path)):
             found[name] = module

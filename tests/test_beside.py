@@ -249,6 +249,22 @@ def test_the_working_directory_may_be_the_root() -> None:
     assert not sources.has("a", "/opt/lib/a.py")
 
 
+def test_a_lazy_module_is_not_executed_for_a_function_that_does_not_use_it(project: Any) -> None:
+    project(lazy="raise ImportError('it needs what is not installed')")
+    names = cell(
+        "import importlib.util as util, sys\n"
+        "spec = util.find_spec('lazy')\n"
+        "spec.loader = util.LazyLoader(spec.loader)\n"
+        "sys.modules['lazy'] = util.module_from_spec(spec)\n"
+        "spec.loader.exec_module(sys.modules['lazy'])\n"
+        "def f(): return 1"
+    )
+    try:
+        assert pack(names["f"]).spec.name == "f"
+    finally:
+        del sys.modules["lazy"]
+
+
 def test_a_module_can_be_asked_to_travel(project: Any) -> None:
     project()
     names = cell("import colorsys\ndef f(): return colorsys.ONE_THIRD")
