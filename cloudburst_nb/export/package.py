@@ -179,7 +179,7 @@ class _Writing:
             self.notes.append(f"{spec.name} is kept pickled, and needs cloudburst-nb: {module.reason}")
         self.notes += [
             f"{spec.name} imports {name} as it runs, which lies beside the notebook and is not exported: "
-            "put it on the import path where the package is used, or import it outside the function"
+            "put it on the import path where the package is used, or move the import out of the function"
             for name in spec.libraries
             if beside.would_import(name)
         ]
