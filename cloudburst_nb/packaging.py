@@ -31,7 +31,7 @@ from cloudburst_runtime.messages import Context, FunctionSpec, LibraryUse
 from cloudburst_runtime.payload import loads
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
-from cloudburst_runtime.sources import OURS, is_text
+from cloudburst_runtime.sources import OURS, import_path, is_text
 from cloudburst_runtime.values import type_name
 
 from . import beside
@@ -487,7 +487,7 @@ def current_context() -> Context:
         cwd = os.getcwd()
     if not is_text(cwd):  # executors begin there, and stay
         cwd = ""
-    path = [entry or cwd for entry in sys.path if isinstance(entry, str) and is_text(entry)]
+    path = [entry or cwd for entry in import_path() if is_text(entry)]
     environ = {name: value for name, value in os.environ.items() if is_text(name) and is_text(value)}
     if (present := Context(cwd, path, environ, list(filter(is_text, beside.roots())))) != _context:
         _context = present

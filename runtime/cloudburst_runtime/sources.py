@@ -119,3 +119,8 @@ def is_text(text: str) -> bool:
     except UnicodeEncodeError:
         return False
     return True
+
+
+def import_path() -> list[str]:
+    """The entries of ``sys.path`` that imports go by, as plain strings."""
+    return [str.__str__(entry) for entry in sys.path if isinstance(entry, str)]

@@ -8,7 +8,10 @@ from pathlib import Path
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.errors import RuntimeUnavailable
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.whereabouts import Whereabouts
+from cloudburst_runtime.launch import local
 from cloudburst_runtime.messages import Context
 from tests.processes.watching import PATIENCE
 
@@ -55,21 +58,40 @@ def works(folder: Path, *flags, before="", options="", after="", cwd=None, **env
     "how",
     [
         {"cwd": "/"},
-        {"before": "import pathlib; sys.path.append(pathlib.Path('/nowhere'))"},
+        {"before": "import pathlib; sys.path += [pathlib.Path('/a'), type('Text', (str,), {})('/b')]"},
         {"before": MANY_FILES, "options": "state_dir='state'"},
         {"before": "os.closerange(0, 3)"},
         {"before": "os.environ['PYTHONVERBOSE'] = '1'", "options": "state_dir='state'"},
         {"TMPDIR": "relative", "XDG_RUNTIME_DIR": "too", "after": "os.chdir('/usr')"},
     ],
-    ids=["root", "path object", "many files", "no streams", "verbose", "relative TMPDIR"],
+    ids=["root", "path objects", "many files", "no streams", "verbose", "relative TMPDIR"],
 )
 def test_it_works(how, tmp_path):
     works(tmp_path, **how)
 
 
-def test_it_works_though_each_interpreter_prints_as_it_starts(tmp_path):
-    (tmp_path / "sitecustomize.py").write_text("print('a banner')")
+def test_it_works_though_each_interpreter_prints_as_it_starts_and_imports(tmp_path):
+    hook = "import sys; sys.addaudithook(lambda event, what: event == 'import' and print(what[0]))"
+    (tmp_path / "sitecustomize.py").write_text(f"print('a banner'); {hook}")
     works(tmp_path, PYTHONPATH=str(tmp_path))
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "why"),
+    [
+        ("executable", "/gone/python", "/gone/python: No such file"),
+        ("path", ["x" * (4 << 20)], "is longer than"),
+    ],
+)
+def test_an_interpreter_that_cannot_be_started_is_explained_and_leaves_nothing(
+    name, value, why, alone, monkeypatch
+):
+    before = os.listdir(local.base_directory())
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, name, [*sys.path, *value] if name == "path" else value)
+        with pytest.raises(RuntimeUnavailable, match=why):
+            local.start(Config())
+    assert set(os.listdir(local.base_directory())) <= set(before)
 
 
 def test_variables_that_its_owner_ignores_do_not_count(tmp_path):

@@ -20,12 +20,12 @@ from typing import Any
 
 from cloudburst_runtime.config import THREAD_VARIABLES
 from cloudburst_runtime.messages import Context
-from cloudburst_runtime.sources import is_text
+from cloudburst_runtime.sources import import_path, is_text
 
 CONTEXTS_MAX = 8
 OWN_ENVIRONMENT = dict(os.environ)
 """What the runtime was started with; the environments of clients are laid over it."""
-UNTOLD_PATH = [entry for entry in sys.path if not is_text(str(entry))]
+UNTOLD_PATH = [entry for entry in import_path() if not is_text(entry)]
 """What the runtime was started with, and no client can send."""
 
 

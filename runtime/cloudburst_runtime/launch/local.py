@@ -8,6 +8,7 @@ directory whose lock can be taken belongs to a dead runtime, and the next start 
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import importlib
 import operator
@@ -28,6 +29,7 @@ from cloudburst_runtime.config import THREAD_VARIABLES, Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.names import CONFIG_NAME, LOCK_NAME, LOG_NAME, UNSAVED_MARK, UNSAVED_STATUS
+from cloudburst_runtime.sources import import_path
 from cloudburst_runtime.steady import monotonic
 
 START_SECONDS_MAX = 30.0
@@ -160,11 +162,9 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         ) from None
     try:
         process, answers = _spawn(config, directory, detached)
-    except BlockingIOError as error:
-        from cloudburst_runtime.launch.children import unforked
-
+    except OSError as error:
         arena_file.remove_runtime(directory)
-        raise RuntimeUnavailable(f"the runtime did not start: {unforked(error)}") from None
+        raise RuntimeUnavailable(f"the runtime did not start: {_unspawned(error)}") from None
     try:
         with answers:
             importlib.import_module(NEXT)
@@ -181,14 +181,14 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
 
 
 def _spawn(config: Config, directory: str, detached: bool) -> tuple[subprocess.Popen[bytes], BinaryIO]:
-    """The supervisor, and where it answers. What its interpreter prints as it starts goes to the log."""
+    """The supervisor, and where it answers. All that it prints, from its very start, goes to the log."""
     ignored = "PYTHON" if sys.flags.ignore_environment else ()  # its own `-E` would cost it the hash seed
     environment = {
         **{name: value for name, value in os.environ.items() if not name.startswith(ignored)},
         **dict.fromkeys(THREAD_VARIABLES, str(config.threads)),
         "PYTHONHASHSEED": "0",
     }
-    path = [str.__str__(entry) for entry in sys.path if isinstance(entry, str)]  # imports skip the others
+    path = import_path()
     with contextlib.ExitStack() as ours, contextlib.ExitStack() as its:
         log = os.open(os.path.join(directory, LOG_NAME), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         its.callback(os.close, log)
@@ -198,13 +198,13 @@ def _spawn(config: Config, directory: str, detached: bool) -> tuple[subprocess.P
         pipe = fcntl.fcntl(writing, fcntl.F_DUPFD_CLOEXEC, 3)  # our standard streams may be closed
         its.callback(os.close, pipe)
         code = (  # what imports make stays, and to look for garbage among it takes a tenth of the time
-            f"import gc, os, sys; gc.disable(); os.dup2({pipe}, 1); os.close({pipe}); "
-            f"sys.path[:] = {path!a}; import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
+            f"import gc, sys; gc.disable(); sys.path[:] = {path!a}; "
+            f"import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
             "from cloudburst_runtime.launch.zygote import main; main()"
         )
         process = subprocess.Popen(
             # Unbuffered: else what C code prints in one call would show in a later one.
-            [sys.executable, "-u", "-c", code, directory, "detached" if detached else "owned"],
+            [sys.executable, "-u", "-c", code, directory, str(pipe), "detached" if detached else "owned"],
             stdin=subprocess.DEVNULL if detached else subprocess.PIPE,
             stdout=log,
             stderr=log,
@@ -214,6 +214,14 @@ def _spawn(config: Config, directory: str, detached: bool) -> tuple[subprocess.P
         )
         ours.pop_all()
     return process, answers
+
+
+def _unspawned(error: OSError) -> str:
+    from cloudburst_runtime.launch.children import unforked
+
+    if error.errno == errno.E2BIG:
+        return "the environment, one of its variables or sys.path is longer than a new process may be given"
+    return f"{error.filename}: {error.strerror}" if error.filename else unforked(error)
 
 
 def _has_answered(answers: BinaryIO, seconds: float) -> bool:

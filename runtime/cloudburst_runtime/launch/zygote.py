@@ -91,13 +91,15 @@ class Supervisor:
         The runtime's directory, made by the client; mode 0700.
     owned
         Whether to end when standard input closes.
+    starter
+        The descriptor of the pipe at which whoever started it waits for ``ready``, or for why not.
     """
 
-    def __init__(self, directory: str, owned: bool) -> None:
+    def __init__(self, directory: str, owned: bool, starter: int) -> None:
         self.directory = directory
         self.owned = owned
-        self.starter = os.dup(1)  # whoever started us is to read nothing that an import may print
-        os.dup2(2, 1)
+        self.starter = starter
+        os.set_inheritable(starter, False)
         with open(os.path.join(directory, CONFIG_NAME), "rb") as file:
             config = from_json(file.read())
         if config is None:
@@ -493,8 +495,8 @@ def _report(pipe: int, trouble: str) -> None:
 
 
 def main() -> NoReturn:
-    """Its arguments are ``DIRECTORY owned|detached``; it answers on standard output, the other is its log."""
-    directory, mode = sys.argv[1:3]
+    """Its arguments are ``DIRECTORY DESCRIPTOR owned|detached``; what it prints goes to the log."""
+    directory, starter, mode = sys.argv[1:4]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     adopt_orphans()
-    Supervisor(directory, mode == "owned").run()
+    Supervisor(directory, mode == "owned", int(starter)).run()
