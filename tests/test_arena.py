@@ -559,6 +559,19 @@ def test_sweeping_removes_the_arenas_of_runtimes_that_are_gone(tmp_path: Path) -
     assert not arena_file.is_reachable(str(alive))
 
 
+def test_sweeping_leaves_the_arenas_of_a_runtime_whose_directory_it_cannot_see(tmp_path: Path) -> None:
+    (private := tmp_path / "private").mkdir()
+    arena_file.make_directory(str(private))
+    kept = arena_file.keep(str(private))
+    private.rmdir()
+    arena_file.sweep()
+    assert arena_file.is_reachable(str(private))
+    for fd in kept:
+        os.close(fd)
+    arena_file.sweep()
+    assert not arena_file.is_reachable(str(private))
+
+
 def test_only_the_user_gets_in(runtime: str, arena: Arena) -> None:
     put(arena, 1)
     directory = os.path.join(arena_file.ROOT, arena_file.directory_name(runtime))

@@ -110,8 +110,7 @@ class Supervisor:
         self.lock.write(str(os.getpid()))
         self.lock.flush()
         make_clock(directory)  # here, where no test of a user's has set the clock
-        self.place = os.open(directory, os.O_RDONLY)
-        fcntl.flock(self.place, fcntl.LOCK_SH)  # systemd-tmpfiles cleans no directory up that is locked
+        self.kept: list[int] = []
         self.state_lock: io.FileIO | None = None
         self.children: dict[int, str] = {}
         self.pids: dict[str, int] = {}
@@ -133,6 +132,7 @@ class Supervisor:
         try:
             self._claim_state()
             arena_file.make_directory(self.directory)
+            self.kept = arena_file.keep(self.directory)
             self._start()
             self._serve()
         finally:
@@ -347,7 +347,8 @@ class Supervisor:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         self.hub.close()
         self.lock.close()
-        os.close(self.place)
+        for fd in self.kept:
+            os.close(fd)
         if state and self.state_lock is not None:
             self.state_lock.close()
         os.close(self.wakeup_r)

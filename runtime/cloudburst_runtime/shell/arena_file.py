@@ -86,6 +86,19 @@ def make_directory(runtime: str) -> None:
         os.symlink(os.path.abspath(runtime), os.path.join(path, LINK))
 
 
+def keep(runtime: str) -> list[int]:
+    """Descriptors that keep a runtime's directory and that of its arenas from being cleaned up, while open.
+
+    Neither `sweep` nor systemd-tmpfiles removes a directory that is locked.
+    """
+    kept = []
+    for path in (runtime, os.path.join(ROOT, directory_name(runtime))):
+        with contextlib.suppress(OSError):
+            kept.append(os.open(path, os.O_RDONLY))
+            fcntl.flock(kept[-1], fcntl.LOCK_SH)
+    return kept
+
+
 def remove_directory(runtime: str) -> None:
     """Remove a runtime's arenas. What processes have mapped they keep."""
     _remove(os.path.join(ROOT, directory_name(runtime)))
@@ -109,7 +122,10 @@ def is_reachable(runtime: str) -> bool:
 
 
 def sweep() -> None:
-    """Remove the arenas of this user's runtimes that have no directory any more."""
+    """Remove the arenas of this user's runtimes that have no directory any more, unless they are kept.
+
+    That of a runtime with a ``/tmp`` of its own, as services have, is there without being seen.
+    """
     with contextlib.suppress(OSError):
         for name in os.listdir(ROOT):
             if name.startswith(_prefix()) and _is_abandoned(os.path.join(ROOT, name)):
@@ -118,9 +134,20 @@ def sweep() -> None:
 
 def _is_abandoned(path: str) -> bool:
     try:
-        return not os.path.exists(os.readlink(os.path.join(path, LINK)))
+        return not os.path.exists(os.readlink(os.path.join(path, LINK))) and not _is_kept(path)
     except OSError:
         return time.time() - os.lstat(path).st_mtime > ABANDONED_SECONDS
+
+
+def _is_kept(path: str) -> bool:
+    fd = os.open(path, os.O_RDONLY)
+    try:
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return True
+    finally:
+        os.close(fd)
+    return False
 
 
 # ---------------------------------------------------------------- files
