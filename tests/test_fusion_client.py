@@ -164,6 +164,9 @@ def test_a_call_with_an_output_key_is_one_task_with_that_key(client: clients.Ben
     tasks = tasks_in(effects + client.take(SendNow()))
     sent = {number: (header.plan, header.output_key) for number, (_, header, _) in tasks.items()}
     assert sent == {number: (-5, f"k{number}") for number in numbers}
+    for executor in {peer for peer, _, _ in tasks.values()}:
+        there = [number for number, (peer, _, _) in tasks.items() if peer == executor]
+        assert there == sorted(there)
 
 
 @pytest.mark.parametrize("option", [{"record": True}, {"watched": True}])

@@ -67,16 +67,18 @@ def numbers(message):
 
 
 def tasks_in(effects):
-    """By number, all that a call is sent: its executor, its header, its arguments."""
+    """By number, all that a call is sent, which is sent once: its executor, its header, its arguments."""
     tasks = {}
     for peer, made in sent(effects):
         message = unpack(pack(made))
         if type(message) is Call:
+            assert message.header.number not in tasks
             tasks[message.header.number] = (peer, message.header, message.args)
         elif type(message) is Calls:
             plans = message.plans or [message.header.plan] * len(message.numbers)
             keys = message.keys or [message.header.output_key] * len(message.numbers)
             for number, plan, key, args in zip(message.numbers, plans, keys, message.args, strict=True):
+                assert number not in tasks
                 tasks[number] = (
                     peer,
                     replace(message.header, number=number, plan=plan, output_key=key),
