@@ -1,6 +1,7 @@
 """``python -m benchmarks [--quick] [--only TEXT] [--peers NAMES] [--json FILE] [--resume]``.
 
-Law: the file has the figures of a run that came to its end; those of one on its way lie beside it.
+Law: the file has the figures of a run that came to its end; those of one on its way lie beside it,
+where only a run with the same options replaces them.
 """
 
 from __future__ import annotations
@@ -9,13 +10,15 @@ import argparse
 import json
 import signal
 import sys
+import zlib
 from functools import partial
 from pathlib import Path
 
 import benchmarks.cases  # noqa: F401  registers the cases
 from benchmarks.case import CASES, FULL, QUICK, Case, Effort
+from benchmarks.chosen import Result
 from benchmarks.contender import PEERS
-from benchmarks.run import Bench, Result
+from benchmarks.run import Bench
 from benchmarks.table import table
 
 ENDINGS = (signal.SIGTERM, signal.SIGHUP)
@@ -29,10 +32,11 @@ def main(arguments: list[str] | None = None) -> None:
     peers = [name for name in options.peers.split(",") if name]
     bench = Bench(effort, peers, say=lambda line: print(line, flush=True))
     listed, target = chosen(effort, options.only), Path(options.json)
-    so_far, earlier = target.with_name(f"{target.name}.part"), None
+    asked = zlib.crc32(repr((options.quick, options.only, peers)).encode())
+    so_far, earlier = target.with_name(f"{target.name}.{asked:08x}.part"), None
     if options.resume:
         if not so_far.exists():
-            command.error(f"there is no run to go on with: {so_far} does not exist")
+            command.error(f"there is no run with these options to go on with: {so_far} does not exist")
         earlier = json.loads(so_far.read_text())
         if why := bench.why_not_continued(earlier, listed):
             command.error(f"this run cannot go on with that in {so_far}: {why}")
@@ -88,4 +92,7 @@ if __name__ == "__main__":
     for ending in ENDINGS:
         if signal.getsignal(ending) == signal.SIG_DFL:  # not behind `nohup`
             signal.signal(ending, _end)
-    main()
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)

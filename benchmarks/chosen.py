@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from typing import Any
 
+Result = dict[str, Any]
 OURS = "cloudburst-nb"
 
 
-def by_name(result: dict[str, Any], name: str) -> dict[str, Any] | None:
+def by_name(result: Result, name: str) -> dict[str, Any] | None:
     """The case of that name.
 
     Examples
@@ -26,7 +27,7 @@ def ours(case: dict[str, Any] | None) -> dict[str, Any] | None:
     return next((each for each in case["rows"] if each["role"] == "ours"), None) if case else None
 
 
-def row(result: dict[str, Any], name: str, label: str = "", role: str = "") -> dict[str, Any] | None:
+def row(result: Result, name: str, label: str = "", role: str = "") -> dict[str, Any] | None:
     """A row by its case and label or role; this project's first one, if neither is given."""
     case = by_name(result, name)
     if case is None or not (label or role):

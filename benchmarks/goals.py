@@ -13,10 +13,9 @@ from benchmarks.cases.arrays import AROUND
 from benchmarks.cases.calls import BESIDE_ZMQ
 from benchmarks.cases.chains import HOP, ON_TWO
 from benchmarks.cases.levels import LATENCY, label
-from benchmarks.chosen import OURS, by_name, ours, row
+from benchmarks.chosen import OURS, Result, by_name, ours, row
 from benchmarks.table import figure_text
 
-Result = dict[str, Any]
 RATIO = "×"
 AWAITED = "cloudburst-nb, await"
 

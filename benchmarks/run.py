@@ -23,6 +23,7 @@ from benchmarks import case as cases
 from benchmarks import curves
 from benchmarks.calm import Calm
 from benchmarks.case import Case, Effort
+from benchmarks.chosen import Result
 from benchmarks.contender import PEERS, contender_class, missing, version_of
 from benchmarks.lives import Lives
 from benchmarks.measure import figures, ratio
@@ -30,7 +31,6 @@ from benchmarks.stations import Station, StationError, StationLost, at_once
 
 OURS, MACHINE, BARE, LIFE = "cloudburst", "machine", "bare", "life"
 Say = Callable[[str], None]
-Result = dict[str, Any]
 
 
 class Source(Protocol):
@@ -153,6 +153,7 @@ class Bench:
         self._sources: dict[str, Source] = {}
         self._code = _digest_of_code()
         self._lost: set[str] = set()
+        self._started: set[str] = set()
         self._calm = Calm(self._try_machine, effort.calm_seconds)
         self.peers: dict[str, dict[str, str]] = {}
         for name in peers:
@@ -202,15 +203,14 @@ class Bench:
     def why_not_continued(self, earlier: Result, chosen: list[Case]) -> str:
         """Why a run that was cut short and this one would not make a whole; empty if they do.
 
-        No ratio reaches from one case or curve into another, so time may pass between them.
+        Ratios are of rows of one case or curve, so time may pass between these.
         """
         setting, names = self._setting(), [(case["group"], case["name"]) for case in earlier["cases"]]
         same = {
             "machine": {**earlier["machine"], "date": ""} == {**setting["machine"], "date": ""},
             "state of the code": earlier["code"] == setting["code"],
-            "effort": earlier["quick"] == setting["quick"],
-            "choice of peers": _versions(earlier["peers"]) == _versions(self.peers),
-            "choice of cases": names == [(case.group, case.name) for case in chosen[: len(names)]],
+            "version of a peer": _versions(earlier["peers"]) == _versions(self.peers),
+            "list of cases": names == [(case.group, case.name) for case in chosen[: len(names)]],
         }
         return next((f"it had another {what}" for what, alike in same.items() if not alike), "")
 
@@ -306,9 +306,11 @@ class Bench:
             try:
                 self._sources[key] = self._open(entry)
             except StationError as error:
-                if entry.contender in self.peers and not entry.options:  # else it may start as usual
+                may_start = entry.options or key in self._started  # as usual, or for the next case
+                if entry.contender in self.peers and not may_start:
                     self.peers[entry.contender]["skipped"] = f"it did not start: {error}"
                 raise
+            self._started.add(key)
         return self._sources[key]
 
     def _open(self, entry: Entry) -> Source:

@@ -359,15 +359,39 @@ def test_a_contender_that_does_not_start_is_left_out_with_the_reason(monkeypatch
     assert [row["role"] for row in result["cases"][0]["rows"]] == ["limit", "bare", "ours"]
 
 
+def test_a_peer_that_does_not_start_again_has_taken_part_all_the_same(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    bench, starts = run.Bench(TINY, ["futures"], lambda _: None), itertools.count()
+
+    def start(entry: run.Entry) -> Watched:
+        if entry.role == "peer" and next(starts):
+            raise StationLost("no room")
+        return Watched(0)
+
+    monkeypatch.setattr(bench, "_open", start)
+    bench.run([Case("g", "first", "noop")])
+    result = bench.run([Case("g", "second", "noop")])
+    assert result["cases"][0]["notes"] == {"ProcessPoolExecutor": "no room"}
+    assert not result["peers"]["futures"]["skipped"]
+
+
 @pytest.mark.processes
-def test_a_run_that_is_asked_to_end_leaves_nobody_suspended(tmp_path: Path) -> None:
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+def test_a_run_that_is_asked_to_end_leaves_nobody_suspended(number: int, tmp_path: Path) -> None:
     command = [*CALLS, "--json", str(tmp_path / "bench.json")]
-    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, env=ENVIRONMENT) as process:
+    with subprocess.Popen(
+        command,
+        cwd=ROOT,
+        stdout=subprocess.PIPE,
+        env=ENVIRONMENT,
+        preexec_fn=lambda: signal.signal(number, signal.SIG_DFL),  # the tests may run in the background
+    ) as process:
         assert process.stdout is not None
         assert b"no-op call" in process.stdout.readline()
         family = descendants(process.pid)
-        process.terminate()
-        assert process.wait(60) == 128 + signal.SIGTERM
+        process.send_signal(number)
+        assert process.wait(60) == 128 + number
     assert len(family) > 3
     assert not psutil.wait_procs(family, timeout=60)[1]
 
@@ -439,21 +463,26 @@ def test_a_run_goes_on_where_it_was_cut_short(
     assert list(cut_short.target.parent.iterdir()) == [cut_short.target]
 
 
-@pytest.mark.parametrize(
-    ("other", "why"),
-    [
-        (["--quick"], "another effort"),
-        (["--peers", "futures"], "another choice of peers"),
-        (["--only", "no-op"], "another choice of cases"),
-        (["--json", "nowhere.json"], "no run to go on with"),
-    ],
-)
-def test_a_run_does_not_go_on_with_another(
-    other: list[str], why: str, cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize("other", [["--quick"], ["--peers", "futures"], ["--only", "chain of 2"]])
+def test_a_run_with_other_options_neither_goes_on_with_it_nor_ends_it(
+    other: list[str], cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit):
         main([*cut_short.arguments, "--resume", *other])
-    assert why in capsys.readouterr().err
+    assert "no run with these options" in capsys.readouterr().err
+    main([*cut_short.arguments, *other])
+    cut_short.measured[3:] = []
+    main([*cut_short.arguments, "--resume"])
+    assert cut_short.measured[3:] == [case.name for case in chosen(FULL, "chain of")][2:]
+
+
+def test_a_run_does_not_go_on_with_one_of_other_cases(
+    cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("benchmarks.__main__.chosen", lambda effort, only: chosen(effort, only)[1:])
+    with pytest.raises(SystemExit):
+        main([*cut_short.arguments, "--resume"])
+    assert "another list of cases" in capsys.readouterr().err
 
 
 def test_nor_with_one_of_other_code(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from benchmarks.case import Case, Effort, cases_of, messages_limit
 
 GROUP = "Throughput"
@@ -48,10 +50,15 @@ def many(effort: Effort) -> list[Case]:
         ),
         Case(GROUP, f"map over {count:,} elements", "mapped", (count,), each="element", **limit),
         *(
-            Case(GROUP, name.format(count), probe, (count,), peers=False, each=each, **limit)
+            Case(GROUP, name.format(count), probe, (count,), peers=False, each=each, **limit, **_own(probe))
             for name, probe, each in OURS_ALONE[: 1 if effort.quick else None]
         ),
     ]
+
+
+def _own(probe: str) -> dict[str, Any]:
+    """A runtime of its own for what leaves more keys behind with each sample."""
+    return {"options": {"only_for": "output keys"}} if probe == "chains_into_keys" else {}
 
 
 @cases_of
