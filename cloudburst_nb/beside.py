@@ -3,8 +3,8 @@
 Law: this module finds them, and brings an edited one up to date; it does not know what is packed.
 
 Executors live longer than an edit of ``helpers.py``, so a module that the user edits must not be imported
-there once and for all. What lies under the working directory, or beside the notebook or script, and is
-not installed (`cloudburst_runtime.sources`) is taken along.
+there once and for all. What lies under the working directory, under that in which the kernel began, or beside
+the notebook or script, and is not installed (`cloudburst_runtime.sources`) is taken along.
 
 When a function is registered, each such module that it reaches, and whose file changed since the import,
 is executed again, in place, in the way of ``importlib.reload``; but from the source, as the bytecode
@@ -185,6 +185,9 @@ def roots() -> list[str]:
         folders.append(os.getcwd())
     callers = _fact(main, "__file__"), _fact(main, "__vsc_ipynb_file__"), os.environ.get("JPY_SESSION_NAME")
     folders += [os.path.dirname(c) for c in callers if isinstance(c, str) and os.path.isabs(c)]
+    if callable(get_ipython := _fact(main, "get_ipython")):  # not all servers say where the notebook is
+        began = getattr(get_ipython(), "starting_dir", None)
+        folders += [began] if isinstance(began, str) else []
     folders += [os.path.realpath(folder) for folder in folders]
     closed = dict.fromkeys(os.path.join(folder, "") for folder in folders)
     launchers = tuple(libraries())  # python -m ipykernel

@@ -62,6 +62,16 @@ def test_a_module_beside_the_notebook_travels_by_value(project: Any, tmp_path_fa
     assert elsewhere(box.data, "type(f).__name__", away) == "Box"
 
 
+def test_it_does_so_also_when_the_kernel_has_gone_to_another_directory(
+    project: Any, tmp_path_factory: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shell = types.SimpleNamespace(starting_dir=str(project(helpers="def scale(x): return 2 * x")))
+    monkeypatch.setattr(sys.modules["__main__"], "get_ipython", lambda: shell, raising=False)
+    names = cell("import helpers\ndef f(x): return helpers.scale(x)")
+    monkeypatch.chdir(tmp_path_factory.mktemp("data"))
+    assert elsewhere(pack(names["f"]).spec.payload, "f(2)", tmp_path_factory.mktemp("away")) == 4
+
+
 def test_an_edit_reaches_the_next_registration(project: Any, tmp_path_factory: Any) -> None:
     project(helpers="def scale(x): return 2 * x\n")
     names = cell("import helpers\nfrom helpers import scale\ndef f(x): return helpers.scale(x), scale(x)")
