@@ -25,6 +25,7 @@ from cloudburst_nb.packaging import Packed, raw_reduce, unpack
 from cloudburst_nb.reading import may_take
 from cloudburst_nb.typed import P, T_co
 from cloudburst_runtime import inplace
+from cloudburst_runtime.imported import variables_of
 
 if TYPE_CHECKING:
     from cloudburst_nb.client import Client
@@ -227,7 +228,16 @@ class CloudFunction(Composable, Generic[P, T_co]):
         144
         """
         args, kwargs = filled(args, kwargs)
-        return _inline.call(self._run_here, args, kwargs)
+        return _inline.call(self._as_reloaded()._run_here, args, kwargs)
+
+    def _as_reloaded(self) -> CloudFunction[P, T_co]:
+        """What has its place in its module, if that was executed again: IPython's autoreload brings plain
+        functions up to date that were imported by name, and calls go by name anyway."""
+        newest: Any = runtimes.state.known.get(self.name, self)
+        if newest is self or self.__module__ == "__main__":
+            return self
+        in_module: Any = variables_of(sys.modules.get(self.__module__)).get(getattr(self, "__name__", ""))
+        return newest if newest is in_module else self
 
     def _fetch_code(self) -> None:
         """Of a function that was looked up by name: its code, from the runtime."""

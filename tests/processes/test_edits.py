@@ -201,3 +201,31 @@ def test_an_edit_does_not_execute_another_module_that_is_imported_lazily(told: T
             print(run(lambda: __import__("helpers").N))
         """
     ) == ["1", "2"]
+
+
+def test_a_folder_of_the_import_path_is_found_that_was_not_there_at_first(told: Told) -> None:
+    assert told("""
+        sys.path.append(os.path.abspath("libs"))
+        def version():
+            try:
+                import late
+            except ImportError:
+                return None
+            return late.VERSION
+        print(run(version))
+        write("libs/late", "VERSION = 1")
+        print(run(version))
+    """) == ["None", "1"]
+
+
+def test_local_follows_a_reloaded_module_as_calls_do(told: Told) -> None:
+    assert told("""
+        text = "import cloudburst_nb as cb\\n@cb.function\\ndef answer(): return {}"
+        write("low", text.format(1))
+        import low
+        from low import answer
+        print(answer().get(60), answer.local())
+        write("low", text.format(22))
+        importlib.reload(low)
+        print(answer().get(60), answer.local())
+    """) == ["1", "1", "22", "22"]

@@ -46,6 +46,7 @@ class Edits:
         if not self._roots.issuperset(roots):
             self._roots.update(roots)
             self._sources = Sources(sorted(self._roots))
+        _look_again_for_missing_folders()
         edited = [spec for spec, stamp in list(self._noted.values()) if _stamp(spec) not in (stamp, None)]
         for spec in edited:
             with contextlib.suppress(OSError):  # it cannot tell two versions of one size and second
@@ -82,6 +83,13 @@ class Edits:
             _variables(folder).pop(part, None)
         for name in names:
             self._noted.pop(name, None)
+
+
+def _look_again_for_missing_folders() -> None:
+    """Python never does. `importlib.invalidate_caches` would import all that reads packages' metadata."""
+    for folder, finder in list(sys.path_importer_cache.items()):
+        if finder is None and os.path.isdir(folder):
+            sys.path_importer_cache.pop(folder, None)
 
 
 def _way_to(name: str) -> Iterator[str]:
