@@ -145,6 +145,18 @@ def test_a_variable_that_is_gone_from_the_environment_is_gone_for_what_is_regist
         assert set(cb.gather([after() for _ in range(4)], timeout=LIMIT)) == {None}
 
 
+def test_a_function_has_the_time_zone_in_which_it_was_registered(monkeypatch):
+    def hour():
+        return time.localtime(0).tm_hour
+
+    with monkeypatch.context() as patch:
+        patch.setenv("TZ", "JST-9")
+        in_japan = cb.function(hour, name="hour in Japan")
+    here = cb.function(hour, name="hour here")
+    for _ in range(3):
+        assert (in_japan().get(LIMIT), here().get(LIMIT)) == (9, hour())
+
+
 def test_the_notebooks_own_number_of_threads_is_not_that_of_each_executor(monkeypatch):
     """A batch system sets it to all cores of the job, and a library reads it when a call imports that."""
     monkeypatch.setenv("OMP_NUM_THREADS", "64")

@@ -15,6 +15,7 @@ import functools
 import os
 import posix
 import sys
+import time
 from collections.abc import Callable, Iterator, Set
 from typing import Any
 
@@ -94,6 +95,7 @@ class Whereabouts:
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""
         environ = {name: value for name, value in environ.items() if name not in THREAD_VARIABLES}
+        zone = os.environ.get("TZ")
         for name in self._lent - environ.keys():
             if name in OWN_ENVIRONMENT:
                 os.environ[name] = OWN_ENVIRONMENT[name]
@@ -102,6 +104,8 @@ class Whereabouts:
         for name, value in environ.items():  # `update` asks all classes of mappings: their pages are copied
             os.environ[name] = value
         self._lent = environ.keys()
+        if os.environ.get("TZ") != zone:
+            time.tzset()
 
     def hear_of_moves(self) -> None:
         """Have `os` say when user code goes to another directory: between the calls of a row, or of a DAG
