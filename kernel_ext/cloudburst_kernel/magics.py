@@ -11,6 +11,7 @@ from __future__ import annotations
 import ast
 import contextlib
 import os
+import unicodedata
 from collections.abc import Coroutine
 from difflib import get_close_matches
 from inspect import isasyncgenfunction, isgeneratorfunction
@@ -273,7 +274,7 @@ class CloudburstMagics(Magics):
 
     def _target(self, name: str) -> Any:
         """What `call` calls: a function or DAG of the notebook, or a registered one."""
-        mine = self.shell.user_ns.get(name)
+        mine = self.shell.user_ns.get(unicodedata.normalize("NFKC", name))  # as Python reads a name
         if client.is_node(mine) and callable(mine):
             return mine
         api = client.api()

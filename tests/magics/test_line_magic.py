@@ -157,6 +157,11 @@ def test_call_evaluates_its_arguments_in_the_notebook(run, shell, arguments, arg
     assert shell.run_line_magic("cloudburst", f"call f {arguments}") == ("future", "f", args, kwargs)
 
 
+def test_call_reads_a_name_as_python_does(run, shell):
+    run("%%cloudburst\ndef \N{MICRO SIGN}(): ...\n")
+    assert shell.run_line_magic("cloudburst", "call \N{MICRO SIGN}")[1] == "\N{GREEK SMALL LETTER MU}"
+
+
 def test_call_finds_registered_functions_and_dags(run, shell, cb):
     run("%%cloudburst\ndef f(): ...\n")
     cb.function(lambda: 0, name="my f")
