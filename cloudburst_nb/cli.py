@@ -21,6 +21,8 @@ from cloudburst_nb import options
 
 PROGRAM = "cloudburst-nb"
 FAILED, USAGE, TIMED_OUT, INTERRUPTED = 1, 2, 3, 130
+WITH_FILES = ("notebook", "notebooks", "record", "directory", "state_dir")
+"""The arguments of commands that need a working directory."""
 CHECKERS = (
     "isoduration",
     "rfc3339_validator",
@@ -84,6 +86,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _run_command(argv: Sequence[str] | None) -> int:
     _open_standard_streams()
     arguments = _parser().parse_args(_guard(sys.argv[1:] if argv is None else list(argv)))
+    if any(map(vars(arguments).get, WITH_FILES)) and not _has_working_directory():
+        return _complain("the working directory has been removed: go to another one", "", USAGE)
     if "notebook" in arguments or "notebooks" in arguments:
         _import_little()
         if argv is None:  # the process is ours, and short: what garbage there is may stay
@@ -109,6 +113,13 @@ def _run_command(argv: Sequence[str] | None) -> int:
             raise
         _write_nothing_more()
         return _complain("there is no room for what is written", str(error), FAILED)
+
+
+def _has_working_directory() -> bool:
+    try:
+        return bool(os.getcwd())
+    except FileNotFoundError:
+        return False
 
 
 def _import_little() -> None:

@@ -15,7 +15,6 @@ import os
 import signal
 import stat
 import sys
-import tempfile
 import threading
 import traceback
 from collections.abc import Iterator
@@ -65,8 +64,9 @@ def _stay(address: str) -> None:
         _forget(address)
 
 
-def _started(arguments: argparse.Namespace, detach: bool) -> Any:
-    """The client of a new runtime, whose addresses were printed."""
+@contextlib.contextmanager
+def _started(arguments: argparse.Namespace, detach: bool) -> Iterator[Any]:
+    """The client of a new runtime, whose addresses were printed. A command that fails leaves no runtime."""
     options = {
         "executors": arguments.executors,
         "state_dir": arguments.state_dir,
@@ -80,10 +80,19 @@ def _started(arguments: argparse.Namespace, detach: bool) -> Any:
         client = cb.up(**given, detach=detach)
     except (TypeError, ValueError) as error:
         raise UsageError(str(error)) from None
-    print(client.address, flush=True)
-    if arguments.listen is not None:
-        print(f"{client.addresses[-1]} with key file {client.key_file}", flush=True)
-    return client
+    with client:
+        try:
+            far = (
+                []
+                if arguments.listen is None
+                else [f"{client.addresses[-1]} with key file {client.key_file}"]
+            )
+            print("\n".join([client.address, *far, ""]), end="", flush=True)  # in one piece, for `head -1`
+            yield client
+        except BaseException:
+            if detach:
+                client.shutdown()
+            raise
 
 
 def store(arguments: argparse.Namespace) -> int:
@@ -352,9 +361,11 @@ def _changed() -> Iterator[list[str]]:
 
 
 def _memory() -> Path:
-    home = os.environ.get("XDG_RUNTIME_DIR", "")
-    if not os.access(home, os.W_OK | os.X_OK):  # after `su` it may be that of somebody else
-        home = tempfile.gettempdir()
+    """The same from any directory, and when the disk is full; after `su` a place may be somebody else's."""
+    places = (os.environ.get(name, "") for name in ("XDG_RUNTIME_DIR", "TMPDIR"))
+    home = next(
+        (each for each in places if os.path.isabs(each) and os.access(each, os.W_OK | os.X_OK)), "/tmp"
+    )
     return Path(home) / f"cloudburst-nb-cli-{os.getuid()}" / "address"
 
 

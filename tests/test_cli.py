@@ -169,9 +169,10 @@ def test_an_address_is_kept_though_the_users_runtime_directory_is_not_there(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "nowhere"))
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
     assert cli.main(["up"]) == 0
     assert commands.recall() == "fake:1"
+    assert [path.read_text() for path in tmp_path.glob("*/address")] == ["fake:1\n"]
 
 
 @pytest.mark.usefixtures("fake")
@@ -230,6 +231,29 @@ def test_kv_takes_a_large_value_from_a_pipe(fake: FakeModule, monkeypatch: pytes
 class FullDisk(io.StringIO):
     def flush(self) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+def test_up_leaves_no_runtime_of_which_it_could_not_tell(
+    fake: FakeModule, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cli, "_write_nothing_more", lambda: None)
+    monkeypatch.setattr("sys.stdout", FullDisk())
+    assert cli.main(["up"]) == 1
+    assert fake.calls[1:] == ["shutdown", "left"]
+
+
+@pytest.mark.usefixtures("fake")
+@pytest.mark.parametrize("line", ["run /a.ipynb", "replay /a.record", "up --state-dir state"])
+def test_a_working_directory_that_is_gone_is_named_where_it_is_needed(
+    line: str, tmp_path: Path, capsys: Captured, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (gone := tmp_path / "gone").mkdir()
+    monkeypatch.chdir(gone)
+    gone.rmdir()
+    monkeypatch.setattr(cli, "_import_little", lambda: None)
+    assert cli.main(line.split()) == 2
+    assert "the working directory has been removed" in capsys.readouterr().err
+    assert cli.main(["kv", "get", "--address", "here", "a"]) == 0
 
 
 @pytest.mark.usefixtures("fake")
