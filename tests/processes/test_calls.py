@@ -78,6 +78,20 @@ def test_a_figure_that_a_function_shows_comes_with_its_call_and_can_be_returned_
         assert future._repr_html_().count('alt="figure"') == 1
 
 
+def test_a_function_may_use_the_display_that_notebooks_have_without_an_import(monkeypatch):
+    monkeypatch.setattr("builtins.display", print, raising=False)
+
+    @cb.function
+    def report():
+        from matplotlib.figure import Figure
+
+        display("a", [1])  # noqa: F821
+        display(Figure(), clear=True)  # noqa: F821
+
+    (future := report()).get(LIMIT)
+    assert (future.stdout, [data[:4] for data in future.figures]) == ("'a'\n[1]\n", [b"\x89PNG"])
+
+
 def test_a_parameter_may_be_named_self():
     @cb.function
     def named(self, x=1):

@@ -1,6 +1,7 @@
 """A runtime starts and works wherever its owner does: in containers, services and odd interpreters."""
 
 import os
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -13,7 +14,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.launch import local
 from cloudburst_runtime.messages import Context
-from tests.processes.watching import PATIENCE
+from tests.processes.watching import PATIENCE, directory_of
 
 SCRIPT = """
 import os, sys
@@ -117,3 +118,16 @@ def test_an_executor_may_stay_where_it_may_not_go(tmp_path, monkeypatch):
     Whereabouts().enter(Context(os.getcwd()))
     with pytest.raises(PermissionError, match="is closed to this executor"):
         Whereabouts().enter(Context(str(tmp_path)))
+
+
+@pytest.mark.usefixtures("alone")
+def test_a_runtime_whose_directory_was_removed_says_so_when_it_needs_an_executor():
+    client = cb.up(executors=1)
+    die = cb.function(lambda: os._exit(1), name="die", retries=1)
+    assert cb.function(lambda: 1, name="one")().get(PATIENCE) == 1
+    shutil.rmtree(directory_of(client))
+    with pytest.raises(RuntimeUnavailable, match=r"has been removed.*cb\.down"):
+        die().get(PATIENCE)
+    cb.down()
+    cb.up(executors=1)
+    assert cb.function(lambda: 2, name="two")().get(PATIENCE) == 2

@@ -1,4 +1,4 @@
-"""What user code shows with ``pyplot.show()``: pictures that reach the notebook with the call.
+"""What user code shows with ``pyplot.show()`` or ``display``: pictures that reach the notebook with the call.
 
 Law: matplotlib is not imported here. What is kept of one call is bounded.
 
@@ -48,6 +48,16 @@ def keep(figure: Any) -> None:
         sys.stderr.write(f"a figure is not shown: those of one call may take {limit} MB\n")
         return
     shown.append(data)
+
+
+def display(*things: object, **options: object) -> None:
+    """Stands for what IPython makes a builtin: it keeps figures, and prints all else."""
+    figures = imported("matplotlib.figure", "Figure")
+    for thing in things:
+        if figures is not None and isinstance(thing, figures.Figure):
+            keep(thing)
+        else:
+            sys.stdout.write(f"{thing!r}\n")
 
 
 def take() -> list[bytes]:

@@ -10,6 +10,7 @@ was killed) it ends them all, with whatever they have started, and removes the r
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import fcntl
 import functools
@@ -77,6 +78,7 @@ SEE_OUT_MILLISECONDS_MAX = 1_000
 SAVE_MILLISECONDS_MAX = 4_000
 """How long the node may take to write what it has, and then the other stores: all that is less than
 `local.LocalRuntime.stop` waits before it kills."""
+REMOVED = "the runtime's directory {} has been removed, with its sockets: call cb.down() and cb.up()"
 GATEWAY_SECONDS_MAX = 60.0
 GATEWAYS_MAX = 100
 """So many are forked, one after the other: what ends each of them at once is not to go on for ever."""
@@ -156,6 +158,7 @@ class Supervisor:
         """Ready only once there is a node: that is who clears up, should this process be killed."""
         config = self.config
         sys.meta_path[:0] = (figures.StandIn, workers.FINDER)  # theirs may be among what is to be imported
+        vars(builtins)["display"] = figures.display
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
         self._start_node()
@@ -323,6 +326,9 @@ class Supervisor:
     def _spawn(self, message: Spawn) -> None:
         """One that there is no process for has ended before it was ready: all others go on."""
         name = message.name
+        if not os.path.isdir(self.directory):
+            self.hub.send(NODE, Exited(name, REMOVED.format(self.directory), None))
+            return
         try:
             if is_store(name):
                 self._fork(name, lambda: self._run_store(message))
