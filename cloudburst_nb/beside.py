@@ -30,7 +30,7 @@ from typing import Any, NamedTuple
 from cloudburst_runtime.by_value import BY_VALUE
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.imported import variables_of
-from cloudburst_runtime.slices import global_names
+from cloudburst_runtime.reads import global_names
 from cloudburst_runtime.sources import Sources, libraries
 
 from .capturing import Variable, is_marked, survey

@@ -4,8 +4,8 @@ Law: this module looks and never changes anything. It knows Python's functions a
 becomes of them.
 
 A function that travels by value takes with it the cells of its closure, its defaults, and each global
-that its code loads or that the code of its nested functions loads: the rule by which cloudpickle takes
-them. Whatever of that travels by value in turn (a helper of the notebook, a class) takes its own
+that it reads, also in nested functions, in the bodies of classes and in queries (`reads.globals_read`).
+Whatever of that travels by value in turn (a helper of the notebook, a class) takes its own
 variables along, so the walk goes on until it reaches what is imported on the other side.
 """
 
@@ -21,9 +21,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from cloudburst_runtime import by_value, decorated, guards
-from cloudburst_runtime.slices import global_names
+from cloudburst_runtime.reads import GLOBAL_READS, global_names, globals_read, in_class_bodies
 
-GLOBAL_READS = ("LOAD_GLOBAL",)
 GLOBAL_WRITES = ("STORE_GLOBAL", "DELETE_GLOBAL")
 MISSING = object()
 
@@ -210,9 +209,7 @@ def _of_function(function: types.FunctionType) -> Iterator[tuple[str, object]]:
             continue
         if name != "__class__":  # what a method's super() refers to
             yield name, value
-    for name in global_names(function.__code__, GLOBAL_READS):
-        if name in function.__globals__:
-            yield name, function.__globals__[name]
+    yield from globals_read(function).items()
     named = function.__code__.co_varnames[: function.__code__.co_argcount]
     defaults = function.__defaults__ or ()
     yield from zip(named[len(named) - len(defaults) :], defaults, strict=True)
@@ -228,7 +225,7 @@ def _absent(part: object) -> list[str]:
     own = global_names(part.__code__, GLOBAL_WRITES)
     return empty + [
         name
-        for name in global_names(part.__code__, GLOBAL_READS)
+        for name in global_names(part.__code__, GLOBAL_READS) + in_class_bodies(part.__code__)
         if name not in part.__globals__ and not hasattr(builtins, name) and name not in own
     ]
 

@@ -14,7 +14,7 @@ from inspect import getattr_static
 from itertools import compress, pairwise
 
 from cloudburst_runtime.messages import LibraryUse
-from cloudburst_runtime.slices import codes_in
+from cloudburst_runtime.reads import codes_in
 
 _OF_THE_STORE = frozenset(("get", "put", "delete", "get_object", "put_object", "consistency", "now", "close"))
 _SEE_LOCALS = frozenset(("locals", "vars", "eval", "exec", "f_locals"))

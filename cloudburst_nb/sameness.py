@@ -15,12 +15,12 @@ import types
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, raw_of
+from cloudburst_nb.capturing import beside, by_reference, raw_of
 from cloudburst_nb.content import Tree, Walk, digest_of, pack_tree
 from cloudburst_nb.packaging import Packed
 from cloudburst_runtime import annotated, decorated
 from cloudburst_runtime.annotated import annotations_of
-from cloudburst_runtime.slices import global_names
+from cloudburst_runtime.reads import globals_read
 
 PARTS_MAX = 100_000
 """Of more parts than this, to look at which takes a second, nothing is known."""
@@ -105,9 +105,7 @@ class _Thorough(Walk):
     def _function(self, value: Any) -> Tree:
         if decorated.is_dispatcher(value):
             return ["chooses from", self._in_order(value.registry)]
-        names = [name for name in global_names(value.__code__, GLOBAL_READS) if name in value.__globals__]
-        carried = {name: value.__globals__[name] for name in names}
-        around = [self._named(each) for each in (carried, vars(value), annotations_of(value))]
+        around = [self._named(each) for each in (globals_read(value), vars(value), annotations_of(value))]
         return [*super()._function(value), self._code(value.__code__), *around]
 
     def _code(self, code: types.CodeType) -> Tree:

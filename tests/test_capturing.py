@@ -334,3 +334,46 @@ def test_of_an_abstract_class_the_variable_is_blamed_that_cannot_travel() -> Non
             def run(self): return ROWS
         """)
     assert "`ROWS`" in refused(made["Source"])
+
+
+# ---------------------------------------------------------------- what cloudpickle overlooks
+
+INNER_CLASSES = """
+    import colorsys, threading
+    from dataclasses import dataclass, field
+    RATE, size, scale = 0.5, 7, threading.Lock()
+    def f():
+        @dataclass
+        class Config:
+            rate: float = RATE
+            size: int = size
+            losses: list = field(default_factory=list)
+            scale = 2
+            double = 2 * scale
+            def run(self, x: colorsys.rgb_to_hls): ...
+        return Config().rate, Config().size, Config().losses, Config.double, len(Config.run.__annotations__)
+    """
+
+
+def test_a_class_within_a_function_has_the_globals_that_its_body_reads(tmp_path: Path) -> None:
+    function = cell(INNER_CLASSES)["f"]
+    for payload in (pack(function).spec.payload, encode(function).data):
+        assert elsewhere(payload, "f()", tmp_path) == function() == (0.5, 7, [], 4, 1)
+    assert {each.name for each in survey(function).variables} == {
+        "dataclass",
+        "RATE",
+        "size",
+        "field",
+        "colorsys",
+    }
+
+
+def test_a_function_waits_for_a_name_that_only_a_class_within_it_reads() -> None:
+    function = cell("def f():\n    class C:\n        a: int = 1\n        b = a + LATER")["f"]
+    assert survey(function).missing == ["LATER"]
+
+
+def test_a_query_has_the_variables_that_it_names(tmp_path: Path) -> None:
+    function = cell("limit, other = 1, 2\ndef f(frame): return frame.query('other > @limit')")["f"]
+    found = "[f.__globals__.get(name) for name in ('limit', 'other')]"  # where pandas looks
+    assert elsewhere(pack(function).spec.payload, found, tmp_path) == [1, None]

@@ -14,6 +14,7 @@ import pytest
 
 from cloudburst_nb.packaging import Packed, pack
 from cloudburst_nb.sameness import fingerprint
+from tests.packing import cell
 
 PROGRAM = """
 import abc, collections, dataclasses, enum, functools, json
@@ -164,3 +165,10 @@ def test_branches_are_told_apart_by_what_they_cover() -> None:
         exec(textwrap.dedent(text), names)
         made.append(fingerprint(pack(names["f"], source="")))
     assert made[0] != made[1]
+
+
+@pytest.mark.parametrize("body", ["class Config:\n        rate = RATE", "return frame.query('a > @RATE')"])
+def test_a_global_counts_that_only_a_class_or_a_query_reads(body: str) -> None:
+    made = [pack(cell(f"RATE = {rate}\ndef f(frame):\n    {body}")["f"]) for rate in (1, 1, 2)]
+    first, same, other = map(fingerprint, made)
+    assert first == same != other

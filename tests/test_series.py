@@ -150,3 +150,8 @@ def test_functions_of_one_code_bring_the_globals_that_each_one_queries() -> None
 def test_a_function_that_calls_a_models_eval_is_pickled_once_too() -> None:
     mapped("lambda model, n=n: model.eval() and add(n)", made := cell(NOTEBOOK))
     assert made["Counted"].times == SEEN_MIN + 1
+
+
+def test_a_query_in_a_default_does_so_also_beside_a_function_of_that_code_without_one() -> None:
+    made = cell("A = 1\nboth = [lambda frame, text=text: frame.query(text) for text in ('x > 0', 'x > @A')]")
+    assert decode(mapped("both", made)[-1])[1].__globals__["A"] == 1

@@ -24,12 +24,12 @@ import types
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from cloudburst_nb.capturing import GLOBAL_READS, beside, by_reference, raw_of
+from cloudburst_nb.capturing import beside, by_reference, raw_of
 from cloudburst_nb.pickling import dump
 from cloudburst_nb.reading import source_of
 from cloudburst_runtime.by_value import submodules
 from cloudburst_runtime.parted import Parts
-from cloudburst_runtime.slices import global_names
+from cloudburst_runtime.reads import globals_read
 
 LITERAL_CHARACTERS_MAX = 400
 FUTURE = "from __future__ import annotations\n\n"
@@ -153,9 +153,8 @@ class _Writer:
         for function in _functions_of(value).values():
             if function.__name__ not in written:  # made by the decorator of a dataclass
                 continue
-            for used in global_names(function.__code__, GLOBAL_READS):
-                if used in function.__globals__:
-                    self.bind(used, function.__globals__[used])
+            for used, part in globals_read(function).items():
+                self.bind(used, part)
             lines = [f"import {module.__name__}" for module in submodules(function)]
             self.imports += [line for line in lines if line not in self.imports]
         loaded = _loaded(text)

@@ -15,6 +15,8 @@ from typing import Any
 
 from cloudpickle.cloudpickle import _extract_code_globals
 
+from .reads import overlooked
+
 MISSING: Any = object()
 ITEMS_MAX = 1_000
 """Longer tables are not compared. Nor are empty ones: they are there to be filled."""
@@ -115,6 +117,7 @@ def _parts_of(part: Any) -> dict[Any, Any]:
     others = part.__defaults__, *(part.__kwdefaults__ or {}).items(), *vars(part).items()
     parts: dict[Any, Any] = dict(enumerate(others))
     parts |= {name: part.__globals__.get(name, MISSING) for name in _extract_code_globals(code)}
+    parts |= overlooked(part)
     cells = zip(code.co_freevars, part.__closure__ or (), strict=True)
     return parts | {name: _contents(cell) for name, cell in cells if name != "repr_running"}  # of a dataclass
 

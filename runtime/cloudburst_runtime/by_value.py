@@ -40,6 +40,7 @@ from . import (
     inplace,
     members,
     models,
+    reads,
     slices,
     structs,
 )
@@ -212,6 +213,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return decorated.dispatcher(function)
         function = annotated.sayable(function)
         state = _state_of(function)
+        state[1]["__globals__"] |= reads.overlooked(function)
         state[1][ALONG] = submodules(function)
         return _make_function, self._function_getnewargs(function), state, None, None, _function_setstate
 
@@ -265,7 +267,7 @@ class SlicingPickler(Pickler):
 
     def _globals_of(self, function: types.FunctionType) -> dict[str, Any]:
         place = place_of(function)
-        if place not in self._globals or slices.defaults_count(function):
+        if place not in self._globals or reads.defaults_count(function):
             imports = self._imports.pop(function.__globals__.get("__name__", ""), {})
             self._globals[place] = imports | slices.globals_of(function)
         return self._globals[place].copy()  # one that is shared might be read before it is full
@@ -412,10 +414,10 @@ def submodules(function: types.FunctionType) -> list[types.ModuleType]:
     >>> [module.__name__ for module in submodules(lambda: [concurrent.futures.wait(x) for x in ()])]
     ['concurrent.futures']
     """
-    modules = [value for _, value in slices.captured(function) if isinstance(value, types.ModuleType)]
+    modules = [value for _, value in reads.captured(function) if isinstance(value, types.ModuleType)]
     packages = [module.__name__ for module in modules if getattr(module, "__package__", None)]
     found: dict[str, types.ModuleType] = {}
-    for code in slices.codes_in(function.__code__) if packages else ():
+    for code in reads.codes_in(function.__code__) if packages else ():
         paths = list(packages)
         for path in paths:  # which grows
             for name in code.co_names:

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from . import inplace, kinds, slices
+from . import inplace, kinds, reads, slices
 from .alike import WRAPPERS, is_special
 from .makeup import is_generated, travels_by_name
 
@@ -65,7 +65,7 @@ def _named_by_hash(attributes: dict[str, Any]) -> dict[str, Any]:
         if name in attributes and name not in needed:
             needed[name] = attributes[name]
             if type(function := _unwrapped(attributes[name])) is FunctionType:
-                names += slices.names_in(function.__code__)
+                names += reads.names_in(function.__code__)
     return needed
 
 
@@ -82,8 +82,8 @@ def _reached_by_hash(cls: type) -> list[str]:
                 continue
             seen.add(part)
             texts = [each for each in part.__code__.co_consts if type(each) is str]
-            names = [name for name in slices.names_in(part.__code__) + texts if not is_special(name)]
-            used = [] if travels_by_name(part) else [value for _, value in slices.captured(part)]
+            names = [name for name in reads.names_in(part.__code__) + texts if not is_special(name)]
+            used = [] if travels_by_name(part) else [value for _, value in reads.captured(part)]
             owners = [
                 each for each in used if issubclass(type(each), type) or slices.is_module_by_value(each)
             ]

@@ -23,7 +23,7 @@ from typing import Any
 
 from cloudpickle.cloudpickle import _BUILTIN_TYPE_NAMES, _extract_code_globals, _should_pickle_by_reference
 
-from . import annotated, kinds, slices
+from . import annotated, kinds, reads, slices
 from .alike import MISSING, WRAPPERS, is_special
 from .imported import variables_of
 from .mutables import CONTAINERS, ITEMS_MAX, Mutables, Unsteady
@@ -285,7 +285,7 @@ class Makeup:
 def _tells_copies(function: types.FunctionType) -> bool:
     """Whether it could notice that other parts of a value have copies of what it uses: it assigns to a
     variable outside of itself, or asks whether two things are one that may be texts, tuples or functions."""
-    for code in slices.codes_in(function.__code__):
+    for code in reads.codes_in(function.__code__):
         operations = set(code.co_code[::2])
         if operations & _SETS_GLOBAL or (function.__closure__ and operations & _SETS_CELL):
             return True

@@ -17,7 +17,7 @@ import pickle
 from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from . import annotated, decorated, inplace, kinds, slices
+from . import annotated, decorated, inplace, kinds, reads
 from .by_value import ValuePickler, place_of
 from .definitions import Checked
 from .makeup import travels_by_name
@@ -112,7 +112,7 @@ class Series:
 
 def _can_be_cast(function: FunctionType) -> bool:
     return not (
-        travels_by_name(function) or decorated.is_dispatcher(function) or slices.defaults_count(function)
+        travels_by_name(function) or decorated.is_dispatcher(function) or reads.defaults_count(function)
     )
 
 
@@ -135,7 +135,7 @@ class _RowPickler(ValuePickler):
 
     def reducer_override(self, obj: Any) -> Any:
         mould = self._moulds.get(place_of(obj)) if type(obj) is FunctionType else None
-        if mould is None or travels_by_name(obj):
+        if mould is None or travels_by_name(obj) or reads.defaults_count(obj):
             return super().reducer_override(obj)
         cells = {}
         for at, cell in enumerate(obj.__closure__ or ()):

@@ -28,10 +28,10 @@ from .imported import imported
 from .mutables import Unsteady
 from .named import refers_to
 from .parted import Parts
+from .reads import captured
 from .segments import HUGE_BYTES, SHARED_BYTES_MIN
 from .series import Series
 from .shared import Shared
-from .slices import captured
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
 from .streams import LONG_BYTES_MIN, File, stands_out
 

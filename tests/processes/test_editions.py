@@ -195,3 +195,18 @@ def test_a_map_does_not_pickle_its_lambdas_with_each_row(other):
     futures = apply.map([*map(notebook["closure"], range(99))], [eval(other)] * 99)
     assert cb.gather(futures, timeout=PATIENCE) == [*range(101, 200)]
     assert notebook["Counted"].times < 9
+
+
+def test_a_global_tells_editions_apart_that_only_a_class_within_a_method_reads():
+    text = """
+        HEAT = 1
+        class Model:
+            def heat(self):
+                class Config:
+                    heat = HEAT
+                return Config.heat
+        """
+    old = made(notebook := cell(text), "old", "lambda: Model().heat()")
+    notebook["HEAT"] = 2
+    new = made(notebook, "new", "lambda: Model().heat()")
+    assert [each().get(PATIENCE) for each in (old, new, old, new)] == [1, 2, 1, 2]
