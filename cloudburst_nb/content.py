@@ -30,6 +30,7 @@ import math
 import types
 from collections.abc import Callable
 from hashlib import blake2b
+from itertools import chain
 from typing import Any, NamedTuple, TypeAlias
 
 import msgspec
@@ -42,6 +43,7 @@ from cloudburst_runtime.values import type_name
 
 BLOB_BYTES_MIN = 1024
 """Data of this size and more stands beside the tree, by its digest."""
+LONG_ITEMS_MIN = 32
 DEPTH_MAX = 100
 PARTS_MAX = 1_000_000
 """A value that is made of more containers is opaque. What several parts refer to is looked into for each of
@@ -114,6 +116,7 @@ class Walk:
         self.blobs: dict[str, bytes] = {}
         self._above: list[int] = []
         self._left = PARTS_MAX
+        self._flat: dict[int, tuple[Tree, object]] = {}  # the object too: no other may get its identity
 
     def tree(self, value: Any) -> Tree:
         """The tree of one part; a container that contains itself is cut where it does."""
@@ -130,9 +133,21 @@ class Walk:
         self._above.append(id(value))
         try:
             look_into = _CONTAINERS.get(type(value))
-            return self._other(value) if look_into is None else look_into(self, value)
+            if look_into is None:
+                return self._other(value)
+            return look_into(self, value) if len(value) < LONG_ITEMS_MIN else self._long(value, look_into)
         finally:
             self._above.pop()
+
+    def _long(self, value: Any, look_into: Callable[[Walk, Any], Tree]) -> Tree:
+        """A table of numbers and texts is the same wherever it stands: many rows may refer to one."""
+        if (known := self._flat.get(id(value))) is not None:
+            return known[0]
+        tree = look_into(self, value)
+        parts = chain(value, value.values()) if type(value) is dict else value
+        if isinstance(value, bytes | bytearray) or all(map(_SIMPLE.__contains__, map(type, parts))):
+            self._flat[id(value)] = tree, value
+        return tree
 
     def _list(self, value: list[Any]) -> Tree:
         return ["list", [self.tree(part) for part in value]]

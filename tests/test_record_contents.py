@@ -452,3 +452,18 @@ def test_a_numpy_that_another_thread_is_importing_is_none_yet(monkeypatch: pytes
     monkeypatch.setitem(sys.modules, "numpy", types.ModuleType("numpy"))
     assert content_of(value) == expected
     assert preview(value) == shown
+
+
+def test_a_table_that_many_rows_refer_to_is_looked_into_once_and_counts_as_copies_would() -> None:
+    table = {str(number): number for number in range(100)}
+    shared, copied = content_of([table, table]), content_of([table, table.copy()])
+    assert shared.tree[1][0] is shared.tree[1][1]
+    assert shared.digest == copied.digest
+
+
+def test_a_long_list_that_leads_back_is_not_the_same_wherever_it_stands() -> None:
+    whole: list[object] = []
+    inner = [whole] * 100
+    whole += [inner, [inner]]
+    near, (_, [far]) = content_of(whole).tree[1]
+    assert (near[1][0], far[1][0]) == (["cycle", 2], ["cycle", 3])
