@@ -119,7 +119,7 @@ class VectorClock(Lattice, tag="clock", frozen=True, array_like=True):
 
     @property
     def nbytes(self) -> int:
-        return sum(len(process) + 8 for process in self.counts)
+        return sum(map(len, self.counts)) + 8 * len(self.counts)
 
 
 def _balance(totals: Collection[tuple[Number, Number]]) -> Number:
