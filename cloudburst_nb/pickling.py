@@ -32,12 +32,15 @@ IPYTHON = "get_ipython"
 IPYTHONS_OPEN = "_modified_open"
 """What ``open`` is in a notebook: Python's, but for the files that the kernel needs."""
 
+IPYTHONS_EXIT = "IPython.core.autocall"
+"""Where ``exit`` and ``quit`` come from in a notebook: they end the kernel."""
+
 NAMED = type | types.FunctionType | types.BuiltinFunctionType
 """Each of these is of a module of its own, whatever that of its class is."""
 
 
 class _Pickler(by_value.Pickler):
-    """Code by value, without how its modules were imported, and with Python's own ``open``.
+    """Code by value, without how its modules were imported, and with Python's own ``open`` and ``exit``.
 
     Of the objects of an ordinary class, the first alone is looked at.
     """
@@ -60,6 +63,10 @@ class _Pickler(by_value.Pickler):
             return self._whole(obj, but=MODULE_FACTS)
         if isinstance(obj, types.FunctionType) and obj.__code__.co_name == IPYTHONS_OPEN:
             return inplace.identity, (open,)
+        if type(obj).__module__ == IPYTHONS_EXIT:
+            return inplace.identity, (sys.exit,)
+        if (obj is sys.stdout or obj is sys.stderr) and not isinstance(obj, io.StringIO):
+            return getattr, (sys, "stdout" if obj is sys.stdout else "stderr")  # a kernel's are no files
         return super().reducer_override(obj)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import textwrap
 import threading
+import types
 import warnings
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+from IPython.core.autocall import ZMQExitAutocall
 
 from cloudburst_nb.capturing import survey
 from cloudburst_nb.packaging import CapturedGenerator, CapturedLargeValue, pack
@@ -377,3 +379,13 @@ def test_a_query_has_the_variables_that_it_names(tmp_path: Path) -> None:
     function = cell("limit, other = 1, 2\ndef f(frame): return frame.query('other > @limit')")["f"]
     found = "[f.__globals__.get(name) for name in ('limit', 'other')]"  # where pandas looks
     assert elsewhere(pack(function).spec.payload, found, tmp_path) == [1, None]
+
+
+def test_exit_and_the_streams_of_a_kernel_become_those_of_the_executor(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    kernel = types.SimpleNamespace(lock=threading.Lock(), write=len, flush=int)
+    monkeypatch.setattr("sys.stdout", kernel)
+    text = "import sys\ndef f(file=sys.stdout): return exit is sys.exit, file is sys.stdout"
+    payload = pack(cell(text, exit=ZMQExitAutocall(kernel))["f"]).spec.payload
+    assert elsewhere(payload, "f()", tmp_path) == (True, True)
