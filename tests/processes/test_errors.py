@@ -6,6 +6,7 @@ import gc
 import linecache
 import math
 import os
+import pickle
 import sys
 import threading
 import time
@@ -29,6 +30,7 @@ from cloudburst_nb.errors import (
     SerializationError,
 )
 from cloudburst_runtime.shell.client import ClientShell
+from tests.packing import cell
 
 pytestmark = pytest.mark.usefixtures("client")
 
@@ -160,6 +162,24 @@ def test_who_changes_a_value_of_the_store_in_place_hears_to_take_a_copy():
     with pytest.raises(ValueError, match="read-only") as caught:
         clear_own().get(LIMIT)
     assert not hasattr(caught.value, "__notes__")
+
+
+@pytest.mark.parametrize(
+    "text", ["pickle.dumps(Model())", "pickle._dumps(Model())", "pickle.loads(b'c__main__\\nModel\\n.')"]
+)
+def test_a_function_that_pickles_an_object_of_the_notebook_hears_how_to(text):
+    notebook = cell(
+        f"""
+        import cloudpickle, pickle
+        class Model: ...
+        def fails(): return {text}
+        def works(): return type(pickle.loads(cloudpickle.dumps(Model()))) is Model
+        """
+    )
+    with pytest.raises((pickle.PicklingError, AttributeError)) as caught:
+        cb.function(notebook["fails"])().get(LIMIT)
+    assert "cloudpickle.dump" in caught.value.__notes__[0]
+    assert cb.function(notebook["works"])().get(LIMIT)
 
 
 def test_a_function_that_maps_another_one_hears_what_that_is_there():

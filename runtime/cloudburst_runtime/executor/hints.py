@@ -5,12 +5,17 @@ Law: a note says what to do instead; the exception is otherwise as it was raised
 
 from __future__ import annotations
 
+import re
+from pickle import PicklingError
 from types import FunctionType
 from typing import Any
 
 from cloudburst_runtime import inplace, slices
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.values import decode
+
+NOT_IN_MAIN = r"(Can't (pickle|get attribute) .*(as|on|module) '?|module ')__main__"
+"""What the versions of Python say."""
 
 
 def add_to(error: BaseException, task: Task) -> None:
@@ -20,6 +25,7 @@ def add_to(error: BaseException, task: Task) -> None:
     _explain_functions(error)
     _explain_references(error)
     _explain_slices(error)
+    _explain_main(error)
     if task.function.library or task.resolved:
         _explain_views(error)
 
@@ -77,6 +83,18 @@ def _explain_slices(error: BaseException) -> None:
         error.add_note(
             "of a module beside the notebook, a value takes along only what its code names: "
             f"write {vars(error.obj).get('__name__')}.{error.name} somewhere in that code"
+        )
+
+
+def _explain_main(error: BaseException) -> None:
+    """Say why pickle, and joblib with it, does not find what the notebook has defined."""
+    if type(error) not in (PicklingError, AttributeError):
+        return
+    if any(type(said) is str and re.match(NOT_IN_MAIN, said) for said in error.args):
+        error.add_note(
+            "pickle and joblib look for the notebook's classes and functions in __main__, and an executor "
+            "has another one: return the object and save it in the notebook, cb.put it, or write it with "
+            "cloudpickle.dump, which pickle.load reads anywhere"
         )
 
 
