@@ -13,6 +13,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.coroutines import completed
+from tests.packing import cell
 
 pytestmark = pytest.mark.usefixtures("client")
 
@@ -84,12 +85,34 @@ def test_a_function_may_use_the_display_that_notebooks_have_without_an_import(mo
     @cb.function
     def report():
         from matplotlib.figure import Figure
+        from PIL import Image
 
-        display("a", [1])  # noqa: F821
-        display(Figure(), clear=True)  # noqa: F821
+        class Markdown:
+            def _repr_markdown_(self):
+                return "**done**"
+
+        display("a", [1], display_id=True).update(Markdown())  # noqa: F821
+        display(Figure(), Image.new("L", (1, 1)), clear=True)  # noqa: F821
 
     (future := report()).get(LIMIT)
-    assert (future.stdout, [data[:4] for data in future.figures]) == ("'a'\n[1]\n", [b"\x89PNG"])
+    assert future.stdout == "'a'\n[1]\n**done**\n"
+    assert [data[:4] for data in future.figures] == [b"\x89PNG"] * 2
+
+
+def test_a_dataclass_within_a_function_knows_what_is_no_field_though_annotations_are_texts():
+    text = """
+        from __future__ import annotations
+        import dataclasses
+        from typing import ClassVar
+        def made():
+            @dataclasses.dataclass
+            class Config:
+                count: ClassVar[int] = 3
+                _: dataclasses.KW_ONLY
+                size: int = 1
+            return [(field.name, field.kw_only) for field in dataclasses.fields(Config)]
+        """
+    assert cb.function(cell(text)["made"])().get(LIMIT) == [("size", True)]
 
 
 def test_a_parameter_may_be_named_self():

@@ -42,22 +42,16 @@ def keep(figure: Any) -> None:
     """Keep a matplotlib figure as it looks now."""
     picture = io.BytesIO()
     figure.savefig(picture, format="png", bbox_inches="tight")
-    data = picture.getvalue()
+    keep_png(picture.getvalue())
+
+
+def keep_png(data: bytes) -> None:
+    """Keep a picture, if there is room for it."""
     if sum(map(len, shown)) + len(data) > BYTES_MAX:
         limit = BYTES_MAX // 1_000_000
         sys.stderr.write(f"a figure is not shown: those of one call may take {limit} MB\n")
         return
     shown.append(data)
-
-
-def display(*things: object, **options: object) -> None:
-    """Stands for what IPython makes a builtin: it keeps figures, and prints all else."""
-    figures = imported("matplotlib.figure", "Figure")
-    for thing in things:
-        if figures is not None and isinstance(thing, figures.Figure):
-            keep(thing)
-        else:
-            sys.stdout.write(f"{thing!r}\n")
 
 
 def take() -> list[bytes]:

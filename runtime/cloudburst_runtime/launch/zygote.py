@@ -10,7 +10,6 @@ was killed) it ends them all, with whatever they have started, and removes the r
 
 from __future__ import annotations
 
-import builtins
 import contextlib
 import fcntl
 import functools
@@ -30,7 +29,7 @@ from typing import Any, NoReturn
 from cloudburst_runtime.config import from_json
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.errors import StorageError
-from cloudburst_runtime.executor import figures, workers
+from cloudburst_runtime.executor import figures, notebook, workers
 from cloudburst_runtime.ids import GATEWAY, NODE, SUPERVISOR, TaskId, is_store
 from cloudburst_runtime.launch import openmp, sharing
 from cloudburst_runtime.launch.ceiling import Ceiling
@@ -158,7 +157,7 @@ class Supervisor:
         """Ready only once there is a node: that is who clears up, should this process be killed."""
         config = self.config
         sys.meta_path[:0] = (figures.StandIn, workers.FINDER)  # theirs may be among what is to be imported
-        vars(builtins)["display"] = figures.display
+        notebook.furnish()
         stores, state = FOR_STORES if config.stores_max > 1 else (), FOR_STATE if config.state_dir else ()
         _preload((*PRELOADED, *stores, *state))
         self._start_node()
