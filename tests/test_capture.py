@@ -243,6 +243,39 @@ def test_a_result_that_is_never_assigned_is_refused(body):
     assert (caught.value.filename, caught.value.lineno) == ("<cell 3>", 1)
 
 
+@pytest.mark.parametrize(
+    ("body", "line", "said"),
+    [
+        ("y = y[y.a > x]", 2, "'y' has no value yet"),
+        ("y = 1\nfor row in x:\n    total += row", 4, "'total' has no value yet"),
+        ("f = f.dropna()\nf = g(f, f=1)\ny = f", 2, "'f' has no value yet"),
+        ("y = 0\ndef more():\n    global y\n    y += 1", 4, "write nonlocal"),
+    ],
+)
+def test_a_body_that_takes_its_variable_for_the_notebooks_is_refused(body, line, said):
+    with pytest.raises(CaptureError, match=said) as caught:
+        capture(body, "f(x) -> y")
+    assert (caught.value.lineno, caught.value.text) == (line, body.split("\n")[line - 2])
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "x += 1\ny = x",
+        "y = 0\ny += x",
+        "global y\ny += x",
+        "import y.z\ny = y.z",
+        "for y in x:\n    y = y + 1",
+        "for n in x:\n    y = n if n == 0 else y + n",
+        "y = [y for y in x]",
+        "y = lambda n: n and y(n - 1)",
+        "def more():\n    global count\n    count += 1\ny = more()",
+    ],
+)
+def test_a_body_may_update_what_can_have_a_value(body):
+    assert names(body, "f(x) -> y") == ["f"]
+
+
 def test_return_and_yield_in_the_body_are_refused_with_the_reason():
     with pytest.raises(CaptureError, match="must not return") as caught:
         capture("y = 1\nif y:\n    return y\n", "f() -> y")
