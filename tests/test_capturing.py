@@ -381,6 +381,59 @@ def test_a_query_has_the_variables_that_it_names(tmp_path: Path) -> None:
     assert elsewhere(pack(function).spec.payload, found, tmp_path) == [1, None]
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "def f(frame, db): return frame.query('a in @db')",
+        "def f(frame, db): return [frame.query('a in @db') for _ in 'ab']",
+        "def f(frame): return frame.query('mail == \"me@db.org\"')",
+        "def f(model): return {'recall@db': model.eval()}",
+        "def f(frame):\n    'As @db said.'\n    return frame.query('a > 0')",
+    ],
+)
+def test_what_only_looks_like_the_global_of_a_query_is_left_here(text: str) -> None:
+    assert pack(cell(text, db=threading.Lock())["f"]).spec.payload
+
+
+SHARING = """
+    def make(total):
+        def add(x):
+            nonlocal total
+            total += x
+        return add, lambda: total
+    add, read = make(0)
+    def f(): return add(5) or read()
+    """
+
+
+def test_functions_that_share_a_variable_go_on_sharing_it(tmp_path: Path) -> None:
+    function = cell(SHARING)["f"]
+    for payload in (pack(function).spec.payload, encode(function).data):
+        assert elsewhere(payload, "(f(), f())", tmp_path) == (5, 10)
+
+
+@pytest.mark.parametrize(
+    "hook",
+    [
+        "def __init_subclass__(cls, tag): super().__init_subclass__(); cls.tag = tag",
+        "def __init_subclass__(cls, tag=None): super().__init_subclass__(); cls.tag = cls.name and tag",
+    ],
+)
+def test_a_class_travels_whose_base_asks_more_of_it_than_an_empty_one_has(hook: str, tmp_path: Path) -> None:
+    text = f"""
+        import typing
+        class Base(typing.Generic[typing.AnyStr]):
+            {hook}
+        class Csv(Base[str], tag="c"):
+            name = "csv"
+        def f():
+            class Later(Base, tag="l"):
+                name = "later"
+            return Csv.tag, Later.tag, [each.__name__ for each in Base.__subclasses__()]
+        """
+    assert elsewhere(pack(cell(text)["f"]).spec.payload, "f()", tmp_path) == ("c", "l", ["Csv", "Later"])
+
+
 def test_exit_and_the_streams_of_a_kernel_become_those_of_the_executor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

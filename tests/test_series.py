@@ -14,6 +14,7 @@ from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.series import SEEN_MIN, Series
 from cloudburst_runtime.values import Value, decode, encode
 from tests.packing import cell, told
+from tests.test_capturing import SHARING
 
 ROWS = 12
 NOTEBOOK = """
@@ -155,3 +156,10 @@ def test_a_function_that_calls_a_models_eval_is_pickled_once_too() -> None:
 def test_a_query_in_a_default_does_so_also_beside_a_function_of_that_code_without_one() -> None:
     made = cell("A = 1\nboth = [lambda frame, text=text: frame.query(text) for text in ('x > 0', 'x > @A')]")
     assert decode(mapped("both", made)[-1])[1].__globals__["A"] == 1
+
+
+def test_functions_of_a_row_that_share_a_variable_go_on_sharing_it() -> None:
+    add, read = decode(mapped("make(n)", cell(SHARING))[-1])
+    before = read()
+    add(5)
+    assert read() == before + 5

@@ -154,6 +154,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self.kinds: set[type] = set()
         """Of the objects that it has met."""
         self._modules: dict[types.ModuleType, _EmptyModule] = {}
+        self._cells: dict[int, tuple[types.CellType, types.CellType]] = {}
+        """What stands for each cell that it has met, and the cell: no other may get its identity."""
 
     def reducer_override(self, obj: Any) -> Any:
         self.kinds.add(type(obj))
@@ -207,6 +209,12 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             attributes = attributes | {"__path__": list(path)}
         empty = self._modules.setdefault(module, _EmptyModule(module.__name__))
         return inplace.identity, (empty,), attributes, None, None, inplace.complete
+
+    def _function_getnewargs(self, function: types.FunctionType) -> Any:
+        """cloudpickle gives each function cells of its own: one would not see another's ``nonlocal``."""
+        *others, empty = super()._function_getnewargs(function)
+        pairs = zip(empty or (), function.__closure__ or (), strict=True)
+        return *others, empty and tuple(self._cells.setdefault(id(pair[1]), pair)[0] for pair in pairs)
 
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         if decorated.is_dispatcher(function):

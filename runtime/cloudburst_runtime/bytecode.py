@@ -6,14 +6,21 @@ another that ran it could end the process, and with it a notebook that has only 
 
 from __future__ import annotations
 
+import gc
 import types
 from typing import Any
 
-from cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_ID
+from cloudpickle.cloudpickle import (
+    _DYNAMIC_CLASS_TRACKER_BY_CLASS,
+    _DYNAMIC_CLASS_TRACKER_BY_ID,
+    _make_skeleton_class,
+)
 
 from . import inplace
 from .config import PYTHON
 from .errors import SerializationError
+
+HOOK = "__init_subclass__"
 
 
 def check(name: str, python: str) -> None:
@@ -42,10 +49,34 @@ def empty_class(name: str, python: str, make: Any, *parts: Any) -> Any:
     """What ``make`` makes of the parts: a class, before anything that is in it is read.
 
     One that is here already is not made again, only to be dropped: ``__init_subclass__`` would hear of that.
+    If such a hook of a base that has travelled misses the class's keywords or attributes, the class is made
+    without it: what it did in the notebook travels, too.
     """
     check(name, python)
     known = _DYNAMIC_CLASS_TRACKER_BY_ID.get(parts[-2])  # where cloudpickle has the identity, of enums too
-    return make(*parts) if known is None else known
+    if known is not None:
+        return known
+    try:
+        return make(*parts)
+    except Exception:
+        if make is not _make_skeleton_class or not (hooks := _travelled_hooks(bases=parts[2])):
+            raise
+    if gc.isenabled():
+        gc.collect()  # the one that failed is among the `__subclasses__`
+    try:
+        for base in hooks:
+            type.__setattr__(
+                base, HOOK, classmethod(lambda cls, base=base: getattr(super(base, cls), HOOK)())
+            )
+        return make(*parts)
+    finally:
+        for base, hook in hooks.items():
+            type.__setattr__(base, HOOK, hook)
+
+
+def _travelled_hooks(bases: tuple[type, ...]) -> dict[type, Any]:
+    above = (each for base in types.resolve_bases(bases) for each in base.__mro__ if HOOK in vars(each))
+    return {each: vars(each)[HOOK] for each in above if each in _DYNAMIC_CLASS_TRACKER_BY_CLASS}
 
 
 def has_code(cls: type) -> bool:

@@ -21,6 +21,8 @@ CODES_MAX = 4096
 GLOBAL_READS = ("LOAD_GLOBAL",)
 CLASS_READS = ("LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
 GIVEN_TO_CLASSES = ("__name__", "__annotations__")
+QUERIED = r"(?<![\w.])@(\w+)"
+"""Not as in an e-mail address, or in ``recall@k``."""
 
 
 def globals_read(function: FunctionType) -> dict[str, Any]:
@@ -68,9 +70,13 @@ def _queried(function: FunctionType) -> list[str]:
     code = function.__code__
     if not _may_query(code):
         return []
-    parts = [texts_of(code), function.__defaults__, function.__kwdefaults__]
+    codes = list(codes_in(code))
+    constants = [part for each in codes for part in each.co_consts if part is not function.__doc__]
+    parts = [*constants, function.__defaults__, function.__kwdefaults__]
     parts += map(function.__globals__.get, _extract_code_globals(code))
-    return [name for part in parts for text in _texts_in(part) for name in re.findall(r"@(\w+)", text)]
+    names = [name for part in parts for text in _texts_in(part) for name in re.findall(QUERIED, text)]
+    own = {name for each in codes for name in each.co_varnames + each.co_cellvars + each.co_freevars}
+    return [name for name in names if name not in own]
 
 
 @functools.lru_cache(maxsize=CODES_MAX)
@@ -83,9 +89,13 @@ def _texts_in(part: Any) -> list[str]:
     return [item for item in items if type(item) is str and "@" in item]
 
 
-def texts_of(code: CodeType) -> str:
-    """The strings among its constants, and those of code nested in it, as one."""
-    return repr([part for each in codes_in(code) for part in each.co_consts if type(part) in (str, tuple)])
+@functools.lru_cache(maxsize=CODES_MAX)
+def rebinds(code: CodeType) -> bool:
+    """Whether it assigns to a variable of its closure, which other functions may have in theirs."""
+    steps = (step for each in codes_in(code) for step in dis.get_instructions(each))
+    return bool(code.co_freevars) and any(
+        step.opname in ("STORE_DEREF", "DELETE_DEREF") and step.argval in code.co_freevars for step in steps
+    )
 
 
 def captured(function: FunctionType) -> Iterator[tuple[str, object]]:

@@ -89,6 +89,8 @@ class Series:
             if (kind := type(part)) in kinds.CONSTANTS:
                 continue
             if kind is FunctionType:
+                if reads.rebinds(part.__code__):  # each cast has cells of its own
+                    return {}
                 if not _can_be_cast(part):
                     continue
                 code[place_of(part)] = part

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from cloudpickle.cloudpickle import _extract_code_globals, _should_pickle_by_reference
 
 from . import inplace
-from .reads import CODES_MAX, codes_in, overlooked, texts_of
+from .reads import CODES_MAX, codes_in, overlooked
 
 SEARCHING_NAMES = frozenset(("globals", "eval", "exec", "get_type_hints"))
 SEARCHING_ATTRIBUTES = frozenset(("__globals__", "f_globals", "__subclasses__", "get_type_hints"))
@@ -112,7 +112,7 @@ def _sliced(part: Any, paths: Paths) -> Any:
 @functools.lru_cache(maxsize=CODES_MAX)
 def _paths(code: CodeType, name: str) -> Paths:
     """Of a global. A text that names it may be evaluated by a library, as a formula or a query."""
-    if f"{name}." in texts_of(code):
+    if f"{name}." in _texts(code):
         return [[]]
     paths: Paths = []
     for each in codes_in(code):
@@ -125,3 +125,7 @@ def _paths(code: CodeType, name: str) -> Paths:
                 if step.opcode in dis.hasname and step.argval == name and step.opname != "STORE_ATTR":
                     paths.append(path)
     return paths
+
+
+def _texts(code: CodeType) -> str:
+    return repr([part for each in codes_in(code) for part in each.co_consts if type(part) in (str, tuple)])

@@ -92,8 +92,8 @@ def _explain_main(error: BaseException) -> None:
         return
     if any(type(said) is str and re.match(NOT_IN_MAIN, said) for said in error.args):
         error.add_note(
-            "pickle and joblib look for the notebook's classes and functions in __main__, and an executor "
-            "has another one: return the object and save it in the notebook, cb.put it, or write it with "
+            "an executor has another __main__ than the notebook. If pickle or joblib looks for a class "
+            "there: return the object and save it in the notebook, cb.put it, or write it with "
             "cloudpickle.dump, which pickle.load reads anywhere"
         )
 
