@@ -17,6 +17,7 @@ from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.messages import Args, Inline, Ref
+from cloudburst_runtime.sources import is_text
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.values import Value, encode, encode_numbers, explain
 
@@ -167,6 +168,11 @@ def _with_holes(
             only_numbers = False
     if only_numbers:
         return Args(encode_numbers(tuple(own)), refs, [])
+    for word, arg in kwargs.items():
+        if type(arg) in FILLED_IN and not is_text(word):  # it stands in the message, and not in a pickle
+            raise SerializationError(
+                f"a future or reference for {name!r} cannot be named {word!r}: no Unicode"
+            )
     refs += [Ref(slot, arg.key, arg.copy) for slot, arg in kwargs.items() if type(arg) is CloudburstReference]
     named = {slot: None if type(arg) in FILLED_IN else arg for slot, arg in kwargs.items()}
     return Args(encode_arguments(name, tuple(own), named, settled, series), refs, [])

@@ -21,6 +21,7 @@ from cloudburst_nb.arguments import (
     rows_of,
     with_futures,
 )
+from cloudburst_nb.asking import is_whole
 from cloudburst_nb.connection import Connection
 from cloudburst_nb.enums import Consistency
 from cloudburst_nb.future import CloudburstFuture
@@ -396,8 +397,10 @@ def _by_node(args: tuple[Any, ...], kwargs: dict[str, Any], rows: dict[str, tupl
 
 
 def _retries(retries: int | None) -> int | None:
-    if retries is None or (type(retries) is int and 0 <= retries <= RETRIES_MAX):
-        return retries
+    if retries is None:
+        return None
+    if (type(retries) is int or is_whole(retries)) and 0 <= retries <= RETRIES_MAX:
+        return int(retries)
     raise ValueError(f"retries is a number of attempts, from 0 to {RETRIES_MAX}; not {retries!r:.80}")
 
 

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from cloudburst_nb import runtimes
+from cloudburst_nb.asking import is_whole
 from cloudburst_nb.dag import spec_of
 from cloudburst_nb.elsewhere import CLIENT, told
 from cloudburst_nb.errors import CloudburstError, FunctionNotFound, SerializationError
@@ -165,13 +166,13 @@ class Client(Futures, Keys, Stores):
         if version is None and len(kept) < 2:
             raise ValueError(f"there is only one version of {name!r}, v{kept[-1]}: nothing to go back to")
         wanted = kept[-2] if version is None else version
-        if isinstance(wanted, bool) or not isinstance(wanted, int) or not 0 <= wanted < 2**63:
+        if not is_whole(wanted) or not 0 <= wanted < 2**63:
             raise ValueError(
                 f"{wanted!r:.80} is no version of {name!r}: {', '.join(map(str, kept))} are kept"
             )
         if wanted == kept[-1]:
             raise ValueError(f"v{wanted} of {name!r} is the latest version: there is nothing to roll back")
-        return self._with_code(name, wanted)
+        return self._with_code(name, int(wanted))
 
     def _with_code(self, name: str, version: int) -> messages.FunctionSpec:
         reply = self._shell.ask(lambda req: messages.Describe(req, "version", name, version))

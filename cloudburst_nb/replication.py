@@ -5,6 +5,7 @@ Law: the node decides, and is asked here; whoever asks for a change waits until 
 
 from __future__ import annotations
 
+from cloudburst_nb.asking import is_whole
 from cloudburst_nb.connection import Connection
 from cloudburst_nb.status import StoreStatus
 from cloudburst_runtime import messages
@@ -120,8 +121,8 @@ class Stores(Connection):
         >>> cb.replicate("model", None)
         """
         check_name(key, "key")
-        if copies is not None and (isinstance(copies, bool) or not isinstance(copies, int)):
+        if copies is not None and not is_whole(copies):
             raise TypeError(f"copies is a whole number, or None; not {copies!r:.80}")
         if copies is not None and not 1 <= copies <= STORES_MAX:
             raise ValueError(f"copies is a number from 1 to {STORES_MAX}; not {copies!r:.80}")
-        self._shell.ask(lambda req: messages.Replicate(req, key, copies or 0), timeout=timeout)
+        self._shell.ask(lambda req: messages.Replicate(req, key, int(copies or 0)), timeout=timeout)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from cloudburst_nb.asking import is_whole
 from cloudburst_nb.connection import Connection
 from cloudburst_nb.errors import InvalidName, KeyNotFound, SerializationError
 from cloudburst_nb.future import CloudburstFuture
@@ -194,11 +195,11 @@ class Keys(Connection):
 
     def _version(self, key: str, version: int | Version, timeout: float | None) -> Any:
         number, writer = (version.version, version.writer) if isinstance(version, Version) else (version, "")
-        if isinstance(number, bool) or not isinstance(number, int):
+        if not is_whole(number):
             raise TypeError(f"version= takes a number that history shows, not {number!r:.80}")
         if not 0 <= number < 2**63:
             return None
-        asked: Any = self._shell.ask(lambda req: messages.GetVersion(req, key, number, writer), timeout)
+        asked: Any = self._shell.ask(lambda req: messages.GetVersion(req, key, int(number), writer), timeout)
         return None if asked.entry is None else asked.entry.lattice
 
     def history(self, key: str, *, timeout: float | None = 60.0) -> list[Version]:

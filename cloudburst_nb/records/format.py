@@ -18,6 +18,8 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from cloudburst_runtime.lattices.layers import encodable
+
 FORMAT = "cloudburst-record"
 VERSION = 1
 MAGIC = f"{FORMAT} {VERSION}\n".encode()
@@ -251,7 +253,7 @@ class Environment(Entry, tag="environment"):
 LogEntry: TypeAlias = Runtime | Function | Dag | Called | Stored | Cell | Environment
 """An entry of a log."""
 
-_encoder = msgspec.msgpack.Encoder()
+_encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
 _decoder = msgspec.msgpack.Decoder(list[LogEntry])
 
 
@@ -360,7 +362,7 @@ class Head(msgspec.Struct, kw_only=True):
 
 def write_head(head: Head) -> bytes:
     """The bytes of ``record.json``: by Python's `json`, which knows infinity, and names that are no text."""
-    text = json.dumps(msgspec.to_builtins(head), indent=2, ensure_ascii=False) + "\n"
+    text = json.dumps(msgspec.to_builtins(head, enc_hook=encodable), indent=2, ensure_ascii=False) + "\n"
     return text.encode("utf-8", "backslashreplace")
 
 

@@ -19,6 +19,7 @@ from cloudburst_runtime.values import Value
 
 from .base import LIFTS, Lattice
 from .basic import LWW
+from .layers import encodable
 
 RECORDS_PREFIX = "result/atomic/"
 """Where the records of transactions lie, among what `keys` does not show."""
@@ -51,7 +52,9 @@ def packed(keys: tuple[str, ...]) -> tuple[str, ...] | bytes:
     >>> len(packed(keys)) < 3000, Atomic(7, "e1", Value(b""), "c1.1", packed(keys)).names == keys
     (True, True)
     """
-    return keys if len(keys) <= LISTED_MAX else zlib.compress(msgspec.msgpack.encode(keys))
+    return (
+        keys if len(keys) <= LISTED_MAX else zlib.compress(msgspec.msgpack.encode(keys, enc_hook=encodable))
+    )
 
 
 class Atomic(Lattice, tag="atomic", frozen=True, array_like=True, gc=False):

@@ -130,14 +130,16 @@ def _joined(dicts: tuple[dict[K, V], ...]) -> dict[K, V]:
     return whole
 
 
-def encodable(unknown: Any) -> dict[Any, Any]:
-    """The ``enc_hook`` of whatever encodes lattices with msgspec.
+def encodable(unknown: Any) -> dict[Any, Any] | str:
+    """The ``enc_hook`` of whatever encodes lattices with msgspec, and names: these may be NumPy's strings.
 
     Raises
     ------
     TypeError
-        If it is anything but `Layers`, as without a hook.
+        If it is anything but `Layers` or a string, as without a hook.
     """
+    if isinstance(unknown, str):
+        return str.__str__(unknown)
     if not isinstance(unknown, Layers):
         raise TypeError(f"Encoding objects of type {type(unknown).__name__} is unsupported")
     return flat(unknown)

@@ -18,7 +18,7 @@ from typing import Any, TypeAlias, cast
 import msgspec
 
 from cloudburst_runtime import values
-from cloudburst_runtime.canonical import all_canonical
+from cloudburst_runtime.canonical import all_canonical, canonical
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice
@@ -465,6 +465,7 @@ def _clock(value: object, name: str, writer: PeerName, stamp: Micros) -> VectorC
             raise TypeError(
                 f"lattice='clock' takes strings and whole numbers, not {process!r}: {count!r:.40}"
             )
+        canonical(process)  # which refuses what is no valid Unicode
         if not 0 <= count <= INTEGER_MAX:
             raise ValueError(f"lattice='clock' takes counts from 0 to 2**63 - 1, not {count:#x}")
     return VectorClock({process: int(value[process]) for process in sorted(value)})

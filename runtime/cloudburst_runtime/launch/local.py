@@ -21,7 +21,7 @@ import time
 import uuid
 import warnings
 from collections.abc import Iterator
-from typing import BinaryIO, TextIO
+from typing import Any, BinaryIO, TextIO
 
 import msgspec
 
@@ -154,7 +154,7 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
     try:
         os.mkdir(directory, 0o700)
         with open(os.path.join(directory, CONFIG_NAME), "wb") as file:
-            file.write(msgspec.json.encode(config, enc_hook=operator.index))  # of NumPy's numbers
+            file.write(msgspec.json.encode(config, enc_hook=_plain))
     except OSError as error:
         arena_file.remove_runtime(directory)
         raise RuntimeUnavailable(
@@ -178,6 +178,11 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         arena_file.remove_runtime(directory)
         raise
     return LocalRuntime(directory, process)
+
+
+def _plain(option: Any) -> str | int:
+    """Of NumPy's strings and numbers."""
+    return str.__str__(option) if isinstance(option, str) else operator.index(option)
 
 
 def _spawn(config: Config, directory: str, detached: bool) -> tuple[subprocess.Popen[bytes], BinaryIO]:
