@@ -371,7 +371,9 @@ def test_a_class_within_a_function_has_the_globals_that_its_body_reads(tmp_path:
 
 
 def test_a_function_waits_for_a_name_that_only_a_class_within_it_reads() -> None:
-    function = cell("def f():\n    class C:\n        a: int = 1\n        b = a + LATER")["f"]
+    function = cell("def f():\n    class C:\n        class D: ...\n        a: D = 1\n        b = a + LATER")[
+        "f"
+    ]
     assert survey(function).missing == ["LATER"]
 
 
@@ -388,6 +390,7 @@ def test_a_query_has_the_variables_that_it_names(tmp_path: Path) -> None:
         "def f(frame, db): return [frame.query('a in @db') for _ in 'ab']",
         "def f(frame): return frame.query('mail == \"me@db.org\"')",
         "def f(model): return {'recall@db': model.eval()}",
+        "POSTS = ['thanks @db'] * 1_000\ndef f(model): return model.eval()(POSTS)",
         "def f(frame):\n    'As @db said.'\n    return frame.query('a > 0')",
     ],
 )

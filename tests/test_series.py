@@ -158,8 +158,9 @@ def test_a_query_in_a_default_does_so_also_beside_a_function_of_that_code_withou
     assert decode(mapped("both", made)[-1])[1].__globals__["A"] == 1
 
 
-def test_functions_of_a_row_that_share_a_variable_go_on_sharing_it() -> None:
-    add, read = decode(mapped("make(n)", cell(SHARING))[-1])
-    before = read()
-    add(5)
-    assert read() == before + 5
+@pytest.mark.parametrize("row", ["make(n)", "(lambda x: add(x), read)"])
+def test_functions_of_a_row_that_share_a_variable_go_on_sharing_it(row: str) -> None:
+    for add, read in map(decode, mapped(row, cell(SHARING))):
+        before = read()
+        add(5)
+        assert read() == before + 5

@@ -18,11 +18,10 @@ import symtable
 import warnings
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
 
 from cloudburst_kernel.line import LineError, Options, Signature, parse_line
+from cloudburst_kernel.scopes import Definition, mistakes, own_nodes
 
-Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
 NameOf = Callable[[str], str]
 INDENT = "    "
 
@@ -124,7 +123,7 @@ def capture(
         text, tree = _body_form(text, parsed.signature, name_of)
     else:
         tree = _parse(text, name_of(text))
-        awaits = any(map(_is_async, _own_nodes(tree)))
+        awaits = any(map(_is_async, own_nodes(tree)))
         if awaits and not may_await:
             _refuse_await(tree, text, name_of(text))
     functions = tuple(_definitions(tree, text.split("\n"), has_run))
@@ -250,12 +249,13 @@ def _body_form(text: str, signature: Signature, name_of: NameOf) -> tuple[str, a
     function = _function_text(text, body, signature)
     _check_results(function, signature, text, name)
     tree = _parse(function, name_of(function))
-    _check_variables(tree.body[0], text, name)
+    for line, mistake in mistakes(tree.body[0]):
+        raise CaptureError(mistake, (name, line, None, text.split("\n")[line - 1]))
     return function, tree
 
 
 def _function_text(text: str, body: ast.Module, signature: Signature) -> str:
-    head = "async def" if any(map(_is_async, _own_nodes(body))) else "def"
+    head = "async def" if any(map(_is_async, own_nodes(body))) else "def"
     inside = _inside_strings(body)
     lines = text.rstrip("\n").split("\n")
     indented = [
@@ -277,14 +277,6 @@ def _inside_strings(tree: ast.Module) -> dict[int, None]:
     return inside
 
 
-def _own_nodes(tree: ast.AST) -> Iterator[ast.AST]:
-    """The nodes that run as part of ``tree`` itself, not of a function or class inside it."""
-    for node in ast.iter_child_nodes(tree):
-        yield node
-        if not isinstance(node, Definition | ast.Lambda):
-            yield from _own_nodes(node)
-
-
 def _is_async(node: ast.AST) -> bool:
     if isinstance(node, ast.comprehension):
         return bool(node.is_async)
@@ -292,7 +284,7 @@ def _is_async(node: ast.AST) -> bool:
 
 
 def _refuse_await(tree: ast.Module, text: str, filename: str) -> None:
-    for node in _own_nodes(tree):
+    for node in own_nodes(tree):
         if _is_async(node):
             where = node.target if isinstance(node, ast.comprehension) else node
             raise _error(
@@ -305,7 +297,7 @@ def _refuse_await(tree: ast.Module, text: str, filename: str) -> None:
 
 
 def _refuse_returns(tree: ast.Module, text: str, filename: str) -> None:
-    for node in _own_nodes(tree):
+    for node in own_nodes(tree):
         if isinstance(node, ast.Return):
             raise _error(
                 "in body form the result is the variable after ->, so the cell must not return: "
@@ -327,59 +319,6 @@ def _check_results(function: str, signature: Signature, text: str, filename: str
                 f"of {signature.name!r} (after -> stands a variable of the cell, not a type)",
                 (filename, 1, None, text.split("\n", 1)[0]),
             )
-
-
-def _check_variables(function: Any, text: str, filename: str) -> None:
-    """What a plain cell assigns is the notebook's; here it is the function's, and begins without a value."""
-    own = list(_own_nodes(function))
-    shared = {name for node in own if isinstance(node, ast.Global) for name in node.names}
-    updates = [target for node in own for target in _updated_by(node) if target.id not in shared]
-    others = set(ast.walk(function)).difference(updates, [function])
-    begun = {name for node in others for name in _bound_by(node)}
-    for target in updates:
-        if target.id not in begun:
-            raise CaptureError(
-                f"{target.id!r} has no value yet: in body form what the cell assigns is its own, not the "
-                "notebook's. Make it a parameter, or assign to another name",
-                _line_of(target, text, filename),
-            )
-    variables = {node.id for node in own if isinstance(node, ast.Name) and _bound_by(node)} - shared
-    for node in ast.walk(function):
-        if isinstance(node, ast.Global) and (names := sorted(variables.intersection(node.names))):
-            raise CaptureError(
-                f"in body form {names[0]!r} is a variable of the cell, not of the notebook: write nonlocal",
-                _line_of(node, text, filename),
-            )
-
-
-def _updated_by(node: ast.AST) -> list[ast.Name]:
-    """The variables that a statement assigns, and cannot without having read them: ``x = x + 1``."""
-    if isinstance(node, ast.AugAssign):
-        return [node.target] if isinstance(node.target, ast.Name) else []
-    if not isinstance(node, ast.Assign):
-        return []
-    read = set(_surely_read(node.value))
-    return [target for target in node.targets if isinstance(target, ast.Name) and target.id in read]
-
-
-def _surely_read(node: ast.AST) -> Iterator[str]:
-    if isinstance(node, ast.Name):
-        yield node.id
-    elif not isinstance(node, ast.IfExp | ast.BoolOp | ast.Lambda) and not hasattr(node, "generators"):
-        for inner in ast.iter_child_nodes(node):
-            yield from _surely_read(inner)
-
-
-def _bound_by(node: ast.AST) -> list[str]:
-    """The names that a node may give a value, in whatever scope."""
-    if isinstance(node, ast.Name):
-        return [node.id] if isinstance(node.ctx, ast.Store) else []
-    fields = () if isinstance(node, ast.keyword) else ("arg", "name", "asname", "rest")
-    return [name.partition(".")[0] for each in fields if isinstance(name := getattr(node, each, None), str)]
-
-
-def _line_of(node: Any, text: str, filename: str) -> tuple[str, int, None, str]:
-    return filename, node.lineno, None, text.split("\n")[node.lineno - 1]
 
 
 def _assigned(function: str, name: str, filename: str) -> dict[str, None]:

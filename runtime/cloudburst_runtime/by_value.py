@@ -156,6 +156,8 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self._modules: dict[types.ModuleType, _EmptyModule] = {}
         self._cells: dict[int, tuple[types.CellType, types.CellType]] = {}
         """What stands for each cell that it has met, and the cell: no other may get its identity."""
+        self.rebinds = False
+        """Whether it has met a function that assigns to one of these."""
 
     def reducer_override(self, obj: Any) -> Any:
         self.kinds.add(type(obj))
@@ -213,8 +215,11 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def _function_getnewargs(self, function: types.FunctionType) -> Any:
         """cloudpickle gives each function cells of its own: one would not see another's ``nonlocal``."""
         *others, empty = super()._function_getnewargs(function)
-        pairs = zip(empty or (), function.__closure__ or (), strict=True)
-        return *others, empty and tuple(self._cells.setdefault(id(pair[1]), pair)[0] for pair in pairs)
+        if function.__closure__ is None:
+            return *others, None
+        self.rebinds |= reads.rebinds(function.__code__)
+        pairs = zip(empty, function.__closure__, strict=True)
+        return *others, tuple(self._cells.setdefault(id(own), (new, own))[0] for new, own in pairs)
 
     def _dynamic_function_reduce(self, function: types.FunctionType) -> Any:
         if decorated.is_dispatcher(function):

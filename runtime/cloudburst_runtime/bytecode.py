@@ -6,8 +6,11 @@ another that ran it could end the process, and with it a notebook that has only 
 
 from __future__ import annotations
 
+import contextlib
 import gc
+import threading
 import types
+from collections.abc import Iterator
 from typing import Any
 
 from cloudpickle.cloudpickle import (
@@ -21,6 +24,7 @@ from .config import PYTHON
 from .errors import SerializationError
 
 HOOK = "__init_subclass__"
+_hooks_lock = threading.RLock()
 
 
 def check(name: str, python: str) -> None:
@@ -59,24 +63,32 @@ def empty_class(name: str, python: str, make: Any, *parts: Any) -> Any:
     try:
         return make(*parts)
     except Exception:
-        if make is not _make_skeleton_class or not (hooks := _travelled_hooks(bases=parts[2])):
+        if make is not _make_skeleton_class or not (hooked := _with_travelled_hooks(bases=parts[2])):
             raise
     if gc.isenabled():
-        gc.collect()  # the one that failed is among the `__subclasses__`
-    try:
-        for base in hooks:
-            type.__setattr__(
-                base, HOOK, classmethod(lambda cls, base=base: getattr(super(base, cls), HOOK)())
-            )
+        gc.collect(1)  # the one that failed is young, and among the `__subclasses__`
+    with _without_hooks(hooked):
         return make(*parts)
-    finally:
-        for base, hook in hooks.items():
-            type.__setattr__(base, HOOK, hook)
 
 
-def _travelled_hooks(bases: tuple[type, ...]) -> dict[type, Any]:
-    above = (each for base in types.resolve_bases(bases) for each in base.__mro__ if HOOK in vars(each))
-    return {each: vars(each)[HOOK] for each in above if each in _DYNAMIC_CLASS_TRACKER_BY_CLASS}
+def _with_travelled_hooks(bases: tuple[type, ...]) -> list[type]:
+    above = (each for base in types.resolve_bases(bases) for each in base.__mro__)
+    return [each for each in above if HOOK in vars(each) and each in _DYNAMIC_CLASS_TRACKER_BY_CLASS]
+
+
+@contextlib.contextmanager
+def _without_hooks(classes: list[type]) -> Iterator[None]:
+    """Meanwhile those of these classes only pass on to the next."""
+    with _hooks_lock:
+        hooks = {each: vars(each)[HOOK] for each in classes}
+        try:
+            for each in hooks:
+                passing = classmethod(lambda cls, base=each: super(base, cls).__init_subclass__())
+                type.__setattr__(each, HOOK, passing)
+            yield
+        finally:
+            for each, hook in hooks.items():
+                type.__setattr__(each, HOOK, hook)
 
 
 def has_code(cls: type) -> bool:

@@ -1,7 +1,7 @@
 """Which variables a function reads, as its bytecode tells.
 
-Law: it looks at code and runs none. Whoever sends, compares or writes out a function asks here, so that all
-mean the same variables.
+Law: it looks at code and runs none. Whoever sends, compares or writes out a function takes in what is
+`overlooked`, so that all mean the same variables.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ CODES_MAX = 4096
 GLOBAL_READS = ("LOAD_GLOBAL",)
 CLASS_READS = ("LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")
 GIVEN_TO_CLASSES = ("__name__", "__annotations__")
+QUERIES_MAX = 100
+"""A list or dict with more items is data."""
 QUERIED = r"(?<![\w.])@(\w+)"
 """Not as in an e-mail address, or in ``recall@k``."""
 
@@ -45,18 +47,22 @@ def overlooked(function: FunctionType) -> dict[str, Any]:
 
 @functools.lru_cache(maxsize=CODES_MAX)
 def in_class_bodies(code: CodeType) -> list[str]:
-    """The names that classes within it read without having set them: globals, or builtins."""
-    found: list[str] = []
-    own: set[str] = set()
-    for each in codes_in(code):
-        if not each.co_flags & CO_OPTIMIZED:  # the body of a class, which its annotations follow
-            own = set(GIVEN_TO_CLASSES)
-        for step in dis.get_instructions(each) if own else ():
-            if step.opname == "STORE_NAME":
-                own.add(step.argval)
-            elif step.opname in CLASS_READS and step.argval not in own:
-                found.append(step.argval)
-    return list(dict.fromkeys(found))
+    """The names that classes within it read before any line of theirs may have set them."""
+    return list(dict.fromkeys(_class_reads(code, set())))
+
+
+def _class_reads(code: CodeType, own: set[str]) -> Iterator[str]:
+    """``own``: what the class around it has set, which its annotations see; empty outside of classes."""
+    if not code.co_flags & CO_OPTIMIZED:
+        own = set(GIVEN_TO_CLASSES)
+    for step in dis.get_instructions(code) if own else ():
+        if step.opname == "STORE_NAME":
+            own.add(step.argval)
+        elif step.opname in CLASS_READS and step.argval not in own:
+            yield step.argval
+    for inner in code.co_consts:
+        if type(inner) is CodeType:
+            yield from _class_reads(inner, own)
 
 
 def defaults_count(function: FunctionType) -> bool:
@@ -86,7 +92,7 @@ def _may_query(code: CodeType) -> bool:
 
 def _texts_in(part: Any) -> list[str]:
     items = part.values() if type(part) is dict else part if type(part) in (list, tuple) else [part]
-    return [item for item in items if type(item) is str and "@" in item]
+    return [item for item in items if type(item) is str and "@" in item] if len(items) <= QUERIES_MAX else []
 
 
 @functools.lru_cache(maxsize=CODES_MAX)

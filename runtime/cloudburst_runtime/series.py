@@ -48,11 +48,13 @@ class Series:
         The definitions that hold.
     has_code
         Whether the last one had some apart from definitions.
+    rebinds
+        Whether any had a function that assigns to its closure: each cast would have cells of its own.
     """
 
     def __init__(self) -> None:
         self.checked: Checked = {}
-        self.has_code = False
+        self.has_code = self.rebinds = False
         self._seen: dict[tuple[object, ...], int] = {}
         self._preambles: dict[tuple[object, ...], _Preamble] = {}
         self._bytes = 0
@@ -60,7 +62,7 @@ class Series:
 
     def pickler(self, value: object, file: File, buffers: list[memoryview]) -> ValuePickler:
         """The one that is to dump the next value; ``file`` and ``buffers`` get its preamble, if any."""
-        preamble = self._preamble(self._code_in(value)) if self.has_code else None
+        preamble = self._preamble(self._code_in(value)) if self.has_code and not self.rebinds else None
         if preamble is None:
             return ValuePickler(file, collector(buffers), checked=self.checked)
         file.begin_with(preamble.data, preamble.long)
@@ -89,8 +91,6 @@ class Series:
             if (kind := type(part)) in kinds.CONSTANTS:
                 continue
             if kind is FunctionType:
-                if reads.rebinds(part.__code__):  # each cast has cells of its own
-                    return {}
                 if not _can_be_cast(part):
                     continue
                 code[place_of(part)] = part

@@ -314,6 +314,7 @@ def _encoded_by_value(value: object, series: Series | None = None) -> Value:
             pickler.dump(value)
     if series:
         series.has_code = not pickler.defines
+        series.rebinds |= pickler.rebinds
     return _written(file, buffers, pickler.kinds)
 
 
