@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeGuard
 
 from cloudburst_runtime.config import STORES_MAX
 from cloudburst_runtime.shell.cgroups import cores
-from cloudburst_runtime.sources import is_text
+from cloudburst_runtime.texts import is_text
 
 EXECUTORS_MAX = 32
 """How many executors there may be if nobody says, unless it begins with more."""

@@ -31,7 +31,8 @@ from cloudburst_runtime.messages import Context, FunctionSpec, LibraryUse
 from cloudburst_runtime.payload import loads
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
-from cloudburst_runtime.sources import OURS, import_path, is_text
+from cloudburst_runtime.sources import OURS, import_path
+from cloudburst_runtime.texts import is_text
 from cloudburst_runtime.values import type_name
 
 from . import beside

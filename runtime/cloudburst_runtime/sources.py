@@ -112,15 +112,6 @@ def libraries() -> list[str]:
     return [os.path.join(path, "") for path in paths]
 
 
-def is_text(text: str) -> bool:
-    """False for what the system holds as bytes that are no UTF-8, and that no message can hold."""
-    try:
-        text.encode()
-    except UnicodeEncodeError:
-        return False
-    return True
-
-
 def import_path() -> list[str]:
     """The entries of ``sys.path`` that imports go by, as plain strings."""
     return [str.__str__(entry) for entry in sys.path if isinstance(entry, str)]

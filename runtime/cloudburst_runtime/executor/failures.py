@@ -14,8 +14,8 @@ from typing import Any
 
 from cloudburst_runtime.by_value import Pickler, ValuePickler, dumps_by_value
 from cloudburst_runtime.errors import CloudburstError, ErrorKinds
-from cloudburst_runtime.executor.printed import sendable
 from cloudburst_runtime.messages import Failure
+from cloudburst_runtime.texts import sendable
 from cloudburst_runtime.values import Value
 
 TRACEBACK_CHARACTERS_MAX = 100_000

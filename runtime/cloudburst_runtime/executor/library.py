@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias, overload
 
 from cloudburst_runtime.config import waits_for_disk
 from cloudburst_runtime.errors import ErrorKinds, SerializationError, check_name
-from cloudburst_runtime.executor.printed import sendable
 from cloudburst_runtime.lattices.custom import kind_of
 from cloudburst_runtime.lattices.puts import added, element, grown
 from cloudburst_runtime.lattices.wrap import reveal
@@ -21,6 +20,7 @@ from cloudburst_runtime.lattices.wrap import siblings as all_values
 from cloudburst_runtime.messages import Failure
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.steady import monotonic
+from cloudburst_runtime.texts import sendable
 from cloudburst_runtime.values import Value, as_bytes, decode, decode_own, encode
 
 if TYPE_CHECKING:

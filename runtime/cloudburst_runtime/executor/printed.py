@@ -14,23 +14,11 @@ from collections.abc import Iterable, Iterator
 from os import SEEK_END, lseek
 from typing import Any
 
+from cloudburst_runtime.texts import sendable
 from cloudburst_runtime.unnamed import unnamed_file
 
 PAGE_BYTES_MAX = 65_536
 """The system knows holes in a file by the page."""
-
-
-def sendable(text: str) -> str:
-    """The text with what no message can hold (lone surrogates) spelled out.
-
-    Examples
-    --------
-    >>> sendable("ü" + chr(0xD800))
-    'ü\\\\ud800'
-    """
-    if text.isascii():
-        return text
-    return text.encode("utf-8", "backslashreplace").decode()
 
 
 def flush_both() -> None:

@@ -21,7 +21,8 @@ from typing import Any
 
 from cloudburst_runtime.config import THREAD_VARIABLES
 from cloudburst_runtime.messages import Context
-from cloudburst_runtime.sources import import_path, is_text
+from cloudburst_runtime.sources import import_path
+from cloudburst_runtime.texts import is_text
 
 CONTEXTS_MAX = 8
 OWN_ENVIRONMENT = dict(os.environ)
