@@ -124,6 +124,8 @@ def check_text(option: str, given: object, what: str) -> None:
     """Refuse what is no string."""
     if not isinstance(given, str):
         raise TypeError(f"{option} is {what}, a string; not {given!r:.80}")
+    if not is_text(given):
+        raise ValueError(f"{option}={given!r:.80} is no valid Unicode")
 
 
 def module_names(preload: Iterable[str]) -> tuple[str, ...]:

@@ -254,7 +254,7 @@ class Client(Futures, Keys, Stores):
         runtimes.call_in(node.function for node in spec.nodes)
         runtimes.settle(self)
         try:
-            self._shell.ask(lambda req: messages.DefineDag(req, spec, replace))
+            self._shell.ask(lambda req: messages.DefineDag(req, spec, bool(replace)))
         except FunctionNotFound:
             self._check_bound(spec)
             raise

@@ -39,6 +39,8 @@ from cloudburst_nb import figures
 from cloudburst_nb.capturing import by_reference
 from cloudburst_runtime import tensors
 from cloudburst_runtime.imported import imported
+from cloudburst_runtime.lattices.layers import encodable
+from cloudburst_runtime.texts import sendable
 from cloudburst_runtime.values import type_name
 
 BLOB_BYTES_MIN = 1024
@@ -53,7 +55,7 @@ INTEGER_MAX = 2**63
 Tree: TypeAlias = Any
 """See above."""
 
-_encoder = msgspec.msgpack.Encoder()
+_encoder = msgspec.msgpack.Encoder(enc_hook=encodable)
 pack_tree = _encoder.encode
 
 
@@ -247,7 +249,7 @@ class Walk:
         if slots is not None:
             state = {**(state[0] or {}), **slots}
         if _is_dict(state) and all(isinstance(name, str) for name in state):
-            parts += [[f".{name}", self.tree(state[name])] for name in sorted(state)]
+            parts += [[sendable(f".{name}"), self.tree(state[name])] for name in sorted(state)]
         elif state is not None:
             parts.append(["state", self.tree(state)])
         if items is not None:

@@ -32,7 +32,7 @@ from cloudburst_runtime.payload import loads
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.shell import descriptors
 from cloudburst_runtime.sources import OURS, import_path
-from cloudburst_runtime.texts import is_text
+from cloudburst_runtime.texts import is_text, sendable
 from cloudburst_runtime.values import type_name
 
 from . import beside
@@ -198,6 +198,7 @@ def pack(
     timeout = limit(timeout)
     if source is not None and not isinstance(source, str):
         raise TypeError(f"source is the text of the function, not {source!r:.80}")
+    source = source and sendable(source)
     if is_marked(obj):
         raw_reduce(obj)  # raises if its code is not in this process
     with descriptors.needed(f"{name!r} cannot be registered"):

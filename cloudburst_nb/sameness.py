@@ -58,10 +58,9 @@ def fingerprint(packed: Packed) -> str:
         spec.gpu,
     ]
     try:
-        tree = [options, spec.source, walk.tree(packed.raw), walk.tree(packed.init)]
+        return digest_of(pack_tree([options, spec.source, walk.tree(packed.raw), walk.tree(packed.init)]))
     except (_Unknown, Exception):
         return ""
-    return digest_of(pack_tree(tree))
 
 
 class _Unknown(BaseException):

@@ -214,7 +214,7 @@ def up(
         stores_min=stores_min,
         stores_max=stores_max,
         replication=copies,
-        trace=trace,
+        trace=bool(trace),
         spin_us=SPIN_US if spin_us is None else int(spin_us),
         spins_for_work=bool(spin_us),
     )

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from cloudburst_nb.content import Tree
+from cloudburst_runtime.texts import sendable
 
 SHOWN_CHARACTERS_MAX = 120
 SHOWN_PARTS_MAX = 8
@@ -117,7 +118,7 @@ def _beginning(dtype: str, shape: list[int], data: Any) -> str:
         found = np.frombuffer(data, dtype)
     except (TypeError, ValueError):
         return ""
-    shown = ", ".join(str(part.item()) for part in found[:SHOWN_PARTS_MAX])
+    shown = ", ".join(sendable(str(part.item())) for part in found[:SHOWN_PARTS_MAX])
     return f": {shown}{', …' if len(found) > SHOWN_PARTS_MAX else ''}"
 
 

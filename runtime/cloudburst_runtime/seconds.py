@@ -66,6 +66,7 @@ def _number(timeout: object, which: str) -> float:
         return timeout
     from numbers import Real  # numpy's numbers are such, too; nobody else needs the module
 
-    if isinstance(timeout, bool) or not isinstance(timeout, Real):
+    has_unit = type(timeout).__name__ == "timedelta64"  # which passes for a number, of nanoseconds too
+    if has_unit or isinstance(timeout, bool) or not isinstance(timeout, Real):
         raise TypeError(f"timeout is a number of seconds{which}, or None; not {timeout!r:.80}")
     return float(timeout)

@@ -1,6 +1,8 @@
 """Names and numbers may be NumPy's, as in ``for label in np.unique(y)``."""
 
 import contextlib
+import threading
+import types
 
 import numpy as np
 import pytest
@@ -25,9 +27,16 @@ def test_they_are_taken_for_pythons(how, tmp_path, capfd):
         for key in np.arange(LISTED_MAX + 1).astype(str):
             cloudburst.put(key, 1)
 
-    cb.up(executors=ONE, name=CAT, **{"stores": 2, "state_dir": tmp_path} if how == "durable" else {})
+    cb.up(
+        executors=ONE,
+        name=CAT,
+        trace=np.False_,
+        **{"stores": 2, "state_dir": tmp_path} if how == "durable" else {},
+    )
     with cb.record(tmp_path / "record") if how == "recorded" else contextlib.nullcontext():
-        named = cb.dag(DOG, [cb.function(lambda **given: sorted(given.items()), name=CAT)])
+        named = cb.dag(
+            DOG, [cb.function(lambda **given: sorted(given.items()), name=CAT, source=DOG)], replace=np.True_
+        )
         cb.put(CAT, 1, "counter")
         cb.function(count)(CAT).get(PATIENCE)
         assert cb.get("cat") == cb.get(CAT) == 2
@@ -52,3 +61,24 @@ def test_a_name_that_is_no_unicode_is_refused_before_anything_is_sent():
     with pytest.raises(SerializationError, match="Unicode"):
         cb.put("clock", {"\ud800": 1}, "clock")
     assert named(**{"\ud800": 1}).get(PATIENCE) == ["\ud800"]
+    with pytest.raises(ValueError, match="Unicode"):
+        cb.up(name="\ud800")
+
+
+def test_one_that_is_only_told_is_spelled_out(tmp_path):
+    files = np.array(["caf\udce9"])
+    cb.up(executors=1, state_dir=tmp_path / "state")
+    with cb.record(tmp_path / "record"):
+        holder = types.SimpleNamespace(**{"caf\udce9": 1})
+        assert (
+            cb.function(lambda: len(files) + len(vars(holder)), name="f", source="\ud800")().get(PATIENCE)
+            == 2
+        )
+    locked = cb.function(lambda: types.SimpleNamespace(**{"caf\udce9": threading.Lock()}), name="locked")
+    with pytest.raises(SerializationError, match="cannot be sent back"):
+        locked().get(PATIENCE)
+
+
+def test_a_time_with_a_unit_is_not_taken_for_seconds():
+    with pytest.raises(TypeError, match="number of seconds"):
+        cb.function(abs, timeout=np.timedelta64(5, "ns"))

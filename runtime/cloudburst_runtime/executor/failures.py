@@ -77,7 +77,7 @@ def failure_of(error: BaseException, function: str, own_files: tuple[str, ...]) 
         return Failure(type(error).__name__, _message(error), text)
     pickled = _pickle(error)
     if pickled is None:
-        kind = f"{type(error).__module__}.{type(error).__qualname__}"
+        kind = sendable(f"{type(error).__module__}.{type(error).__qualname__}")
         message = f"{function!r} raised {kind}, which cannot be sent back: {_message(error)}"
         return Failure("SerializationError", message, text)
     return Failure("user", _message(error), text, pickled)

@@ -39,6 +39,7 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.steady import monotonic
+from cloudburst_runtime.texts import sendable
 from cloudburst_runtime.values import Value, decode, decode_own, encode, explain, size_of_number
 
 if TYPE_CHECKING:
@@ -613,7 +614,7 @@ def _unsendable(error: BaseException, result: Any, task: Task) -> Failure:
     assert task.function is not None
     name = task.function.name
     if isinstance(error, SerializationError):
-        culprit = explain(result, "the result")
+        culprit = sendable(explain(result, "the result"))
         return Failure("SerializationError", f"{name!r} returned what cannot be sent back: {culprit}")
     return failures.failure_of(error, name, OWN_FILES)  # a __reduce__ of the user's raised something else
 
