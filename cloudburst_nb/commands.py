@@ -82,17 +82,18 @@ def _started(arguments: argparse.Namespace, detach: bool) -> Iterator[Any]:
         raise UsageError(str(error)) from None
     with client:
         try:
-            far = (
-                []
-                if arguments.listen is None
-                else [f"{client.addresses[-1]} with key file {client.key_file}"]
-            )
-            print("\n".join([client.address, *far, ""]), end="", flush=True)  # in one piece, for `head -1`
+            print(_addresses(client, listens=arguments.listen is not None), end="", flush=True)
             yield client
         except BaseException:
             if detach:
                 client.shutdown()
             raise
+
+
+def _addresses(client: Any, listens: bool) -> str:
+    """Whole lines, to be written at once: ``head -1`` would be gone before the second."""
+    far = f"{client.addresses[-1]} with key file {client.key_file}\n" if listens else ""
+    return f"{client.address}\n{far}"
 
 
 def store(arguments: argparse.Namespace) -> int:
