@@ -2,6 +2,7 @@
 
 import builtins
 import inspect
+import sys
 
 import pytest
 from IPython.core.error import UsageError
@@ -111,6 +112,7 @@ def cb(monkeypatch):
 def shell(cb, tmp_path, monkeypatch):
     monkeypatch.setenv("IPYTHONDIR", str(tmp_path))
     monkeypatch.delattr(builtins, "_", raising=False)  # a doctest's: IPython leaves one that is there alone
+    monkeypatch.setitem(sys.modules, "__main__", sys.modules["__main__"])  # the shell puts its own there
     InteractiveShell.clear_instance()
     config = Config({"HistoryManager": {"enabled": False}, "InteractiveShell": {"colors": "nocolor"}})
     shell = InteractiveShell.instance(config=config)
