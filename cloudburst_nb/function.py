@@ -11,7 +11,7 @@ import functools
 import sys
 import types
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, overload
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, Self, overload
 
 import msgspec
 
@@ -20,7 +20,7 @@ from cloudburst_nb.dag import Composable
 from cloudburst_nb.elsewhere import CLASS, FUNCTION, told
 from cloudburst_nb.errors import SerializationError
 from cloudburst_nb.interrupting import refusing
-from cloudburst_nb.local import Inline, filled
+from cloudburst_nb.local import Inline, as_its_function, filled
 from cloudburst_nb.packaging import Packed, raw_reduce, unpack
 from cloudburst_nb.reading import may_take
 from cloudburst_nb.typed import P, T_co
@@ -216,6 +216,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def local(self, /, *args: P.args, **kwargs: P.kwargs) -> T_co: ...
     @overload
     def local(self, /, *args: Any, **kwargs: Any) -> T_co: ...
+    @as_its_function
     def local(self, /, *args: Any, **kwargs: Any) -> Any:
         """Run it here and now, without an executor; returns the value itself, also of an ``async def``.
 
@@ -361,6 +362,13 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
     def __reduce__(self) -> Any:
         return raw_reduce(self)
+
+    def __copy__(self) -> Self:
+        """Itself, as of any function: `__reduce__` would make a plain one."""
+        return self
+
+    def __deepcopy__(self, memo: object) -> Self:
+        return self
 
     def __repr__(self) -> str:
         version = f" v{self._version}" if self._version else ""

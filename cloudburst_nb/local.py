@@ -6,10 +6,11 @@ run on the spot, too. A coroutine is run to its end, as in an executor.
 
 from __future__ import annotations
 
+import inspect
 import threading
 import time
 from collections.abc import Callable
-from functools import partial
+from functools import partial, update_wrapper
 from types import CoroutineType
 from typing import Any
 
@@ -22,6 +23,55 @@ from cloudburst_nb.sessions import ENTERED
 from cloudburst_runtime import inplace
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.values import as_bytes
+
+
+def as_its_function(method: Callable[..., Any]) -> Any:
+    """Make a method of cloud functions pass for the function itself, where it is handed to a library."""
+    return _Binding(method)
+
+
+class _Binding:
+    def __init__(self, method: Callable[..., Any]) -> None:
+        self._method = method
+        update_wrapper(self, method)  # type: ignore[arg-type]
+
+    def __get__(self, function: Any, owner: type | None = None) -> Any:
+        if function is None:
+            return self._method
+        bound = _Local(self._method, function)
+        bound.__doc__ = self._method.__doc__
+        return bound
+
+
+class _Local(partial[Any]):
+    """With the name by which pandas labels a column, and the parameters that SciPy counts. It is its own
+    copy, and travels as the cloud function does."""
+
+    @property
+    def __name__(self) -> str:
+        return str(self.args[0].name)
+
+    @property
+    def __signature__(self) -> inspect.Signature:
+        function = self.args[0]
+        is_plain = inspect.isfunction(function.raw) and not any(function.__cloudburst_served__)
+        return inspect.signature(function.raw if is_plain else partial(self.func, function))
+
+    def __reduce__(self) -> Any:
+        return self.args[0].__reduce__()
+
+    def __get__(self, instance: object, owner: type | None = None) -> _Local:
+        """As an attribute of a class it is no method, which a `partial` is since Python 3.14."""
+        return self
+
+    def __copy__(self) -> _Local:
+        return self
+
+    def __deepcopy__(self, memo: object) -> _Local:
+        return self
+
+    def __repr__(self) -> str:
+        return f"{self.__name__}.local"
 
 
 class Inline:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import functools
+import inspect
 import os
 import signal
 import threading
@@ -113,6 +115,25 @@ def test_a_dataclass_within_a_function_knows_what_is_no_field_though_annotations
             return [(field.name, field.kw_only) for field in dataclasses.fields(Config)]
         """
     assert cb.function(cell(text)["made"])().get(LIMIT) == [("size", True)]
+
+
+def test_local_passes_for_the_function_where_a_library_names_copies_or_sends_it():
+    @cb.function
+    def line(x, slope=2):
+        return slope * x
+
+    assert (line.local.__name__, str(inspect.signature(line.local))) == ("line", "(x, slope=2)")
+    assert "here and now" in line.local.__doc__
+    assert type("Model", (), {"predict": line.local})().predict(3) == 6
+    assert copy.deepcopy([line.local])[0](3) == copy.copy(line.local)(3) == 6
+    assert cb.function(lambda f: f(3), name="apply")(line.local).get(LIMIT) == 6
+    assert cb.function(functools.partial(line.local, slope=5), name="steep")(3).get(LIMIT) == 15
+    assert "cloudburst" not in inspect.signature(cb.function(lambda cloudburst: 0, name="f").local).parameters
+
+
+def test_a_copy_of_a_cloud_function_is_one():
+    pid = cb.function(os.getpid)
+    assert copy.copy(pid) is copy.deepcopy([pid])[0] is pid
 
 
 def test_a_parameter_may_be_named_self():
