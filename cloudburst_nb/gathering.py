@@ -286,6 +286,8 @@ def _flat(futures: Iterable[Any], kinds: tuple[type, ...] = (CloudburstFuture,))
             flat += _flat(item, kinds)
         else:
             instead = ": give its .future" if isinstance(item, Part) else ""
+            if isinstance(futures, dict) or hasattr(futures, "columns"):
+                instead = ": of a dict or a data frame, give the values"
             raise TypeError(f"expected futures, or iterables of futures, not {type(item).__name__}{instead}")
     return flat
 

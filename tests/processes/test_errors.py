@@ -164,6 +164,17 @@ def test_who_changes_a_value_of_the_store_in_place_hears_to_take_a_copy():
     assert not hasattr(caught.value, "__notes__")
 
 
+def test_so_does_one_that_pandas_tells_of_a_wrong_type_instead():
+    @cb.function
+    def fill(frame):
+        raise TypeError("Invalid value '[0. 1.\n 1.]' for dtype 'float64'")
+
+    cb.put("ones", np.ones(1000))
+    with pytest.raises(TypeError) as caught:
+        fill(cb.ref("ones")).get(LIMIT)
+    assert "take a copy" in caught.value.__notes__[0]
+
+
 @pytest.mark.parametrize(
     "text", ["pickle.dumps(Model())", "pickle._dumps(Model())", "pickle.loads(b'c__main__\\nModel\\n.')"]
 )
@@ -178,8 +189,13 @@ def test_a_function_that_pickles_an_object_of_the_notebook_hears_how_to(text):
     )
     with pytest.raises((pickle.PicklingError, AttributeError)) as caught:
         cb.function(notebook["fails"])().get(LIMIT)
-    assert "cloudpickle.dump" in caught.value.__notes__[0]
+    assert "cloudpickle.dump" in caught.value.__notes__[-1]
     assert cb.function(notebook["works"])().get(LIMIT)
+
+
+def test_who_gathers_a_dict_hears_of_its_values():
+    with pytest.raises(TypeError, match="give the values"):
+        cb.gather({"a": cb.function(abs)(1)})
 
 
 def test_a_function_that_maps_another_one_hears_what_that_is_there():

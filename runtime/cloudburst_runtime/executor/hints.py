@@ -88,9 +88,7 @@ def _explain_slices(error: BaseException) -> None:
 
 def _explain_main(error: BaseException) -> None:
     """Say why pickle, and joblib with it, does not find what the notebook has defined."""
-    if type(error) not in (PicklingError, AttributeError):
-        return
-    if any(type(said) is str and re.match(NOT_IN_MAIN, said) for said in error.args):
+    if type(error) in (PicklingError, AttributeError) and _says(error, NOT_IN_MAIN):
         error.add_note(
             "an executor has another __main__ than the notebook. If pickle or joblib looks for a class "
             "there: return the object and save it in the notebook, cb.put it, or write it with "
@@ -100,11 +98,18 @@ def _explain_main(error: BaseException) -> None:
 
 def _explain_views(error: BaseException) -> None:
     """Say why an array or a frame cannot be changed, where it may have come from the store."""
-    if type(error) is ValueError and "read-only" in str(error):
+    is_of_pandas = type(error) is TypeError and _says(
+        error, r"(?s)Invalid value .* for dtype"
+    )  # also if read-only
+    if is_of_pandas or (type(error) is ValueError and "read-only" in str(error)):
         error.add_note(
             "large values that a reference or cloudburst.get() gives are views of the store, which all "
             "share: take a copy to change (.copy())"
         )
+
+
+def _says(error: BaseException, pattern: str) -> bool:
+    return any(type(said) is str and re.match(pattern, said) for said in error.args)
 
 
 def _captured_by(error: BaseException) -> str:
