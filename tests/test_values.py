@@ -42,6 +42,7 @@ from cloudburst_runtime.values import (
 )
 from cloudburst_runtime.wire import pack, unpack
 from tests.interrupted import at_each_point
+from tests.packing import forget_modules
 
 plain = st.none() | st.booleans() | st.integers() | st.floats() | st.text() | st.binary()
 comparable = st.recursive(
@@ -399,6 +400,7 @@ def test_explain_names_the_culprit(value: object, says: str) -> None:
 
 
 def test_explain_looks_into_functions() -> None:
+    forget_modules()  # if this one travelled by value, its lock would
     lock = threading.Lock()
 
     def closes_over() -> object:
