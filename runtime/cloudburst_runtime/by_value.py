@@ -212,6 +212,9 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         empty = self._modules.setdefault(module, _EmptyModule(module.__name__))
         return inplace.identity, (empty,), attributes, None, None, inplace.complete
 
+    def _globals_of(self, function: types.FunctionType) -> dict[str, Any]:
+        return reads.globals_named(function)
+
     def _function_getnewargs(self, function: types.FunctionType) -> Any:
         """cloudpickle gives each function cells of its own: one would not see another's ``nonlocal``."""
         *others, empty = super()._function_getnewargs(function)
@@ -226,7 +229,7 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return decorated.dispatcher(function)
         function = annotated.sayable(function)
         state = _state_of(function)
-        state[1]["__globals__"] |= reads.overlooked(function)
+        state[1]["__globals__"] = self._globals_of(function)
         state[1][ALONG] = submodules(function)
         return _make_function, self._function_getnewargs(function), state, None, None, _function_setstate
 
@@ -289,7 +292,6 @@ class SlicingPickler(Pickler):
         reduced = super()._dynamic_function_reduce(function)
         if reduced[0] is _make_function:
             slots = reduced[2][1]
-            slots["__globals__"] = self._globals_of(function)
             slots[ALONG] = [module for module in slots[ALONG] if not slices.is_module_by_value(module)]
             if self._may_slice and slices.searches(function.__code__):
                 self._may_slice = False

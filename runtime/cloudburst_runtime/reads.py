@@ -33,6 +33,12 @@ def globals_read(function: FunctionType) -> dict[str, Any]:
     return {name: space[name] for name in names if name in space} | overlooked(function)
 
 
+def globals_named(function: FunctionType) -> dict[str, Any]:
+    """Those that go into its pickle: also the ones that it only assigns to."""
+    space, names = function.__globals__, _extract_code_globals(function.__code__)
+    return {name: space[name] for name in names if name in space} | overlooked(function)
+
+
 def overlooked(function: FunctionType) -> dict[str, Any]:
     """The globals that it reads and cloudpickle does not see: in the bodies of classes, and in queries.
 

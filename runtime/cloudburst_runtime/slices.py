@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from cloudpickle.cloudpickle import _extract_code_globals, _should_pickle_by_reference
 
 from . import inplace
-from .reads import CODES_MAX, codes_in, overlooked
+from .reads import CODES_MAX, codes_in, globals_named
 
 SEARCHING_NAMES = frozenset(("globals", "eval", "exec", "get_type_hints"))
 SEARCHING_ATTRIBUTES = frozenset(("__globals__", "f_globals", "__subclasses__", "get_type_hints"))
@@ -50,13 +50,10 @@ def globals_of(function: FunctionType) -> dict[str, Any]:
     >>> globals_of(eval("lambda: vars(helpers)"))
     {'helpers': <module 'helpers'>}
     """
-    code, space = function.__code__, function.__globals__
-    named = {name: space[name] for name in _extract_code_globals(code) if name in space} | overlooked(
-        function
-    )
+    code = function.__code__
     return {
         name: _sliced(part, _paths(code, name)) if is_module_by_value(part) else part
-        for name, part in named.items()
+        for name, part in globals_named(function).items()
     }
 
 
