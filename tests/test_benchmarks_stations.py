@@ -485,6 +485,21 @@ def test_a_run_does_not_go_on_with_one_of_other_cases(
     assert "another list of cases" in capsys.readouterr().err
 
 
+def test_nor_with_one_for_another_file(
+    cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit):
+        main([*cut_short.arguments, "--resume", "--json", "nowhere.json"])
+    assert "no run with these options to go on with" in capsys.readouterr().err
+
+
+def test_nor_with_one_of_another_version_of_a_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+    earlier = run.Bench(TINY, ["futures"]).run([])
+    assert run.Bench(TINY, ["futures"]).why_not_continued(earlier, []) == ""
+    monkeypatch.setattr(run, "version_of", lambda _: "newer")
+    assert run.Bench(TINY, ["futures"]).why_not_continued(earlier, []) == "it had another version of a peer"
+
+
 def test_nor_with_one_of_other_code(
     cut_short: SimpleNamespace, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
