@@ -399,7 +399,7 @@ def _by_node(args: tuple[Any, ...], kwargs: dict[str, Any], rows: dict[str, tupl
 def _retries(retries: int | None) -> int | None:
     if retries is None:
         return None
-    if (type(retries) is int or is_whole(retries)) and 0 <= retries <= RETRIES_MAX:
+    if is_whole(retries) and 0 <= retries <= RETRIES_MAX:
         return int(retries)
     raise ValueError(f"retries is a number of attempts, from 0 to {RETRIES_MAX}; not {retries!r:.80}")
 

@@ -38,6 +38,7 @@ from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.pickling import dump, modules_of
 from cloudburst_runtime import payload
 from cloudburst_runtime.messages import DagSpec
+from cloudburst_runtime.texts import sendable
 
 if TYPE_CHECKING:
     from cloudburst_nb.function import CloudFunction
@@ -258,7 +259,7 @@ class _Writing:
 
 def _docstring(text: str) -> str:
     """Names may have anything in them, also what would end the string, and what no docstring can hold."""
-    text = text.encode("utf-8", "backslashreplace").decode()
+    text = sendable(text)
     escaped = text.replace("\\", "\\\\").replace('"""', '\\"\\"\\"')
     return f'"""{escaped}"""'
 

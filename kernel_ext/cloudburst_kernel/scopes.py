@@ -63,10 +63,8 @@ def _updated_by(node: ast.AST) -> list[ast.Name]:
         return [node.target] if isinstance(node.target, ast.Name) else []
     if not isinstance(node, ast.Assign | ast.AnnAssign) or node.value is None:
         return []
-    read, targets = (
-        set(_surely_read(node.value)),
-        node.targets if isinstance(node, ast.Assign) else [node.target],
-    )
+    read = set(_surely_read(node.value))
+    targets = node.targets if isinstance(node, ast.Assign) else [node.target]
     return [target for target in targets if isinstance(target, ast.Name) and target.id in read]
 
 

@@ -14,8 +14,10 @@ from cloudburst_runtime import inplace, slices
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.values import decode
 
-NOT_IN_MAIN = r"(Can't (pickle|get attribute) .*(as|on|module) '?|module ')__main__"
+NOT_IN_MAIN = r"^(Can't (pickle|get attribute) .*(as|on|module) '?|module ')__main__"
 """What the versions of Python say."""
+REFUSED_BY_PANDAS = r"(?s)^Invalid value .* for dtype"
+"""What that says also of a column that is read-only."""
 
 
 def add_to(error: BaseException, task: Task) -> None:
@@ -65,8 +67,7 @@ def _explain_references(error: BaseException) -> None:
     """Say why a reference is not its value, where it was used as that."""
     if type(error) not in (TypeError, AttributeError):
         return
-    # Not by `str`, which may run user code; and by its name, as the runtime does not know the class.
-    if any(type(said) is str and "'CloudburstReference'" in said for said in error.args):
+    if _says(error, "'CloudburstReference'"):  # by its name, as the runtime does not know the class
         error.add_note(
             "a reference becomes its value only as an argument that the caller gives; one that a function "
             "returns, or that is inside an argument, is read by cloudburst.get(reference.key)"
@@ -98,9 +99,7 @@ def _explain_main(error: BaseException) -> None:
 
 def _explain_views(error: BaseException) -> None:
     """Say why an array or a frame cannot be changed, where it may have come from the store."""
-    is_of_pandas = type(error) is TypeError and _says(
-        error, r"(?s)Invalid value .* for dtype"
-    )  # also if read-only
+    is_of_pandas = type(error) is TypeError and _says(error, REFUSED_BY_PANDAS)
     if is_of_pandas or (type(error) is ValueError and "read-only" in str(error)):
         error.add_note(
             "large values that a reference or cloudburst.get() gives are views of the store, which all "
@@ -109,7 +108,8 @@ def _explain_views(error: BaseException) -> None:
 
 
 def _says(error: BaseException, pattern: str) -> bool:
-    return any(type(said) is str and re.match(pattern, said) for said in error.args)
+    """Not by `str`, which may run user code."""
+    return any(type(said) is str and re.search(pattern, said) for said in error.args)
 
 
 def _captured_by(error: BaseException) -> str:
