@@ -19,6 +19,9 @@ _decoder: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(Message)
 pack = _encoder.encode
 """Bytes of a message."""
 
+UNENCODABLE = (msgspec.MsgspecError, TypeError, ValueError, OverflowError)
+"""What `pack` may raise."""
+
 unpack = _decoder.decode
 """The message of some bytes; `msgspec.ValidationError` if they are none."""
 
@@ -44,7 +47,7 @@ def check_readable(message: Any) -> None:
     """
     try:
         unpack(pack(_without_bytes(message)))
-    except (msgspec.MsgspecError, TypeError, ValueError, OverflowError) as error:
+    except UNENCODABLE as error:
         raise TypeError(f"{type(message).__name__} cannot be asked for with this: {error}") from None
 
 

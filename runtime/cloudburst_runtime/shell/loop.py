@@ -34,6 +34,7 @@ from cloudburst_runtime.shell.holding import HOLDING, RETURNING
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.timers import Timers
 from cloudburst_runtime.shell.transport import Hub
+from cloudburst_runtime.wire import UNENCODABLE
 
 REPORT_MS = 100.0
 """How often the background thread reports of user code that still runs."""
@@ -210,7 +211,10 @@ class Loop:
         for effect in effects:
             kind = type(effect)
             if kind is Send:
-                self.hub.send(effect.peer, effect.message)
+                try:
+                    self.hub.send(effect.peer, effect.message)
+                except UNENCODABLE as error:
+                    self._turn_back(effect, error)
             else:
                 self._carry[kind](effect)
                 if self._polling:
@@ -225,7 +229,10 @@ class Loop:
                     if not begun:
                         hub.begin_batch()
                         begun = True
-                    hub.send(effect.peer, effect.message)
+                    try:
+                        hub.send(effect.peer, effect.message)
+                    except UNENCODABLE as error:
+                        self._turn_back(effect, error)
                 else:
                     if begun:
                         hub.end_batch()  # for this effect may end the process
@@ -237,6 +244,15 @@ class Loop:
                 hub.end_batch()
             if acted and self._polling:  # it may be what the polling thread waits for
                 hub.wake()
+
+    def _turn_back(self, send: Send, error: Exception) -> None:
+        """Have a request fail that cannot be sent; raise the error if it is none."""
+        from cloudburst_runtime.shell.unsendable import refusals  # only a defect leads here
+
+        if not (events := refusals(send, error)):
+            raise error
+        self._posted.extend(events)
+        self.hub.wake()
 
     def set_timer(self, effect: SetTimer) -> None:
         """Set a timer; the lock is held."""
