@@ -229,3 +229,25 @@ def test_local_follows_a_reloaded_module_as_calls_do(told: Told) -> None:
         importlib.reload(low)
         print(answer().get(60), answer.local())
     """) == ["1", "1", "22", "22"]
+
+
+@pytest.mark.parametrize("name", ["utils", "package/utils", "folder/utils"])
+def test_notebooks_in_two_folders_each_have_their_own_module_of_a_name(told, name):
+    program = f"""
+        def count():
+            module = importlib.import_module({name.replace("/", ".")!r})
+            module.calls += 1
+            return module.WHOSE + str(module.calls)
+
+        home, counts = os.getcwd(), []
+        for whose in "ab":
+            write(f"{{home}}/{{whose}}/package/__init__", "")
+            write(f"{{home}}/{{whose}}/{name}", f"WHOSE, calls = {{whose!r}}, 0")
+            os.chdir(f"{{home}}/{{whose}}")
+            counts.append(cb.function(count, name=whose))
+        print(*[each().get(60) for each in counts * 2])
+        write(f"{{home}}/a/{name}", "WHOSE, calls = 'edited', 0")
+        os.chdir(f"{{home}}/a")
+        print(run(count), counts[1]().get(60))
+        """
+    assert told(program) == ["a1", "b1", "a2", "b2", "edited1", "b3"]

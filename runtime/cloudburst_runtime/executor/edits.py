@@ -3,6 +3,9 @@
 Law: it finds nothing for Python, and looks for edits only when a function is loaded, so a call does not come
 by here. What imports an edited module is forgotten with it, and each with its whole package, so that code
 which has one of them keeps it whole. All others keep their state.
+
+Notebooks in two folders may each have a ``utils.py``. Such *namesakes* take turns in ``sys.modules``, as the
+import path changes, and each keeps its state.
 """
 
 from __future__ import annotations
@@ -16,12 +19,19 @@ from collections.abc import Iterable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from itertools import accumulate
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from cloudburst_runtime.imported import variables_of
 from cloudburst_runtime.sources import Sources
 
 Stamp = tuple[int, int] | None
+
+
+class _Package(NamedTuple):
+    """One that is taken out of ``sys.modules``: its modules, and what was noted of them."""
+
+    modules: dict[str, ModuleType]
+    noted: dict[str, tuple[ModuleSpec, Stamp]]
 
 
 class Edits:
@@ -31,6 +41,8 @@ class Edits:
         self._roots: set[str] = set()
         self._sources: Sources | None = None
         self._noted: dict[str, tuple[ModuleSpec, Stamp]] = {}
+        self._namesakes: dict[str, dict[str, _Package]] = {}
+        """Those whose turn it is not, by name and file."""
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> None:
         """A module is about to be imported."""
@@ -55,6 +67,23 @@ class Edits:
             for package in self._outdated_by(spec.name for spec in edited):
                 self._forget(package)
 
+    def follow_path(self) -> None:
+        """The import path has changed: a name that leads to another file now means that one."""
+        for package in {*map(self._package_of, list(self._noted)), *self._namesakes}:
+            folder, _, part = package.rpartition(".")
+            wanted = _file_of(package, _variables(folder).get("__path__", ()) if folder else sys.path)
+            present = _origin(package)
+            if wanted in (None, present) or self._is_being_imported(package):
+                continue
+            waiting = self._namesakes.setdefault(package, {})
+            taken = self._take_out(package)
+            if present is not None:
+                waiting[present] = taken
+            if (due := waiting.pop(wanted, None)) is not None:
+                sys.modules.update(due.modules)
+                self._noted.update(due.noted)
+                _variables(folder)[part] = due.modules[package]
+
     def _package_of(self, name: str) -> str:
         """The outermost of the user's that a module is in, or itself."""
         return next((each for each in _way_to(name) if each in self._noted), name)
@@ -72,17 +101,30 @@ class Edits:
         return outdated
 
     def _forget(self, package: str) -> None:
-        names = [name for name in {*sys.modules, *self._noted} if f"{name}.".startswith(f"{package}.")]
-        specs = {name: _variables(name).get("__spec__") for name in names}
-        if any(getattr(spec, "_initializing", False) for spec in specs.values()):
-            return  # a thread imports it, or a call that is suspended
-        if getattr(specs[package], "origin", None) in (None, self._noted[package][0].origin):  # no namesake
-            for name in names:
-                sys.modules.pop(name, None)
-            folder, _, part = package.rpartition(".")
-            _variables(folder).pop(part, None)
-        for name in names:
-            self._noted.pop(name, None)
+        if self._is_being_imported(package):
+            return
+        if _origin(package) in (None, self._noted[package][0].origin):
+            self._take_out(package)
+        else:  # a namesake
+            for name in self._names_in(package):
+                self._noted.pop(name, None)
+
+    def _names_in(self, package: str) -> list[str]:
+        return [name for name in {*sys.modules, *self._noted} if f"{name}.".startswith(f"{package}.")]
+
+    def _is_being_imported(self, package: str) -> bool:
+        """By a thread, or by a call that is suspended."""
+        specs = (_variables(name).get("__spec__") for name in self._names_in(package))
+        return any(getattr(spec, "_initializing", False) for spec in specs)
+
+    def _take_out(self, package: str) -> _Package:
+        names = self._names_in(package)
+        folder, _, part = package.rpartition(".")
+        _variables(folder).pop(part, None)
+        return _Package(
+            {name: sys.modules.pop(name) for name in names if name in sys.modules},
+            {name: self._noted.pop(name) for name in names if name in self._noted},
+        )
 
 
 def _look_again_for_missing_folders() -> None:
@@ -98,6 +140,16 @@ def _way_to(name: str) -> Iterator[str]:
 
 def _variables(name: str) -> dict[str, Any]:
     return variables_of(sys.modules.get(name))
+
+
+def _origin(name: str) -> str | None:
+    """The file of a module that is imported."""
+    return getattr(_variables(name).get("__spec__"), "origin", None)
+
+
+def _file_of(name: str, folders: Iterable[str]) -> str | None:
+    """The file that an import would read."""
+    return getattr(PathFinder.find_spec(name, list(folders)), "origin", None)
 
 
 def _imports_of(spec: ModuleSpec) -> Iterator[str]:

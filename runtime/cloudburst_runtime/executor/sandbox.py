@@ -147,8 +147,8 @@ class Sandbox:
         self.forked, self.loaded_at = False, 0.0
         self._loaded: dict[tuple[str, int], Loaded] = {}
         self._setbacks: dict[tuple[str, int], setbacks.Setback] = {}
-        self.whereabouts = Whereabouts()
         self.edits = Edits()
+        self.whereabouts = Whereabouts(self.edits.follow_path)
         self.thread = threading.get_ident()
         self.ballast = Ballast()
         self.stopwatch: Timing | None = None

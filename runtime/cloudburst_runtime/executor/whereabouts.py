@@ -4,6 +4,8 @@ Law: a call begins where its function was registered, wherever the one before it
 system calls, so it is done only if the process is elsewhere. (The first time that C code leaves amid a row or
 a fused DAG, that is seen only at their end.)
 
+A context that lacks something, as that of a client on another host does, means the executor's own.
+
 What user code itself changes of the environment and the path is not looked for: libraries do that when they
 are imported, which is once, and rely on it.
 """
@@ -32,7 +34,7 @@ UNTOLD_PATH = [entry for entry in import_path() if not is_text(entry)]
 
 
 class Whereabouts:
-    """Those of this process.
+    """Those of this process. ``on_path`` is called when it has got another import path.
 
     Attributes
     ----------
@@ -44,7 +46,11 @@ class Whereabouts:
         Whether it is told when that happens; else each call may have strayed.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, on_path: Callable[[], None] = lambda: None) -> None:
+        self._on_path = on_path
+        self._own_directory = _directory()
+        self._own_path: list[str] | None = None
+        """While it has a client's."""
         self.context: Context | None = None
         self.strayed = self.hears = False
         self._contexts: list[Context] = []
@@ -69,10 +75,11 @@ class Whereabouts:
         self.context = None  # should it fail, the next call is not to take this place for that one
         if context.cwd:
             _go_to(context.cwd)
-        if context.sys_path:
-            sys.path[:] = [*context.sys_path, *UNTOLD_PATH]
-        if context.environ:
-            self._lay_over(context.environ)
+        else:
+            with contextlib.suppress(OSError):  # it has been removed
+                os.chdir(self._own_directory)
+        self._take_path(context.sys_path)
+        self._lay_over(context.environ)
         self._directory = _directory()
         self.context, self.strayed = context, False
 
@@ -92,6 +99,13 @@ class Whereabouts:
             if (own := self._suspended.pop()) is not None:
                 sys.path[:], environ = own
                 os.environ.update(environ)
+
+    def _take_path(self, given: list[str]) -> None:
+        own = sys.path.copy() if self._own_path is None else self._own_path
+        path, self._own_path = ([*given, *UNTOLD_PATH], own) if given else (own, None)
+        if path != sys.path:
+            sys.path[:] = path
+            self._on_path()
 
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""
