@@ -83,6 +83,9 @@ class Client(Futures, Keys, Stores):
     def function(self, obj: Callable[..., Any] | None = None, /, **options: Any) -> Any:
         """As `cloudburst_nb.function`, registered with this client's runtime.
 
+        To call a cloud function means the runtime in use, which is the last that was started or connected
+        to; for another one there is `call`.
+
         Examples
         --------
         >>> client = cb.up(executors=2)
@@ -100,7 +103,10 @@ class Client(Futures, Keys, Stores):
         return made
 
     def _adopt(self, made: CloudFunction) -> None:
-        """Register a function here, unless it is."""
+        """Register a function here, unless it is: by way of an earlier connection, too, for somebody else
+        may have registered a later version since."""
+        if made._home is not None and made._home._is_of_one_runtime_with(self):
+            made._home = self
         if (made._home is self and not made._is_behind()) or made._packed.spec.payload == b"":
             return
         spec = made._current_packed().spec
@@ -114,6 +120,13 @@ class Client(Futures, Keys, Stores):
         made._version = registered.version
         made._home = self
         self._changed(spec.name)
+
+    def _is_of_one_runtime_with(self, other: Client) -> bool:
+        """Another runtime may listen at the same TCP address, but has other keys."""
+        mine, theirs = (
+            getattr(where, "server_key", where) for where in (self._shell.where, other._shell.where)
+        )
+        return mine == theirs
 
     def register(self, packed: Packed) -> CloudFunction:
         """Register what `packaging.pack` made."""
@@ -141,10 +154,10 @@ class Client(Futures, Keys, Stores):
         """
         check_name(name, "function")
         runtimes.settle(self)
-        known = runtimes.state.known.get(name)
-        if known is not None and known._home is self:
-            return known
         spec = self._shell.ask(lambda req: messages.Describe(req, "function", name)).function
+        known = runtimes.state.known.get(name)
+        if known is not None and known._home is self and known._version == spec.version:
+            return known
         made = CloudFunction(Packed(spec, None, [], []))
         made._home, made._version = self, spec.version
         return made

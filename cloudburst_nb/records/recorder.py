@@ -18,6 +18,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, cast
 
 from cloudburst_nb import runtimes
@@ -46,8 +47,8 @@ BLOCK_ENTRIES_MAX = 200
 BLOCK_AFTER_S = 0.5
 UNFINISHED = Failure("unfinished", "it had no outcome yet when the recording ended")
 
-Note: TypeAlias = Callable[[], LogEntry]
-"""Makes an entry of what was noted, in the thread that writes."""
+Note: TypeAlias = Callable[[], LogEntry | None]
+"""Makes an entry of what was noted, if it can, in the thread that writes."""
 
 
 class Opened(NamedTuple):
@@ -89,7 +90,8 @@ class Recorder:
         self._queue: queue.SimpleQueue[Note | threading.Event] = queue_for_threading()
         self._pace = Pace(self._mark)
         self._closed = False
-        self._clients = 0
+        self._clients: list[Client] = []
+        self._functions: set[tuple[int, str, int]] = set()
         _RECORDERS.add(self)
         self._thread = threading.Thread(target=self._write, name="cloudburst-recorder", daemon=True)
         self._thread.start()
@@ -109,7 +111,8 @@ class Recorder:
         shell = client._shell
         if isinstance(shell.where, Ticket):
             raise RecordError("calls are recorded on the runtime's own host, and this one is on another")
-        number, self._clients = self._clients, self._clients + 1
+        number = len(self._clients)
+        self._clients.append(client)
         config = shell.core.config
         self.note(lambda: _runtime(number, config))
         self._note_what_there_is(client, number)
@@ -127,7 +130,22 @@ class Recorder:
         self.note(lambda: _dag(client, spec))
 
     def _note_function(self, client: int, spec: messages.FunctionSpec, version: int) -> None:
+        self._functions.add((client, spec.name, version))
         self.note(lambda: self.keeper.function(client, spec, version))
+
+    def _note_functions_of_others(self, client: int, plan: messages.Plan) -> None:
+        """Of what a call has run, those that were not registered by way of its client."""
+        for node, version in zip(plan.nodes, plan.versions, strict=True):
+            if (function := (client, node.function, version)) not in self._functions:
+                self._functions.add(function)
+                self.note(partial(self._fetched, *function))
+
+    def _fetched(self, client: int, name: str, version: int) -> LogEntry | None:
+        try:
+            spec = self._clients[client]._with_code(name, version)
+        except CloudburstError:  # the runtime has it no more: a replay says that the code is missing
+            return None
+        return self.keeper.function(client, spec, version)
 
     def detach(self) -> None:
         """Watch nobody any more."""
@@ -158,6 +176,8 @@ class Recorder:
         """A call has its outcome."""
         opened = self._open.pop(index, None)
         if opened is not None:
+            if opened.call.held is not None:
+                self._note_functions_of_others(opened.client, opened.call.held.lease.plan)
             held = held_by_call(opened.args.values(), result)
             self.note(lambda: _called(self.keeper, index, opened, result, at), held)
 
@@ -223,13 +243,13 @@ class Recorder:
         if self.failure is not None or not notes:
             return
         try:
-            self.log.append([self._entry(note) for note in notes])
+            self.log.append([entry for note in notes if (entry := self._entry(note)) is not None])
         except RecordError as error:
             self.failure = error
         except Exception as error:  # a defect of ours must not end the run
             self.failure = RecordError(f"the recording stopped: {type(error).__name__}: {error}")
 
-    def _entry(self, note: Note) -> LogEntry:
+    def _entry(self, note: Note) -> LogEntry | None:
         self._pace.made += 1
         return note()
 

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import os
+import sys
 
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.headless.replays import replay_of
 from cloudburst_nb.packaging import pack
-from tests.processes.watching import directory_of, nothing_left, supervisor_of
+from cloudburst_nb.records.record import read
+from tests.processes.watching import Script, directory_of, nothing_left, supervisor_of
 
 LIMIT = 20.0
 
@@ -77,3 +80,66 @@ def test_clients_and_dags_that_are_gone_leave_nothing_behind(defined_before, mon
     monkeypatch.setattr(os, "register_at_fork", lambda **hook: hooks.append(hook))
     with cb.up(executors=1):
         assert not hooks
+
+
+# ---------------------------------------------------------------- several on one runtime
+
+
+def by_another(client, text, folder="/"):
+    """What a program prints that is connected to the same runtime, in a folder of its own."""
+    begin = f"import os, cloudburst_nb as cb; os.chdir({str(folder)!r}); cb.connect({client.address!r})"
+    with Script(f"{begin}\n{text}") as script:
+        said = script.end().strip()
+        assert not script.errors
+        return said
+
+
+def test_a_client_on_another_host_does_not_run_where_one_of_this_host_was_last(alone, tmp_path):
+    owner = cb.up(executors=(1, 1), listen="tcp://127.0.0.1:0")
+    with owner, cb.connect(owner.addresses[1], key_file=owner.key_file):
+        where = cb.function(lambda: (os.getcwd(), os.getenv("TOKEN"), sys.path), name="where")
+        before = where().get(LIMIT)
+        by_another(owner, "os.environ['TOKEN'] = 'x'; cb.function(lambda: 1, name='one')().get()", tmp_path)
+        assert where().get(LIMIT) == before
+        cb.function(lambda: os.chdir("/"), name="leave")().get(LIMIT)
+        assert where().get(LIMIT) == before
+
+
+@pytest.mark.parametrize("is_far", [False, True])
+def test_who_connects_again_does_not_take_back_what_another_has_registered(alone, is_far):
+    with cb.up(executors=1, listen="tcp://127.0.0.1:0") as owner:
+        connect = f"cb.connect({owner.key_file if is_far else owner.address!r})"
+        program = f"""
+            import cloudburst_nb as cb
+            {connect}
+            cb.function(lambda: "old", name="model")
+            print(cb.down())
+            input()
+            later = cb.function(lambda: "later", name="later")
+            {connect}
+            print(cb.get_function("model")().get(), later().get())
+            """
+        with Script(program) as script:
+            script.line()
+            cb.function(lambda: "new", name="model")
+            script.process.stdin.write("\n")
+            assert script.end().split() == ["new", "later"]
+
+
+def test_a_function_is_looked_up_as_it_is_now_whoever_has_registered_it(alone):
+    client = cb.up(executors=1)
+    mine = cb.function(lambda: "mine", name="shared")
+    assert cb.get_function("shared") is mine
+    by_another(client, "cb.function(lambda: 'theirs', name='shared', source='their text')")
+    found = cb.get_function("shared")
+    assert (found.version, found.source, found.local()) == (2, "their text", "theirs")
+
+
+def test_a_record_has_the_code_that_another_has_registered(alone, tmp_path):
+    client = cb.up(executors=1)
+    by_another(client, "cb.dag('both', cb.function(abs) >> cb.function(lambda x: 2 * x, name='double'))")
+    with cb.record(tmp_path / "record"):
+        futures = [cb.get_function("double")(2), client.call("abs", (-3,)), cb.get_dag("both")(-4)]
+        assert cb.gather(futures, timeout=LIMIT) == [4, 3, 8]
+    outcome = replay_of(read(tmp_path / "record"))
+    assert (outcome.divergences, outcome.steps) == ([], 4)
