@@ -112,10 +112,11 @@ def dump(value: object, buffers: list[pickle.PickleBuffer] | None = None) -> byt
 
 
 class _Listing(_Pickler):
-    """Notes the modules of all that it comes by."""
+    """Notes the modules of all that it comes by, and the classes."""
 
     def __init__(self, file: io.BytesIO, collect: Collect | None) -> None:
         super().__init__(file, collect)
+        self.classes: set[type] = set()
         self.modules: set[str] = set()
         self.imported: set[str] = set()
         """By statements in code: these are imported there, also if they lie beside the notebook."""
@@ -132,6 +133,8 @@ class _Listing(_Pickler):
             self.modules.add(obj.__name__)
         else:
             self.modules.add(str((obj if isinstance(obj, NAMED) else type(obj)).__module__))
+        if isinstance(obj, type):
+            self.classes.add(obj)
         return super()._reduced(obj)
 
 
@@ -147,6 +150,20 @@ def modules_of(value: object) -> set[str]:
     listing = _Listing(io.BytesIO(), lambda _: False)
     listing.dump(value)
     return listing.modules | listing.imported
+
+
+def classes_of(value: object) -> set[type]:
+    """The classes that the pickle of ``value`` has or names.
+
+    Examples
+    --------
+    >>> import collections
+    >>> classes_of([collections.Counter()])
+    {<class 'collections.Counter'>}
+    """
+    listing = _Listing(io.BytesIO(), lambda _: False)
+    listing.dump(value)
+    return listing.classes
 
 
 def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:

@@ -259,3 +259,49 @@ def test_a_class_variable_does_not_become_a_field(monkeypatch: pytest.MonkeyPatc
     exec(compile(text, "<sizes>", "exec", dont_inherit=True), names)
     module, function = exported(names["f"])
     assert (function(3), module.reason) == (30, "Size has been made otherwise than its text says")
+
+
+def defined(text: str) -> dict[str, Any]:
+    """What a cell of this text defines."""
+    name = f"<cell {hash(text)}>"
+    linecache.cache[name] = (len(text), None, text.splitlines(keepends=True), name)
+    names: dict[str, Any] = {"__name__": "__main__"}
+    exec(compile(text, name, "exec", dont_inherit=True), names)
+    return names
+
+
+@pytest.mark.parametrize(
+    "member",
+    [
+        "@property\n    def it(self): return lambda: math.pi",
+        "@staticmethod\n    def it(): return math.pi",
+        "@classmethod\n    def it(cls): return math.pi",
+        "class it(float):\n        def __new__(cls): return math.pi",
+    ],
+)
+def test_what_any_method_uses_is_written(member: str) -> None:
+    text = f"class Circle:\n    def run(self): return self.it()\n    {member}\n"
+    module, made = exported(defined(f"import math\n{text}")["Circle"], text)
+    assert (made().run(), module.reason) == (math.pi, "")
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "Table.rows[0] = 7",
+        "Table.unit = range(7)",
+        "Table.Inner.size = 7",
+        "Table.size = property(lambda self: 7)",
+        "helper.scale = 7",
+    ],
+)
+def test_what_was_changed_after_its_definition_is_not_lost(change: str) -> None:
+    text = (
+        "class Table:\n    rows, unit = [0] * 300, range(1)\n    class Inner:\n        size = 1\n"
+        "    @property\n    def size(self): return 1\n    def own(self): pass\n"
+        "def helper(): return vars(helper)\n"
+        "def f(): return Table.rows, Table.unit, Table.Inner.size, Table().size, helper()\n"
+    )
+    assert not exported(defined(text)["f"])[0].reason
+    changed = defined(text + change)["f"]
+    assert exported(changed)[1]() == changed()

@@ -26,18 +26,19 @@ import shutil
 import sys
 import sysconfig
 import tempfile
+from collections.abc import Iterable
 from importlib.machinery import PathFinder
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
 from cloudburst_nb import beside, runtimes
 from cloudburst_nb.export.text import FUTURE, LOADER, Module, module_of
 from cloudburst_nb.headless.errors import UsageError
-from cloudburst_nb.pickling import dump, modules_of
+from cloudburst_nb.pickling import classes_of, dump, modules_of
 from cloudburst_runtime import payload
-from cloudburst_runtime.messages import DagSpec
+from cloudburst_runtime.messages import DagSpec, FunctionSpec
 from cloudburst_runtime.texts import sendable
 
 if TYPE_CHECKING:
@@ -140,6 +141,37 @@ def _replace(target: Path, made: Path) -> None:
     shutil.rmtree(old, ignore_errors=True)
 
 
+class _Function(NamedTuple):
+    """A cloud function as it was registered; ``init``: of a class, the arguments that it is built with."""
+
+    made: CloudFunction
+    spec: FunctionSpec
+    raw: Any
+    init: tuple[Any, ...]
+
+
+def _as_registered(made: CloudFunction) -> _Function:
+    spec = made._current_packed().spec
+    loaded = payload.loads(spec.payload)
+    raw, *init = loaded if spec.kind == "class" else (loaded,)
+    return _Function(made, spec, raw, tuple(init))
+
+
+def _pickled_classes(functions: Iterable[_Function]) -> set[type]:
+    """Those that the package has in pickles. A function that uses one is a pickle too, with its others."""
+    pickled: set[type] = set()
+    written: list[tuple[_Function, Module]] = []
+    due = list(functions)
+    while due:
+        for function in due:
+            module = module_of(function.raw, function.made.source, pickled)
+            pickled |= classes_of((module.kept, function.init))
+            written += [(function, module)] if module.classes else []
+        due = [function for function, module in written if module.has_any_of(pickled)]
+        written = [(function, module) for function, module in written if not module.has_any_of(pickled)]
+    return pickled
+
+
 class _Writing:
     """One package being written."""
 
@@ -148,11 +180,14 @@ class _Writing:
         self.notes: list[str] = []
         self.modules: dict[str, str] = {}
         self.needed: set[str] = set()
+        self.homes: dict[type, tuple[str, str]] = {}
 
     def all(self, functions: dict[str, CloudFunction], dags: dict[str, DagSpec], origin: str) -> list[str]:
         for part in ("functions", "data"):
             (self.folder / part).mkdir()
-        described = {name: self.function(made) for name, made in functions.items()}
+        registered = {name: _as_registered(made) for name, made in functions.items()}
+        pickled = _pickled_classes(registered.values())
+        described = {name: self.function(function, pickled) for name, function in registered.items()}
         missing = {node.function for spec in dags.values() for node in spec.nodes} - functions.keys()
         if missing:
             raise UsageError(f"the code of {', '.join(sorted(missing))} is not in this notebook")
@@ -170,12 +205,10 @@ class _Writing:
         self._file("__init__.py", _front(manifest))
         return self.notes
 
-    def function(self, made: CloudFunction) -> dict[str, Any]:
+    def function(self, function: _Function, pickled: set[type]) -> dict[str, Any]:
         """Write a function's module; its entry in the manifest."""
-        spec = made._current_packed().spec
-        loaded = payload.loads(spec.payload)
-        raw, *init = loaded if spec.kind == "class" else (loaded,)
-        module = module_of(raw, made.source)
+        made, spec, raw, init = function
+        module = module_of(raw, made.source, pickled, self.homes)
         if module.reason:
             self.notes.append(f"{spec.name} is kept pickled, and needs cloudburst-nb: {module.reason}")
         self.notes += [
@@ -186,6 +219,7 @@ class _Writing:
         ]
         stem = self._stem(spec.name)
         self.modules[stem] = module.text
+        self.homes |= {cls: (stem, name) for cls, name in module.classes.items()}
         self._file(f"functions/{stem}.py", self._module(spec.name, module))
         return {
             "module": stem,
@@ -197,7 +231,7 @@ class _Writing:
             "source_sha256": hashlib.sha256(spec.source.encode()).hexdigest(),
             "pickled": module.reason,
             "library": spec.library,
-            "init": self._keep(tuple(init)) if init else None,
+            "init": self._keep(init) if init else None,
             "options": {
                 "retries": spec.retries,
                 "timeout": spec.timeout,

@@ -7,6 +7,9 @@ knows files.
 The function is looked at as it travels, unpickled from its registration: its globals are then just what
 it captured, as of that moment. Modules become imports, functions and classes of the notebook their own
 text, small plain values literals; everything else is *kept*: written as a pickle that the module loads.
+
+A class is to be one class, whichever module has made an object of it. So its text stands in one module, from
+which others import it; and in none if a pickle has the class, which would bring another.
 """
 
 from __future__ import annotations
@@ -16,12 +19,13 @@ import builtins
 import contextlib
 import dataclasses
 import dis
+import enum
 import io
 import keyword
 import sys
 import textwrap
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Container, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from cloudburst_nb.capturing import beside, by_reference, raw_of
@@ -36,11 +40,15 @@ FUTURE = "from __future__ import annotations\n\n"
 LOADER = "_value"
 DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 
+Homes = Mapping[type, tuple[str, str]]
+"""Of classes that are written already: in which module beside this one, and under which name."""
+
 
 class Module(NamedTuple):
     """The body of a module, the values that it keeps, by name, and how the function is called in it.
 
     ``future``: annotations are not to be evaluated. ``reason`` says why the function is kept whole, if it is.
+    ``classes``: those whose text it has, with their names there.
     """
 
     text: str
@@ -48,13 +56,20 @@ class Module(NamedTuple):
     attribute: str
     future: bool = False
     reason: str = ""
+    classes: Mapping[type, str] = {}
+
+    def has_any_of(self, classes: Container[type]) -> bool:
+        """Whether it has the text of one of these."""
+        return any(_holds(cls, classes) for cls in self.classes)
 
 
 class _Unwritable(Exception):
     """This cannot be said in text; the message says why."""
 
 
-def module_of(raw: Any, source: str = "") -> Module:
+def module_of(
+    raw: Any, source: str = "", pickled: Container[type] = (), homes: Homes | None = None
+) -> Module:
     """A module that defines ``raw``.
 
     Parameters
@@ -63,6 +78,10 @@ def module_of(raw: Any, source: str = "") -> Module:
         A function or class, as unpickled from its registration.
     source
         Its text, where `inspect` does not find it.
+    pickled
+        Classes that some pickle of the package has.
+    homes
+        Classes that other modules have.
 
     Examples
     --------
@@ -80,7 +99,7 @@ def module_of(raw: Any, source: str = "") -> Module:
     if by_reference(raw) and "." not in raw.__qualname__:
         return Module(f"from {raw.__module__} import {raw.__qualname__}\n", {}, raw.__qualname__)
     try:
-        return _written(raw, source)
+        return _written(raw, source, pickled, homes or {})
     except _Unwritable as error:
         name = getattr(raw, "__name__", "")
         attribute = name if name.isidentifier() and not keyword.iskeyword(name) else "function"
@@ -89,14 +108,19 @@ def module_of(raw: Any, source: str = "") -> Module:
         )
 
 
-def _written(raw: Any, source: str) -> Module:
+def _written(raw: Any, source: str, pickled: Container[type], homes: Homes) -> Module:
     writer = _Writer()
     writer.define(raw.__name__ if hasattr(raw, "__name__") else "", raw, source)
-    body = writer.text()
+    classes = {value: name for name, (value, _) in writer.definitions.items() if isinstance(value, type)}
+    for cls, name in classes.items():
+        if _holds(cls, pickled):
+            raise _Unwritable(f"{name} is also in something that no text can say")
+    body = writer.text({})
     for future in (False, True):  # annotations may name what was never captured
         failed = _differs(FUTURE + body if future else body, writer)
         if failed is None:
-            return Module(body, writer.kept, raw.__name__, future)
+            own = {cls: name for cls, name in classes.items() if cls not in homes}
+            return Module(writer.text(homes), writer.kept, raw.__name__, future, classes=own)
     raise _Unwritable(failed or "")
 
 
@@ -107,13 +131,20 @@ class _Writer:
         self.bound: dict[str, object] = {}
         self.imports: list[str] = []
         self.values: list[str] = []
-        self.definitions: list[str] = []
+        self.definitions: dict[str, tuple[Any, str]] = {}
         self.kept: dict[str, object] = {}
 
-    def text(self) -> str:
+    def text(self, homes: Homes) -> str:
         """The module's body."""
-        head = "".join(f"{line}\n" for line in [*sorted(self.imports), *self.values])
-        return "\n\n".join([head, *self.definitions])
+        imports, definitions = sorted(self.imports), []
+        for name, (value, text) in self.definitions.items():
+            if value in homes:
+                module, there = homes[value]
+                imports.append(f"from .{module} import {there}" + ("" if there == name else f" as {name}"))
+            else:
+                definitions.append(text)
+        head = "".join(f"{line}\n" for line in [*imports, *self.values])
+        return "\n\n".join([head, *definitions])
 
     def bind(self, name: str, value: object) -> None:
         """Make ``name`` mean ``value``."""
@@ -150,7 +181,7 @@ class _Writer:
         self.bound[name] = value
         text = _definition(value, source)
         written = {node.name for node in ast.walk(ast.parse(text)) if isinstance(node, DEFINITIONS)}
-        for function in _functions_of(value).values():
+        for function in _functions_of(value):
             if function.__name__ not in written:  # made by the decorator of a dataclass
                 continue
             for used, part in globals_read(function).items():
@@ -163,12 +194,40 @@ class _Writer:
                 self.bind(base.__name__, base)
         if dataclasses.is_dataclass(value):
             self.bind_all(loaded & {*dataclasses.__all__, "dataclasses"})
-        self.definitions.append(text if value.__name__ == name else f"{text}\n\n{name} = {value.__name__}\n")
+        alias = "" if value.__name__ == name else f"\n\n{name} = {value.__name__}\n"
+        self.definitions[name] = value, text + alias
 
 
-def _functions_of(value: Any) -> dict[str, types.FunctionType]:
-    members = vars(value) if isinstance(value, type) else {"": value}
-    return {name: member for name, member in members.items() if isinstance(member, types.FunctionType)}
+def _functions_of(value: Any) -> Iterator[types.FunctionType]:
+    """Itself; or all methods of a class, and of the classes within it."""
+    if isinstance(value, types.FunctionType):
+        yield value
+        return
+    for cls in (value, *_inner_classes(value)):
+        for member in vars(cls).values():
+            yield from (part for part in _unwrapped(member) if isinstance(part, types.FunctionType))
+
+
+def _inner_classes(cls: type) -> Iterator[type]:
+    for name, member in vars(cls).items():
+        if _is_inner(cls, name, member):
+            yield member
+            yield from _inner_classes(member)
+
+
+def _holds(cls: type, classes: Container[type]) -> bool:
+    return any(each in classes for each in (cls, *_inner_classes(cls)))
+
+
+def _is_inner(cls: type, name: str, member: object) -> bool:
+    """Whether a member is a class that is defined in the body of this one."""
+    return isinstance(member, type) and member.__qualname__.endswith(f"{cls.__name__}.{name}")
+
+
+def _unwrapped(member: object) -> tuple[object, ...]:
+    if isinstance(member, staticmethod | classmethod):
+        return (member.__func__,)
+    return (member.fget, member.fset, member.fdel) if isinstance(member, property) else (member,)
 
 
 def _definition(value: Any, source: str) -> str:
@@ -249,26 +308,47 @@ def _differs(text: str, writer: _Writer) -> str | None:
 
 
 def _alike(made: Any, value: Any) -> bool:
-    ours, theirs = _functions_of(made), _functions_of(value)
-    return (
-        ours.keys() == theirs.keys()
-        and all(_same_function(ours[name], function) for name, function in theirs.items())
-        and _plain_members(made) == _plain_members(value)
+    """Of what a text has made, and what it is the text of: that may have been changed since."""
+    if isinstance(value, types.FunctionType) and isinstance(made, types.FunctionType):
+        return _same_code(made.__code__, value.__code__) and _same_bytes(_given(made), _given(value))
+    if not (isinstance(value, type) and isinstance(made, type)):
+        return False
+    ours, theirs = _members(made), _members(value)
+    return ours.keys() == theirs.keys() and all(
+        _alike(ours[name], member) if _is_inner(value, name, member) else _same_member(ours[name], member)
+        for name, member in theirs.items()
     )
 
 
-def _plain_members(value: Any) -> dict[str, object]:
-    """What a class says in plain values: one of the same name may have said something else."""
-    members = vars(value) if isinstance(value, type) else {}
-    return {name: member for name, member in members.items() if name[:2] != "__" and _is_literal(member)}
+def _members(cls: type) -> dict[str, Any]:
+    """Its methods, and the other members that are not made for it by Python."""
+    members = {
+        name: member
+        for name, member in vars(cls).items()
+        if isinstance(_unwrapped(member)[0], types.FunctionType) or not _is_made(cls, name, member)
+    }
+    if issubclass(cls, enum.Enum):
+        members |= {name: member.value for name, member in cls.__members__.items()}
+    return members
 
 
-def _same_function(one: types.FunctionType, other: types.FunctionType) -> bool:
-    return _same_code(one.__code__, other.__code__) and _same_bytes(_defaults(one), _defaults(other))
+def _is_made(cls: type, name: str, member: object) -> bool:
+    is_reserved = name[:2] == "__" or (issubclass(cls, enum.Enum) and name[0] == name[-1] == "_")
+    return is_reserved or name == "_abc_impl" or isinstance(member, types.MemberDescriptorType)
 
 
-def _defaults(function: types.FunctionType) -> object:
-    return function.__defaults__, function.__kwdefaults__
+def _same_member(made: object, member: object) -> bool:
+    return type(made) is type(member) and all(
+        mine is theirs or _alike(mine, theirs)
+        if isinstance(theirs, types.FunctionType)
+        else (_is_literal(theirs) and _is_literal(mine) and mine == theirs) or _same_bytes(mine, theirs)
+        for mine, theirs in zip(_unwrapped(made), _unwrapped(member), strict=True)
+    )
+
+
+def _given(function: types.FunctionType) -> object:
+    """Its defaults and attributes. The ``__repr__`` of a dataclass wraps a function that is made for it."""
+    return function.__defaults__, function.__kwdefaults__, vars(function) | {"__wrapped__": None}
 
 
 def _same_bytes(one: object, other: object) -> bool:

@@ -246,3 +246,31 @@ def test_a_place_for_no_package_is_refused_before_the_notebook_runs(
     notebook = save(tmp_path / "n.ipynb", "x = 1")
     assert main(["export", str(notebook), "-o", str(tmp_path / target)]) == 2
     assert told in capsys.readouterr().err
+
+
+def test_a_class_of_the_notebook_is_one_class_in_the_package(tmp_path: Path, elsewhere: Path) -> None:
+    classes = (
+        "import cloudburst_nb as cb\nfrom dataclasses import dataclass\nfrom enum import Enum\n"
+        "class Colour(Enum):\n    RED = 1\n"
+        "@dataclass(frozen=True)\nclass Point:\n    x: int\n"
+        "@dataclass\nclass Line:\n    length: int\n"
+        "Hue, ORIGIN = Colour, Point(0)"
+    )
+    functions = (
+        "@cb.function\ndef paint(): return Colour.RED\n"
+        "@cb.function\ndef is_red(colour): return colour is Hue.RED\n"
+        "@cb.function\ndef line(): return Line(1)\n"
+        "@cb.function\ndef point(): return [Point(0), Line(1)]\n"
+        "@cb.function\ndef is_origin(pair): return pair[0] == ORIGIN\n"
+        "cb.dag('red', paint >> is_red); cb.dag('origin', point >> is_origin)"
+    )
+    assert main(["export", str(save(tmp_path / "n.ipynb", classes, functions)), "-o", "made"]) == 0
+    code = "from made import *; print(is_red(paint()), is_origin(point()), line() == point()[1])"
+    ran = subprocess.run([sys.executable, "-c", code], env=environment(), capture_output=True, text=True)
+    assert ran.stdout == "True True True\n", ran.stderr
+    package = export.load("made")
+    written = [name for name, entry in package.manifest["functions"].items() if not entry["pickled"]]
+    assert written == ["is_origin", "is_red", "paint"]
+    with cb.up(executors=2) as client:
+        export.register(client, package)
+        assert cb.gather([client.get_dag(name)() for name in ("red", "origin")], timeout=30) == [True, True]
