@@ -15,6 +15,7 @@ import difflib
 import json
 import keyword
 import math
+import re
 import warnings
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -28,6 +29,9 @@ ANY = object
 """The type of a parameter whose default does not say."""
 TYPES = (str, bool, int, float, list, dict, tuple)
 WORDS = {"true": True, "false": False, "null": None, "none": None}
+NAMES = {**WORDS, "inf": math.inf, "nan": math.nan}
+POWER_OF_TEN = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)[eE][-+]?\d+$")
+"""A number since YAML 1.2; PyYAML takes ``1e-3`` for a text."""
 
 
 def parse_value(text: str) -> Any:
@@ -53,10 +57,10 @@ def parse_value(text: str) -> Any:
 
 
 class _Words(ast.NodeTransformer):
-    """JSON's words inside Python containers: ``[true, 'a']``."""
+    """JSON's words inside Python containers: ``[true, 'a']``; and floats that have no literal."""
 
     def visit_Name(self, node: ast.Name) -> ast.expr:
-        return ast.Constant(WORDS[node.id]) if node.id in WORDS else node
+        return ast.Constant(NAMES[node.id]) if node.id in NAMES else node
 
 
 class Text(str):
@@ -86,8 +90,10 @@ def read_yaml(path: Path) -> dict[str, Any]:
     """
     import yaml
 
+    loader: Any = type("Loader", (yaml.SafeLoader,), {})  # others' files are to be read as they were
+    loader.add_implicit_resolver("tag:yaml.org,2002:float", POWER_OF_TEN, list("-+.0123456789"))
     try:
-        loaded = yaml.safe_load(path.read_text(encoding="utf-8-sig"))
+        loaded = yaml.load(path.read_text(encoding="utf-8-sig"), loader)
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from None
     except UnicodeDecodeError:

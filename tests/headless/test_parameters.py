@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import nbformat
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
@@ -16,6 +18,8 @@ from tests.notebooks_at_hand import tagged
     [
         ("3", 3),
         ("-1e-3", -1e-3),
+        ("inf", float("inf")),
+        ("{1: [-inf]}", {1: [-float("inf")]}),
         ("true", True),
         ("False", False),
         ("null", None),
@@ -86,3 +90,8 @@ def test_parameters_of_a_notebook_in_another_language_are_refused() -> None:
 def test_a_name_that_is_no_identifier_is_refused(name: str) -> None:
     with pytest.raises(UsageError, match="must be a Python identifier"):
         parameters.parse_pairs([(name, "1")])
+
+
+def test_a_power_of_ten_in_yaml_is_a_number(tmp_path: Path) -> None:
+    (path := tmp_path / "given.yaml").write_text("rates: [1e-3, -2.5E4, '1e3', 1e, e3]")
+    assert parameters.read_yaml(path) == {"rates": [0.001, -25_000.0, "1e3", "1e", "e3"]}
