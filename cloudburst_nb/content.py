@@ -181,7 +181,8 @@ class Walk:
         if numpy is not None and type(value) is numpy.ndarray:
             return self._array(value)
         if numpy is not None and isinstance(value, numpy.generic):
-            return ["scalar", value.dtype.str, self.tree(value.item())]
+            item = value.item()  # of a long float itself, for Python has none
+            return ["scalar", value.dtype.str, str(item) if type(item) is type(value) else self.tree(item)]
         if isinstance(value, type | types.ModuleType) or _is_builtin_function(value):
             return ["name", _name(value)]
         if isinstance(value, types.FunctionType):

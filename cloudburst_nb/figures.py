@@ -1,7 +1,8 @@
 """What a matplotlib figure shows, as data: two figures with equal data count as equal, whatever their pixels.
 
 Law: a figure in, plain lists, numbers and arrays out. Fonts, colours and sizes are no data; titles, labels,
-limits, lines, points, areas, images and texts are.
+limits, lines, points, areas, images, texts and tables are. So are categories and ticks that were given, but
+not those that matplotlib chooses, by the room that there is.
 """
 
 from __future__ import annotations
@@ -35,7 +36,12 @@ def data_of(artist: Any) -> dict[str, Any] | None:
     [3.0, 4.0]
     """
     if is_figure(artist):
-        return {"title": artist.get_suptitle(), "axes": [_axes(axes) for axes in artist.get_axes()]}
+        title = artist.get_suptitle()
+        words = _if_any(
+            texts=[text.get_text() for text in artist.texts if text.get_text() != title],
+            legends=[_legend(legend) for legend in artist.legends],
+        )
+        return {"title": title, "axes": [_axes(axes) for axes in artist.get_axes()], **words}
     return _axes(artist) if hasattr(artist, "get_xlim") else None
 
 
@@ -51,8 +57,35 @@ def _axes(axes: Any) -> dict[str, Any]:
         "areas": [_patch(patch) for patch in axes.patches],
         "images": [_array(image.get_array()) for image in axes.images],
         "texts": [[text.get_text(), *map(_number, text.get_position())] for text in axes.texts],
-        "legend": [] if legend is None else [text.get_text() for text in legend.get_texts()],
+        "legend": [] if legend is None else _legend(legend),
+        **_if_any(
+            xticks=_ticks(axes.xaxis),
+            yticks=_ticks(axes.yaxis),
+            tables=[_table(each) for each in axes.tables],
+        ),
     }
+
+
+def _if_any(**parts: list[Any]) -> dict[str, Any]:
+    """Most figures have none of them."""
+    return {name: part for name, part in parts.items() if part}
+
+
+def _legend(legend: Any) -> list[str]:
+    return [text.get_text() for text in legend.get_texts()]
+
+
+def _ticks(axis: Any) -> list[str]:
+    from matplotlib.category import StrCategoryLocator
+    from matplotlib.ticker import FixedLocator
+
+    if not isinstance(axis.get_major_locator(), FixedLocator | StrCategoryLocator):
+        return []
+    return list(map(str, axis.get_major_formatter().format_ticks(axis.get_majorticklocs())))
+
+
+def _table(table: Any) -> list[list[Any]]:
+    return [[*place, cell.get_text().get_text()] for place, cell in sorted(table.get_celld().items())]
 
 
 def _line(line: Any) -> dict[str, Any]:

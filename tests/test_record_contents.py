@@ -24,6 +24,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from matplotlib.figure import Figure
+from nbformat.v4 import new_output
 
 from cloudburst_nb.content import content_of, pack_tree
 from cloudburst_nb.display.preview import preview
@@ -32,6 +33,7 @@ from cloudburst_nb.records.folder import Files, Log
 from cloudburst_nb.records.format import Head
 from cloudburst_nb.records.inside import Lasting
 from cloudburst_nb.records.keeping import Keeper
+from cloudburst_nb.records.outputs import plain, shown_of
 from cloudburst_nb.records.record import Record
 from cloudburst_nb.records.showing import show
 from cloudburst_runtime.lattices.atomic import Atomic
@@ -467,3 +469,55 @@ def test_a_long_list_that_leads_back_is_not_the_same_wherever_it_stands() -> Non
     whole += [inner, [inner]]
     near, (_, [far]) = content_of(whole).tree[1]
     assert (near[1][0], far[1][0]) == (["cycle", 2], ["cycle", 3])
+
+
+@pytest.mark.parametrize(
+    "draw",
+    [
+        lambda axes, words: axes.bar(words, [1, 2]),
+        lambda axes, words: axes.barh(words, [1, 2]),
+        lambda axes, words: axes.set_xticks([0, 1], words),
+        lambda axes, words: axes.table([words]),
+        lambda axes, words: axes.figure.text(0, 0, words[0]),
+        lambda axes, words: axes.figure.supxlabel(words[0]),
+        lambda axes, words: axes.figure.legend(axes.plot([[1, 2]]), words),
+    ],
+    ids=["bars", "lying bars", "ticks", "table", "text", "label", "legend"],
+)
+def test_the_words_of_a_figure_are_part_of_what_it_shows(draw: Callable[..., object]) -> None:
+    def digest(words: list[str], inches: float) -> str:
+        figure = Figure((inches, inches))
+        draw(figure.subplots(), words)
+        return content_of(figure).digest
+
+    assert digest(["cat", "dog"], 2) == digest(["cat", "dog"], 9) != digest(["dog", "cat"], 2)
+
+
+def test_long_floats_are_told_apart() -> None:
+    assert len({content_of(kind(x)).digest for kind in (np.longdouble, np.clongdouble) for x in (1, 2)}) == 4
+
+
+@pytest.mark.parametrize("text", ["0xcbf43926", "sum 0x9e3779b97f4a7c15", "colour 0xff8800"])
+def test_a_number_in_hexadecimal_is_not_taken_for_an_address(text: str) -> None:
+    assert plain(text) == text
+
+
+@pytest.mark.parametrize("text", ["<A object at {}>", "<function f at {} of 3>", "<Handle {}>"])
+@pytest.mark.parametrize("address", ["0x2a5b3c0", "0x104e8f2d0", "0x7f3a5b6c7d8e"])
+def test_an_address_is_no_part_of_a_text(text: str, address: str) -> None:
+    assert plain(text.format(address) + " and 0x7f3a5b6c7d8e") == text.format("0x…") + " and 0x…"
+
+
+@pytest.mark.parametrize(
+    ("kind", "form", "counts"),
+    [
+        ("text/markdown", "*{}*", True),
+        ("text/html", "<b>{}</b>", True),
+        ("text/html", "<script>draw({})</script>", False),
+    ],
+)
+def test_what_is_displayed_without_a_plain_text_is_compared_by_its_markup(
+    kind: str, form: str, counts: bool
+) -> None:
+    one, other = (shown_of([new_output("display_data", {kind: form.format(x)})]) for x in (1, 2))
+    assert (one != other) == counts

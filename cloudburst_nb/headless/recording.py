@@ -7,6 +7,7 @@ the head, and gives the record its name. A run that failed is recorded up to the
 from __future__ import annotations
 
 import copy
+import json
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -94,11 +95,21 @@ class Taping:
         for name, value in request.parameters.items():
             if isinstance(value, Text):
                 head.arguments[name] = str(value)
-            else:
+            elif _is_json(value):
                 head.parameters[name] = value
+            else:
+                head.arguments[name] = repr(value)
         head.seed, head.executors, head.kernel = request.seed, request.executors, request.kernel
         head.allow_errors = request.allow_errors
         head.complete = job.failure is None
         kept = copy.deepcopy(job.notebook)
         strip(kept)
         draft.finish(head, nbformat.writes(kept) + "\n")
+
+
+def _is_json(value: object) -> bool:
+    """Whether it would be read as it was written: not so a dict whose keys are numbers, or an infinity."""
+    try:
+        return bool(json.loads(json.dumps(value, allow_nan=False)) == value)
+    except (TypeError, ValueError):
+        return False

@@ -140,8 +140,10 @@ def verify_command(arguments: argparse.Namespace) -> int:
         print(json.dumps(told(done)))
     elif done.began:
         print("\n".join(done.report.lines()))
-    if done.job.failure is not None and done.status != OK:
+    if done.job.failure is not None:
         progress.Lines(sys.stderr).failure(done.job.failure)
+        if done.status == OK:
+            print("the recorded run failed there too: later cells are not compared", file=sys.stderr)
     return done.status
 
 

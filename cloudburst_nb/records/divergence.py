@@ -85,7 +85,7 @@ def _judged(record: Record, replayed: Replayed, tolerance: Tolerance) -> tuple[s
     if now is not None:
         if then is None:
             return f"it raised {_raised(now)}, and returned {_returned(record, replayed)} then", ()
-        if (_type_of(record, then), then.message) != (_type_of(record, now), now.message):
+        if (_type_of(record, then), plain(then.message)) != (_type_of(record, now), plain(now.message)):
             return f"it raised {_raised(now)}, and {_raised(record.failure(then))} then", ()
     elif then is not None:
         assert outcome.value is not None

@@ -15,7 +15,9 @@ from cloudburst_nb.records.format import Cell, Part, Shown
 
 MIME = "application/vnd.cloudburst.content+json"
 ANSI = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
-ADDRESS = re.compile(r"\b0x[0-9a-f]{6,16}\b")
+ADDRESS = re.compile(r"(?<=\bat )0x[0-9a-f]{6,16}\b|\b0x(?:[0-9a-f]{6,16}(?=>)|[0-9a-f]{9,12}\b)")
+"""As a repr has one; elsewhere only what is longer than a checksum of 32 bits, and shorter than one of 64."""
+MARKUP = ("text/markdown", "text/latex", "text/html")
 
 
 def cells_of(notebook: Any, indices: list[int], seconds: dict[int, float]) -> list[Cell]:
@@ -75,12 +77,18 @@ def plain(text: str) -> str:
 
 
 def _display(data: Any) -> Shown:
-    text = plain(str(data.get("text/plain", ", ".join(sorted(set(data) - {MIME})))))
+    text = plain(str(data["text/plain"]) if "text/plain" in data else _markup(data))
     told = data.get(MIME)
     if told is None:
         return Shown("text", text)
     content: Part = told["blob"] if "blob" in told else base64.b64decode(told["tree"])
     return Shown(told["kind"], text, content)
+
+
+def _markup(data: Any) -> str:
+    """Of what has no plain text. Scripts have identities that differ in each run: of them, only the kind."""
+    texts = (str(data[kind]) for kind in MARKUP if kind in data)
+    return next((text for text in texts if "<script" not in text), ", ".join(sorted(set(data) - {MIME})))
 
 
 def strip(notebook: Any) -> None:

@@ -328,3 +328,20 @@ def test_what_cannot_be_recorded_is_refused_before_anything_runs(tmp_path: Path)
 
 def test_entries_of_a_record_are_all_known() -> None:
     assert len(LogEntry.__args__) == 7, "docs/records.md lists them"
+
+
+def test_parameters_that_json_cannot_hold_are_given_again_as_they_were(tmp_path: Path) -> None:
+    (tmp_path / "given.yaml").write_text("weights: {0: 1.0, 1: 5.0}\nlimit: .inf")
+    notebook = save(tmp_path / "nb.ipynb", tagged("weights, limit = {}, 1.0", "parameters"), "weights, limit")
+    assert cloudburst("record", notebook, "-y", tmp_path / "given.yaml").returncode == 0
+    done = cloudburst("verify", notebook, "--against", tmp_path / "nb.record")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_notebook_that_fails_as_it_did_is_said_to(tmp_path: Path) -> None:
+    notebook = save(tmp_path / "nb.ipynb", "1", "1 / 0", "3")
+    assert cloudburst("record", notebook).returncode == 1
+    done = cloudburst("verify", notebook, "--against", tmp_path / "nb.record")
+    assert done.returncode == 0
+    assert "cloudburst-nb: cell 2 of 3: ZeroDivisionError" in done.stderr
+    assert "the recorded run failed there too: later cells are not compared" in done.stderr

@@ -520,3 +520,13 @@ def test_the_replay_of_a_plain_function_does_not_sort_all_steps_of_the_record(
         future.get()
     monkeypatch.delattr(Replay, "_firsts")
     assert cb.replay(future) == 2
+
+
+def test_a_replay_passes_over_addresses_in_what_is_raised(tmp_path: Path) -> None:
+    def refuse() -> None:
+        raise ValueError(f"<Model at 0x{2**40 + os.getpid():x}>")
+
+    with cb.record(tmp_path / "r"):
+        cb.function(refuse)().exception()
+    outcome = replay_of(read(tmp_path / "r"))
+    assert (outcome.divergences, outcome.steps) == ([], 1)
