@@ -653,6 +653,29 @@ def test_a_large_outcome_is_not_kept():
     assert messages(bench.probe(1)) == [("c1", Gone(1, 0, 0))]
 
 
+@pytest.mark.parametrize("header", [{}, {"record": True}], ids=["plain", "recorded"])
+@pytest.mark.parametrize("count", [1, 3])
+@pytest.mark.parametrize(
+    "much",
+    [
+        {"stdout": "x" * 200},
+        {"stderr": "x" * 200},
+        {"figures": [b"x" * 200]},
+        {"value": None, "failure": Failure("user", "x" * 200)},
+        {"value": None, "failure": Failure("user", "", "", encode("x" * 200))},
+    ],
+)
+def test_nor_is_one_that_has_printed_or_raised_much(much, count, header):
+    """Each of hundreds of errors held the document that could not be parsed."""
+    bench = Bench(output_kept_bytes_max=100)
+    head = Header("c1", 1, 0, SINGLE, ["e1"], **header)
+    bench.tell("c1", Calls(head, [*range(1, count + 1)], [0] * count, [Args(encode(((), {})))] * count))
+    outcome = msgspec.structs.replace(Outcome(encode(1), None, 0.0, 0.0), **much)
+    while running := list(bench.core.running):
+        bench.take(Ran(running, [outcome] * len(running)))
+    assert messages(bench.probe(count)) == [("c1", Gone(count, 0, 0))]
+
+
 def test_whether_a_large_outcome_has_arrived_those_are_asked_that_it_fed():
     bench = Bench(output_kept_bytes_max=100)
     bench.call(1, CHAIN)

@@ -138,7 +138,9 @@ class Endings:
         del self._tasks[task_id]
         if task.cancelled:
             return []
-        if outcome.given is None and _is_bare(outcome.value, self._packed_bytes_max):
+        if self._says_much(given):
+            self._past.finish(task_id, None)
+        elif outcome.given is None and _is_bare(outcome.value, self._packed_bytes_max):
             self._past.keep_packed(task_id, given)
         else:
             is_kept = self._is_kept(outcome.value, outcome.given)
@@ -172,7 +174,8 @@ class Endings:
             )
             result = plain_result(task, outcome, name, clock, joined(task.floor, seen))
             effects.append(Send(task_id.client, result) if common else sending(task_id.client, result))
-            kept[task_id] = result if common or self._is_kept(value, outcome.given) else DROPPED
+            is_kept = (common or self._is_kept(value, outcome.given)) and not self._says_much(result)
+            kept[task_id] = result if is_kept else DROPPED
         self._past.give(kept)
         return effects
 
@@ -335,7 +338,7 @@ class Endings:
         is_kept = self._is_kept(value) and not (
             saw_much or self._is_with_others(task, targets, sent) or self._takes_much_along(task, targets)
         )
-        self._past.finish(task.id, sent if is_kept else None)
+        self._past.finish(task.id, sent if is_kept and not self._says_much(sent[-1][1]) else None)
         effects = [Hand(*sent[0])] if saw_much else self._deliver(sent, now) + leg
         if task.is_race and _lacks_inputs(task):
             self._past.outran(task.id, task.hops)
@@ -385,6 +388,18 @@ class Endings:
         """Whether what a recorded task has read and written is too large to be kept for a repetition."""
         witness = None if task.step is None else task.step.witness
         return witness is not None and sum(each.nbytes for each in witness.held) > self._output_kept_bytes_max
+
+    def _says_much(self, sent: Any) -> bool:
+        """Whether the failure in a result or trigger, and what a result's steps have printed and shown, are
+        too large to be kept for a repetition."""
+        nbytes = 0
+        if (failure := sent.failure) is not None:
+            nbytes = len(failure.message) + len(failure.traceback)
+            nbytes += 0 if failure.exception is None else failure.exception.nbytes
+        for step in sent.steps if type(sent) is Result else ():
+            if step.stdout or step.stderr or step.figures:
+                nbytes += len(step.stdout) + len(step.stderr) + sum(map(len, step.figures or ()))
+        return nbytes > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:
         """Whether it is kept for a repetition: unless it is large, or user code could still change it."""
