@@ -94,7 +94,8 @@ def up(
         What `status` shows: ``"local"`` if not given.
     preload
         Modules imported once, before executors are forked. Of a package that imports its parts late, name
-        these: ``"transformers.pipelines"``.
+        these: ``"transformers.pipelines"``. Threads do not survive a fork: after a module that runs a query
+        of Polars as it is imported, the next query hangs.
     threads
         BLAS and OpenMP threads per executor; and how many processors joblib says there are, which is what
         LightGBM uses and what ``n_jobs=-1`` means. The notebook's own ``OMP_NUM_THREADS`` and the like do

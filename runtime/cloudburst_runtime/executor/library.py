@@ -195,7 +195,10 @@ class UserLibrary:
     get_id = getid
 
     def send(self, id: str, msg: object) -> bool:
-        """Send a message to the call of that id. If that call has ended, the message is dropped."""
+        """Send a message to the call of that id. If that call has ended, the message is dropped.
+
+        Until then its executor keeps all that it has not received, however much that is.
+        """
         if not isinstance(id, str) or "/" not in id or sendable(id) != id:
             raise ValueError(f"{id!r} is no id: use what cloudburst.getid() gave the receiver")
         self._do("send", (id, encode(msg).copied()))  # it may stay in this process
