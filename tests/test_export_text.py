@@ -305,3 +305,13 @@ def test_what_was_changed_after_its_definition_is_not_lost(change: str) -> None:
     assert not exported(defined(text)["f"])[0].reason
     changed = defined(text + change)["f"]
     assert exported(changed)[1]() == changed()
+
+
+def test_what_is_imported_from_a_module_of_random_numbers_is_imported() -> None:
+    imports = [
+        "from numpy.random import rand as r",
+        "from random import randint",
+        "from random import random",
+    ]
+    module, _ = exported(defined("\n".join([*imports, "def f(): return r(), randint(1, 6), random()"]))["f"])
+    assert module.text.splitlines()[:3] == imports

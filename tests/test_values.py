@@ -5,6 +5,7 @@ from __future__ import annotations
 import copyreg
 import enum
 import math
+import random
 import signal
 import subprocess
 import sys
@@ -541,3 +542,22 @@ def test_many_tuples_have_the_bytes_that_each_has(odd: object) -> None:
     for many in [*pairs, ("be", odd)], [*pairs, odd], [*"abc", 1, 2, odd]:
         assert all_canonical(many) == [canonical(each) for each in many]
         assert [*map(from_canonical, all_canonical(many))] == many
+
+
+@pytest.mark.parametrize("how", [encode, encode_by_value])
+def test_a_generator_of_ones_own_is_copied_and_that_of_its_module_is_not(how: Any) -> None:
+    for own, shared in ((random.Random(1), random.random), (np.random.RandomState(1), np.random.random)):
+        copied, same = decode(how([own, shared]))
+        assert copied is not own
+        assert (copied.random(), same) == (own.random(), shared)
+
+
+class _Vain(Exception):
+    def __init__(self, number: int) -> None:
+        super().__init__(self, number)
+
+
+def test_an_exception_may_be_among_its_own_arguments() -> None:
+    """As NetworkX's `PowerIterationFailedConvergence` is."""
+    error = decode(encode_by_value(_Vain(3)))
+    assert (type(error), error.args) == (_Vain, (error, 3))

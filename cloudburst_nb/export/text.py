@@ -31,6 +31,7 @@ from typing import Any, NamedTuple
 from cloudburst_nb.capturing import beside, by_reference, raw_of
 from cloudburst_nb.pickling import dump
 from cloudburst_nb.reading import source_of
+from cloudburst_runtime import generators
 from cloudburst_runtime.by_value import submodules
 from cloudburst_runtime.parted import Parts
 from cloudburst_runtime.reads import globals_read
@@ -140,7 +141,7 @@ class _Writer:
         for name, (value, text) in self.definitions.items():
             if value in homes:
                 module, there = homes[value]
-                imports.append(f"from .{module} import {there}" + ("" if there == name else f" as {name}"))
+                imports.append(_import_from(f".{module}", there, name))
             else:
                 definitions.append(text)
         head = "".join(f"{line}\n" for line in [*imports, *self.values])
@@ -270,8 +271,14 @@ def _import_of(name: str, value: object) -> str:
         if value is Parts:
             module = "cloudburst_nb"  # where users have it from
         if "." not in inner:
-            return f"from {module} import {inner}" + ("" if inner == name else f" as {name}")
+            return _import_from(module, inner, name)
+    if isinstance(value, types.MethodType | types.BuiltinMethodType) and generators.is_shared(value.__self__):
+        return _import_from(type(value.__self__).__module__.removesuffix(".mtrand"), value.__name__, name)
     return ""
+
+
+def _import_from(module: str, there: str, name: str) -> str:
+    return f"from {module} import {there}" + ("" if there == name else f" as {name}")
 
 
 def _is_literal(value: object) -> bool:

@@ -467,6 +467,8 @@ def _as_raised(error: BaseException) -> Any:
     kept = object.__getstate__(error)
     slots = kept[1] if type(kept) is tuple else {}
     attributes = {**(reduced[2] if len(reduced) > 2 else {}), **slots}
+    if any(each is error for each in error.args):  # it has to be there before they are
+        return inplace.raised, (cls, ()), attributes | {"args": error.args}, None, None, inplace.complete
     return inplace.raised, reduced[:2], attributes, None, None, inplace.complete
 
 

@@ -1,4 +1,4 @@
-"""Which objects of other libraries are not pickled in their own way, for that is slow.
+"""Which objects of other libraries are not pickled in their own way, for that is slow, or wrong here.
 
 Law: no library is imported for it, and what the user has registered with ``copyreg`` goes first.
 """
@@ -9,7 +9,7 @@ import copyreg
 from collections.abc import Callable
 from typing import Any
 
-from . import arrow, scalars, tensors, unbuffered
+from . import arrow, generators, scalars, tensors, unbuffered
 
 Reducer = Callable[[Any], Any]
 
@@ -18,6 +18,7 @@ _BY_MODULE: dict[str, Callable[[type], Reducer | None]] = {
     **dict.fromkeys(("numpy.ma", "numpy.ma.core", "numpy.rec"), unbuffered.reducer),
     "torch": tensors.reducer,
     "pyarrow.lib": arrow.reducer,
+    **dict.fromkeys(generators.MODULES, generators.reducer),
 }
 
 

@@ -11,6 +11,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb import runtimes
 from cloudburst_nb.errors import FunctionNotFound
+from tests.packing import cell
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("client")
@@ -52,6 +53,20 @@ def test_executors_keep_nothing_of_versions_that_were_replaced():
 
     counts = [cb.gather([made() for _ in range(6)], timeout=LIMIT) for made in (make() for _ in range(12))]
     assert max(counts[-1]) <= 2  # its own, and the one before until something else is loaded
+
+
+def test_nor_of_their_classes_that_an_annotation_has_named():
+    text = """
+        import gc
+        from typing import Optional
+        class Named: pass
+        def count(given: Optional[Named] = None):
+            gc.collect()
+            return sum(isinstance(each, type) and each.__name__ == "Named" for each in gc.get_objects())
+        """
+    for _ in range(12):
+        counts = cb.gather(cb.function(cell(text)["count"]).map([None] * 6), timeout=LIMIT)
+    assert max(counts) <= 2
 
 
 def test_a_call_in_flight_finishes_on_the_old_version():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import random
 from typing import Any
 
@@ -9,6 +10,8 @@ import numpy as np
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime.executor import seeding
+from tests.packing import cell
 
 pytestmark = pytest.mark.processes
 
@@ -65,3 +68,36 @@ def test_without_a_seed_numbers_differ() -> None:
 def test_a_seed_is_a_whole_number(seed: object) -> None:
     with pytest.raises(TypeError, match="seed is a whole number"):
         cb.up(seed=seed)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize("seed", [None, 5])
+def test_what_is_imported_from_a_module_of_random_numbers_draws_those_of_the_executor(
+    seed: int | None,
+) -> None:
+    notebook = cell("""
+        from random import random, randint
+        from numpy.random import default_rng, rand
+        from scipy.stats import norm
+
+        def draws(given):
+            named = random(), randint(0, 2**60), rand(), default_rng().random(), norm.rvs()
+            return *named, *(draw() for draw in given)
+        """)
+
+    def drawn(executors: int) -> list[Any]:
+        with cb.up(executors=(executors, executors), seed=seed):
+            given = [random.random, np.random.normal, notebook["norm"](0, 1).rvs]
+            return cb.gather(cb.function(notebook["draws"]).map([given] * 6))
+
+    one, two = drawn(1), drawn(2)
+    assert {len(set(column)) for column in zip(*two, strict=True)} == {6}
+    assert one == two if seed else set(itertools.chain(*one)).isdisjoint(itertools.chain(*two))
+
+
+def test_so_does_the_default_rng_that_a_seeded_notebook_has_imported() -> None:
+    with seeding.kept():
+        seeding.Seeds(1).for_notebook()
+        notebook = cell("from numpy.random import default_rng")
+        with cb.up(executors=1, seed=1):
+            draw = cb.function(lambda make: make().random(), name="draw")
+            assert len({draw(notebook["default_rng"]).get() for _ in range(3)}) == 3

@@ -15,6 +15,7 @@ import gc
 import os
 import sys
 import threading
+import typing
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol, cast
@@ -527,6 +528,8 @@ class Sandbox:
             self.whereabouts.enter(context)
         self.edits.before_loading(context.roots)
         failures.remember_cells(function.cells)
+        if self.seeds is not None:  # it may name `default_rng`, which is to be the seeded one by then
+            self.seeds.for_class(function.name, function.version)
         edition = editions.Edition()
         call = (
             self._load_class(function, edition) if function.kind == "class" else _unpickled(function, edition)
@@ -569,6 +572,8 @@ class Sandbox:
             self._setbacks.pop(key, None)
         if len(self._loaded) < before:
             definitions.forget()  # their methods may have its globals
+            for clear in getattr(typing, "_cleanups", ()):  # `Optional[Own]` is cached, and keeps that class
+                clear()
             if held_shared and gc.isenabled():  # shared memory does not show as growth of this process
                 gc.collect()
             self.on_unloaded()

@@ -22,6 +22,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from cloudburst_runtime import inplace
 from cloudburst_runtime.executor.hooks import AfterImport
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.imported import imported
@@ -61,7 +62,7 @@ class Seeds:
         self._sow(derive(self._seed, "call", task.id.number, task.id.node, *sources))
 
     def for_class(self, name: str, version: int) -> None:
-        """The next to run is the ``__init__`` of a class."""
+        """The next to run is the ``__init__`` of a class, or what loads a function."""
         self._sow(derive(self._seed, "class", name, version))
 
     def for_notebook(self) -> None:
@@ -150,3 +151,6 @@ class _DefaultRng:
 
     def __call__(self, seed: Any = None) -> Any:
         return self._made(self.own.getrandbits(64) if seed is None else seed)
+
+    def __reduce__(self) -> Any:
+        return inplace.part_of, ("numpy.random", ".default_rng")  # a copy would repeat its seeds
