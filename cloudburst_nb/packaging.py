@@ -51,6 +51,7 @@ from .expression import Expression
 from .library_use import library_use, library_use_of_class
 from .pickling import blame, dump_with_libraries, raw_reduce, size_of, unsendable
 from .reading import cells_of, parameters_of, signature_of, source_of
+from .repeating import generators_among
 
 CAPTURED_LARGE_BYTES = 1_000_000
 """A captured variable of more bytes than this is reported."""
@@ -70,13 +71,6 @@ __all__ = [
     "raw_reduce",
 ]
 
-GENERATORS = {
-    "random.Random": "random.Random(), or random.Random(seed)",
-    "numpy.random._generator.Generator": "np.random.default_rng(), or np.random.default_rng(seed)",
-    "numpy.random.mtrand.RandomState": "np.random.RandomState(), or np.random.RandomState(seed)",
-    "torch._C.Generator": "torch.Generator().manual_seed(seed)",
-}
-"""Types of generators of random numbers, and what makes one."""
 
 Init = tuple[tuple[Any, ...], Mapping[str, Any]]
 
@@ -179,7 +173,7 @@ def pack(
     CapturedLargeValue
         For each captured variable or called object of more than 1 MB, and for so much in ``init``.
     CapturedGenerator
-        For each that is a generator of random numbers.
+        For each that is a generator of random numbers, or has one.
 
     Examples
     --------
@@ -215,7 +209,7 @@ def pack(
         _report_large(label, name, raw, captured)
         if bound:
             _report_bound(label, bound)
-    _report_generators(label, captured)
+    _report_generators(label, raw, [*found.variables, *(Variable(name, "", bound[name]) for name in bound)])
     spec = FunctionSpec(
         name=name,
         version=0,
@@ -450,14 +444,13 @@ def _warn_if_large(what: str, kind: str, nbytes: int, advice: str) -> None:
         warnings.warn(text, CapturedLargeValue, stacklevel=_frames_of_ours())
 
 
-def _report_generators(label: str, captured: list[Captured]) -> None:
-    for name, kind, _ in captured:
-        if (own := GENERATORS.get(kind)) is not None:
-            text = (
-                f"{label} captures `{name}`, of which each executor gets a copy, so calls will draw the same "
-                f"random numbers: make one in the function, {own} with a seed for each call"
-            )
-            warnings.warn(text, CapturedGenerator, stacklevel=_frames_of_ours())
+def _report_generators(label: str, raw: object, variables: list[Variable]) -> None:
+    for name, own in dict(generators_among(raw, variables)).items():
+        text = (
+            f"{label} captures `{name}`, of which each executor gets a copy, so calls will draw the same "
+            f"random numbers: make a generator in the function, {own} with a seed for each call"
+        )
+        warnings.warn(text, CapturedGenerator, stacklevel=_frames_of_ours())
 
 
 def _frames_of_ours() -> int:

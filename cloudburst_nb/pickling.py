@@ -16,7 +16,7 @@ import types
 from collections.abc import Callable
 from typing import Any
 
-from cloudburst_runtime import by_value, inplace, payload, values
+from cloudburst_runtime import by_value, generators, inplace, payload, values
 from cloudburst_runtime.by_name import Collect
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.sources import OURS
@@ -34,6 +34,9 @@ IPYTHONS_OPEN = "_modified_open"
 
 IPYTHONS_EXIT = "IPython.core.autocall"
 """Where ``exit`` and ``quit`` come from in a notebook: they end the kernel."""
+
+OF_THE_PROCESS = {"os": "environ", "matplotlib": "rcParams", "dataclasses": "KW_ONLY"}
+"""By module, an object that is imported from it, and of which a copy would have no effect."""
 
 NAMED = type | types.FunctionType | types.BuiltinFunctionType
 """Each of these is of a module of its own, whatever that of its class is."""
@@ -67,7 +70,29 @@ class _Pickler(by_value.Pickler):
             return inplace.identity, (sys.exit,)
         if (obj is sys.stdout or obj is sys.stderr) and not isinstance(obj, io.StringIO):
             return getattr, (sys, "stdout" if obj is sys.stdout else "stderr")  # a kernel's are no files
+        if (place := place_in_process(obj)) is not None:
+            return inplace.part_of, (place[0], f".{place[1]}")
         return super().reducer_override(obj)
+
+
+def place_in_process(value: object) -> tuple[str, str] | None:
+    """The module and the name of what a function is to find where it runs, if this is such a thing.
+
+    Examples
+    --------
+    >>> import os, random
+    >>> place_in_process(os.environ), place_in_process(random.choice), place_in_process(os.environ.copy())
+    (('os', 'environ'), ('random', 'choice'), None)
+    """
+    kind = type(value)
+    if kind is types.MethodType or kind is types.BuiltinMethodType:
+        method: Any = value
+        module = type(method.__self__).__module__.removesuffix(".mtrand")
+        name = method.__name__ if generators.is_shared(method.__self__) else ""
+    else:
+        module = str(kind.__module__)
+        name = OF_THE_PROCESS.get(module, "")
+    return (module, name) if name and getattr(sys.modules.get(module), name, None) is value else None
 
 
 def raw_reduce(cloud_function: Any) -> tuple[Callable[..., Any], tuple[Any, ...]]:
@@ -230,7 +255,9 @@ def _sentence(variable: Variable, error: Exception) -> str:
             f"deeply to be sent to another process: flatten it, or build it inside the function"
         )
     path, kind = _culprit(variable.name, variable.value)
-    return unsendable(path, kind, through)
+    is_module = isinstance(variable.value, types.ModuleType)
+    otherwise = f"; or import `{variable.name}` inside the function, not to send it" if is_module else ""
+    return unsendable(path, kind, through) + otherwise
 
 
 def unsendable(path: str, kind: str, through: str = "") -> str:

@@ -221,6 +221,20 @@ def test_what_cannot_travel_in_a_module_is_named(project: Any) -> None:
     assert "function 'f' captures `helpers.lock`, of type _thread.lock" in refused(names["f"])
 
 
+def test_a_module_that_cannot_travel_may_be_imported_where_the_function_runs(project: Any) -> None:
+    project(helpers="rows = (row for row in ())\ndef one(): return 1")
+    names = cell("import helpers\ndef f(): return helpers.one()")
+    assert "import `helpers` inside the function" in refused(names["f"])
+
+
+def test_a_generator_of_a_module_is_warned_of_if_it_is_used(project: Any) -> None:
+    project(helpers="import random\nrng = random.Random()\ndef draw(): return rng.random()\ndef one(): pass")
+    names = cell("import helpers\ndef f(): return helpers.one()\ndef g(): return helpers.draw()")
+    pack(names["f"])
+    with pytest.warns(UserWarning, match=r"captures `helpers\.rng`.*same random numbers"):
+        pack(names["g"])
+
+
 def test_installed_modules_travel_by_name(project: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     for inside in (project() / ".venv" / "lib", project() / "site-packages"):
         inside.mkdir(parents=True)

@@ -328,6 +328,69 @@ def test_a_generator_of_random_numbers_is_warned_of(maker: str) -> None:
         pack(notebook["draw"])
 
 
+HOLDERS = """
+    import functools, random, secrets, types, numpy as np
+    from scipy.stats import norm
+    from sklearn.neural_network import MLPClassifier
+    class Holder:
+        def __init__(self, rng): self.rng = rng
+        def run(self): pass
+    class Own(random.Random): pass
+    def f(): return held
+    rng = np.random.default_rng(1)
+    held = """
+
+
+@pytest.mark.parametrize(
+    "held",
+    [
+        "rng.normal",
+        "random.Random().random",
+        "functools.partial(rng.normal, 0)",
+        "functools.partial(print, rng=rng)",
+        "{'rng': rng, 'size': 3}",
+        "Holder(rng).run",
+        "types.SimpleNamespace(rng=rng)",
+        "Own()",
+    ],
+)
+def test_so_is_what_has_one(held: str) -> None:
+    with pytest.warns(CapturedGenerator, match="captures `held`"):
+        pack(cell(HOLDERS + held)["f"])
+
+
+def test_and_one_that_a_class_is_bound_with() -> None:
+    notebook = cell(HOLDERS + "None")
+    with pytest.warns(CapturedGenerator, match="captures `rng`"):
+        pack(notebook["Holder"], init=((notebook["rng"],), {}))
+
+
+@pytest.mark.parametrize(
+    "held",
+    [
+        "random.random",
+        "np.random.normal.__self__",
+        "norm(0, 1)",
+        "secrets.choice",
+        "rng.spawn(4)",
+        "MLPClassifier(random_state=np.random.RandomState(1))",
+    ],
+)
+def test_but_not_what_does_not_repeat_itself_or_is_not_drawn_from(held: str) -> None:
+    pack(cell(HOLDERS + held)["f"])  # a warning is an error here
+
+
+def test_what_is_imported_of_a_process_is_that_of_the_one_where_it_runs(tmp_path: Path) -> None:
+    notebook = cell("""
+        import dataclasses, matplotlib, os
+        from dataclasses import KW_ONLY
+        from matplotlib import rcParams
+        from os import environ
+        def f(): return environ is os.environ, rcParams is matplotlib.rcParams, KW_ONLY is dataclasses.KW_ONLY
+        """)
+    assert elsewhere(pack(notebook["f"]).spec.payload, "f()", tmp_path) == (True, True, True)
+
+
 def test_of_an_abstract_class_the_variable_is_blamed_that_cannot_travel() -> None:
     made = cell("""
         import abc

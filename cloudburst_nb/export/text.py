@@ -29,9 +29,8 @@ from collections.abc import Callable, Container, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from cloudburst_nb.capturing import beside, by_reference, raw_of
-from cloudburst_nb.pickling import dump
+from cloudburst_nb.pickling import dump, place_in_process
 from cloudburst_nb.reading import source_of
-from cloudburst_runtime import generators
 from cloudburst_runtime.by_value import submodules
 from cloudburst_runtime.parted import Parts
 from cloudburst_runtime.reads import globals_read
@@ -272,9 +271,8 @@ def _import_of(name: str, value: object) -> str:
             module = "cloudburst_nb"  # where users have it from
         if "." not in inner:
             return _import_from(module, inner, name)
-    if isinstance(value, types.MethodType | types.BuiltinMethodType) and generators.is_shared(value.__self__):
-        return _import_from(type(value.__self__).__module__.removesuffix(".mtrand"), value.__name__, name)
-    return ""
+    place = place_in_process(value)
+    return "" if place is None else _import_from(*place, name)
 
 
 def _import_from(module: str, there: str, name: str) -> str:

@@ -21,6 +21,8 @@ MODULES = tuple(_SHARED)
 
 def reducer(kind: type) -> Callable[[Any], Any] | None:
     """As `reducers.reducer`, of a class of one of the `MODULES`."""
+    if kind.__name__ == "SystemRandom":  # behind those of `secrets`: it has no state, and refuses to tell it
+        return lambda _: (kind, ())
     return _reduced if kind.__name__ == _SHARED[kind.__module__][0] else None
 
 
