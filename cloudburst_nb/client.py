@@ -17,7 +17,7 @@ import msgspec
 
 from cloudburst_nb import runtimes
 from cloudburst_nb.asking import is_whole
-from cloudburst_nb.dag import spec_of
+from cloudburst_nb.dag import members_of, spec_of
 from cloudburst_nb.elsewhere import CLIENT, told
 from cloudburst_nb.errors import CloudburstError, FunctionNotFound, SerializationError
 from cloudburst_nb.function import CloudFunction
@@ -119,6 +119,10 @@ class Client(Futures, Keys, Stores):
         registered = self._shell.ask(lambda req: messages.Register(req, spec))
         made._version = registered.version
         made._home = self
+        if made._packed.missing:
+            runtimes.state.lacking[spec.name] = made
+        else:
+            runtimes.state.lacking.pop(spec.name, None)
         self._changed(spec.name)
 
     def _is_of_one_runtime_with(self, other: Client) -> bool:
@@ -261,7 +265,12 @@ class Client(Futures, Keys, Stores):
         spec = spec_of(
             check_name(name, "DAG"), what, functions, edges, colocated=colocated, gpu=gpu, batching=batching
         )
-        return self.define_dag(spec, replace)
+        dag = self.define_dag(spec, replace)
+        given = members_of(what, functions, edges)
+        if members := {each.name: each for each in given if isinstance(each, CloudFunction)}:
+            dag._members, runtimes.state.written[name] = members, dag
+            runtimes.keep_apart()
+        return dag
 
     def _define(self, spec: DagSpec, replace: bool) -> None:
         runtimes.call_in(node.function for node in spec.nodes)
@@ -272,7 +281,7 @@ class Client(Futures, Keys, Stores):
             self._check_bound(spec)
             raise
         self._nodes[spec.name] = [node.function for node in spec.nodes]
-        runtimes.state.dags[spec.name] = spec
+        runtimes.note_dag(spec.name, spec)
         self._changed(spec)
 
     def _check_bound(self, spec: DagSpec) -> None:
@@ -365,7 +374,7 @@ class Client(Futures, Keys, Stores):
         False
         """
         self._shell.ask(lambda req: messages.DeleteDag(req, check_name(name, "DAG")))
-        runtimes.state.dags.pop(name, None)
+        runtimes.note_dag(name, None)
         self._nodes.pop(name, None)
 
     def dags(self) -> list[str]:

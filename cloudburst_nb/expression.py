@@ -11,6 +11,7 @@ often it is written, so ``[a >> b, a] >> c`` has three nodes, and ``c`` gets the
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Any, NoReturn, TypeAlias
 
@@ -90,12 +91,30 @@ class Expression(Composable):
             If it is an empty list.
         """
         if isinstance(part, Expression):
-            return part
+            return part._as_named_now()
         if isinstance(part, list):
             return _side_by_side(part)
         name = function_name(part)
         members = {} if isinstance(part, str) else {name: part}
         return cls([name], [], [name], [name], name, members)
+
+    def _as_named_now(self) -> Expression:
+        """A bound class gets another name when the class is bound again, also amid an expression."""
+        names = {name: member.name for name, member in self.members.items() if member.name != name}
+        if not names:
+            return self
+
+        def renamed(some: Iterable[str]) -> list[str]:
+            return [names.get(name, name) for name in some]
+
+        return Expression(
+            renamed(self.functions),
+            [(source, target) for source, target in map(renamed, self.edges)],
+            renamed(self.heads),
+            renamed(self.tails),
+            "".join(renamed(re.split(r"( >> |, |\[|\])", self.text))),
+            dict(zip(renamed(self.members), self.members.values(), strict=True)),
+        )
 
     def then(self, other: Expression) -> Expression:
         """Both, with an edge from each tail of this one to each head of the other."""

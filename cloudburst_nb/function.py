@@ -82,6 +82,9 @@ class CloudFunction(Composable, Generic[P, T_co]):
     1
     """
 
+    # Not in its ``__dict__``, which `functools.wraps` copies: a client cannot travel.
+    __slots__ = ("_home", "_in_place", "_pack_again", "_packed")
+
     def __init__(self, packed: Packed, pack_again: Callable[[], Packed] | None = None) -> None:
         self._home: Client | None = None
         self._version = 0
@@ -284,6 +287,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def versions(self) -> dict[int, str]:
         """The versions that the runtime keeps, by number, each with its text; at most the last 50.
 
+        A ``state_dir`` keeps only the latest one for the next runtime.
+
         Examples
         --------
         >>> client = cb.up(executors=2)
@@ -346,7 +351,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
 
     def _current_packed(self) -> Packed:
         """What to register now: packed again if something was missing when it was defined."""
-        if self._packed.missing and self._pack_again is not None:
+        if self._packed.missing and self._pack_again is not None and (not self._version or self._is_behind()):
             again = self._pack_again()
             missing = [name for name in again.missing if not self._finds(name)]
             self._packed = Packed(again.spec, self.raw, again.captured, missing, again.init)
@@ -408,6 +413,8 @@ class CloudClass(CloudFunction[P, T_co]):
     'hello, Ada'
     """
 
+    __slots__ = ("_rebind",)
+
     def __init__(
         self,
         packed: Packed,
@@ -423,6 +430,9 @@ class CloudClass(CloudFunction[P, T_co]):
         The class's name is that of the one bound last. One that was bound before goes on with its own
         arguments, and is registered under a name such as ``"Scale_1"`` if it is used again. A reference or a
         future among them becomes the value that it has now.
+
+        A DAG follows the class's name, so that a cell may bind it anew. But once DAGs were given several of
+        its bindings, as in a loop, each keeps its own.
 
         Raises
         ------

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from cloudburst_nb.connection import Connection
     from cloudburst_nb.function import CloudFunction
     from cloudburst_nb.packaging import Packed
+    from cloudburst_nb.pipeline import Dag
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.messages import DagSpec
 
@@ -44,6 +45,12 @@ class State:
         The names of classes whose ``__init__`` needs arguments: bound, they are among the known.
     dags
         The DAGs that were defined here, as an export writes them.
+    written
+        Those of them that were given cloud functions rather than names.
+    strayed
+        The names of those among these of which a function has stepped aside since.
+    lacking
+        Functions that were registered though they use names that do not exist yet.
     aside
         Bound classes, and functions of a loop, whose name another one has since, by the name that they get if
         they are used again.
@@ -61,6 +68,9 @@ class State:
         self.known: dict[str, CloudFunction] = {}
         self.unbound: set[str] = set()
         self.dags: dict[str, DagSpec] = {}
+        self.written: dict[str, Dag] = {}
+        self.strayed: set[str] = set()
+        self.lacking: dict[str, CloudFunction] = {}
         self.aside: weakref.WeakValueDictionary[str, CloudFunction] = weakref.WeakValueDictionary()
         self.ended = ""
         self.detached: list[LocalRuntime] = []
@@ -167,10 +177,20 @@ def make_way(made: CloudFunction) -> None:
 
 
 def _are_two(former: Packed, made: Packed) -> bool:
-    """Whether one definition has made both: classes that are bound, functions of a loop or of a function."""
+    """Whether one definition has made both: classes that are bound, functions of a loop or of a function.
+    Or two that have nothing to do with each other, as the ``predict`` of two classes."""
     if former.spec.kind == made.spec.kind == "class":
         return any(former.init) or any(made.init)
-    return made.raw is not former.raw and definition_of(made.raw) is definition_of(former.raw)
+    if definition_of(made.raw) is definition_of(former.raw):
+        return made.raw is not former.raw
+    (one_home, one), (other_home, other) = _whence(former.raw), _whence(made.raw)
+    return one == other and one_home != other_home
+
+
+def _whence(function: object) -> tuple[tuple[object, str], str]:
+    """Its module and class, and its name."""
+    owner, _, name = str(getattr(function, "__qualname__", "")).rpartition("<locals>.")[2].rpartition(".")
+    return (getattr(function, "__module__", None), owner), name
 
 
 def _step_aside(former: CloudFunction) -> None:
@@ -179,6 +199,45 @@ def _step_aside(former: CloudFunction) -> None:
     state.pending = [other for other in state.pending if other is not former]
     former._rename(_free_name(former.name))
     state.aside[former.name] = former
+    state.strayed.update(name for name, dag in state.written.items() if former in dag._members.values())
+
+
+def keep_apart() -> None:
+    """Have DAGs go on with a function that has stepped aside, if DAGs were given another of its kind as well.
+
+    Otherwise they follow its name: a class is bound anew, for all, by a cell that is run again.
+    """
+    with state.lock:
+        for name in sorted(state.strayed):
+            dag = state.written[name]
+            gone = {node: each for node, each in dag._members.items() if each.name != node}
+            if names := {node: each.name for node, each in gone.items() if _has_a_rival(each)}:
+                dag._rename(names)
+            if len(names) == len(gone):
+                state.strayed.discard(name)
+
+
+def _has_a_rival(function: CloudFunction) -> bool:
+    """A class that was edited is none of what it was bound to before."""
+    return any(
+        other is not function
+        and (other.raw is function.raw or not isinstance(other.raw, type))
+        and _are_two(function._packed, other._packed)
+        for dag in state.written.values()
+        for other in dag._members.values()
+    )
+
+
+def note_dag(name: str, spec: DagSpec | None) -> None:
+    """A DAG was defined here, or deleted."""
+    with state.lock:
+        if (written := state.written.get(name)) is not None and written._spec is not spec:
+            del state.written[name]
+            state.strayed.discard(name)
+        if spec is None:
+            state.dags.pop(name, None)
+        else:
+            state.dags[name] = spec
 
 
 def _free_name(name: str) -> str:

@@ -11,6 +11,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cloudburst_nb.enums import Consistency
+from cloudburst_nb.errors import RuntimeUnavailable
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.shell.interrupts import put_off
 
@@ -66,6 +67,10 @@ class Session:
         self._inside = 0  # how often it was entered and not left; counted where a block begins with it
 
     def __enter__(self) -> Session:
+        if self._client.closed:  # else what follows would be at no level, by way of the next client
+            raise RuntimeUnavailable(
+                f"this session has ended with its client: begin another, with cb.session({self.level!r})"
+            )
         if self._seen.block is not None:
             with self._client._shell.loop.lock:
                 if not self._inside:

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import functools
+import json
 import os
+import pickle
 import threading
 
 import msgspec
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.expression import Expression
+from tests.packing import cell
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("client")
@@ -181,6 +185,63 @@ def test_functions_that_one_definition_makes_each_keep_what_they_captured():
         powers.append(raised)
     assert use(powers) == [10, 100]
     assert use([cb.function(functools.partial(pow, base)) for base in (1, 2)]) == [1, 1024]
+
+
+class Scale:
+    def __init__(self, factor):
+        self.factor = factor
+
+    def run(self, x):
+        return self.factor * x
+
+
+@pytest.mark.parametrize("kind", ["class", "function"])
+def test_dags_that_a_loop_makes_each_keep_what_they_were_given(kind):
+    make = cb.function(Scale).bind if kind == "class" else lambda k: cb.function(functools.partial(pow, k))
+    negate = cb.function(lambda x: -x, name="negate")
+    dags = [cb.dag(f"loop{factor}", make(factor) >> negate) for factor in (10, 20, 30)]
+    assert [dag(1).get(LIMIT) for dag in dags] == [-10, -20, -30]
+    assert [dag.functions for dag in dags] == [cb.get_dag(dag.name).functions for dag in dags]
+    for dag in dags:
+        cb.delete_dag(dag.name)
+
+
+def test_a_dag_has_two_bindings_of_one_class_whatever_is_bound_later():
+    scale, negate = cb.function(Scale), cb.function(lambda x: -x, name="negate")
+    written = scale.bind(2) >> negate >> scale.bind(5)
+    twice = cb.dag("twice", written)
+    listed = cb.dag("listed", edges=[(scale.bind(3), scale.bind(7))])
+    scale.bind(100)
+    assert (twice(1).get(LIMIT), listed(1).get(LIMIT)) == (-10, 21)
+    assert repr(Expression.of(written)) == " >> ".join(twice.functions)
+    for dag in (twice, listed):
+        cb.delete_dag(dag.name)
+
+
+def test_dags_follow_a_class_that_is_bound_anew_or_edited():
+    text = "class Shift:\n def __init__(self, by): self.by = by\n def run(self, x): return x {} self.by"
+    shift = cb.function(cell(text.format("+"))["Shift"])
+    model = shift.bind(1)
+    one, other = cb.dag("one", model), cb.dag("other", model)
+    shift.bind(2)
+    assert (one(10).get(LIMIT), other(10).get(LIMIT)) == (12, 12)
+    one = cb.dag("one", cb.function(cell(text.format("-"))["Shift"]).bind(3))
+    assert (one(10).get(LIMIT), other(10).get(LIMIT)) == (7, 7)
+
+
+def test_functions_that_have_only_their_names_in_common_are_two():
+    class Negate:
+        def run(self, x):
+            return -x
+
+    made = [cb.function(each) for each in (json.dumps, pickle.dumps, Scale(2).run, Negate().run)]
+    assert [each(1).get(LIMIT) for each in made] == ["1", pickle.dumps(1), 2, -1]
+
+
+@pytest.mark.parametrize("decorate", [functools.cache, lambda f: functools.wraps(f)(lambda x: f(x))])
+def test_a_cloud_function_travels_under_a_decorator(decorate):
+    inner = decorate(cb.function(lambda x: x + 1, name="inner"))
+    assert cb.function(lambda x: inner(x), name="outer")(1).get(LIMIT) == 2
 
 
 def test_a_function_that_is_registered_again_is_a_new_version_of_itself():

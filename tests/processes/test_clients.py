@@ -8,9 +8,11 @@ import sys
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_nb.errors import RuntimeUnavailable
 from cloudburst_nb.headless.replays import replay_of
 from cloudburst_nb.packaging import pack
 from cloudburst_nb.records.record import read
+from tests.packing import cell
 from tests.processes.watching import Script, directory_of, nothing_left, supervisor_of
 
 LIMIT = 20.0
@@ -82,6 +84,40 @@ def test_clients_and_dags_that_are_gone_leave_nothing_behind(defined_before, mon
         assert not hooks
 
 
+def test_an_older_handle_of_a_dag_does_not_bring_its_definition_back(alone):
+    more, tenfold = cb.function(lambda x: x + 1, name="more"), cb.function(lambda x: 10 * x, name="tenfold")
+    old, new = cb.dag("pipe", more >> tenfold), cb.dag("pipe", tenfold >> more)
+    cb.down()
+    cb.up(executors=1)
+    assert [each(1).get(LIMIT) for each in (new, old, new)] == [11, 11, 11]
+
+
+def test_a_dag_finds_a_helper_that_was_defined_after_it(alone):
+    notebook = cell("def late(x): return helper(x)")
+    pipe = cb.dag("pipe", cb.function(notebook["late"]))
+    assert isinstance(pipe(1).exception(LIMIT), NameError)
+    notebook["helper"] = str
+    assert pipe(1).get(LIMIT) == "1"
+
+
+def test_a_function_that_lacks_a_name_keeps_what_it_captured_in_the_next_runtime(alone):
+    notebook = cell("size = 1\ndef early(): return size or never")
+    early = cb.function(notebook["early"])
+    assert early().get(LIMIT) == 1
+    notebook["size"] = 2
+    cb.down()
+    cb.up(executors=1)
+    assert early().get(LIMIT) == 1
+
+
+def test_a_session_does_not_outlast_its_client(alone):
+    session = cb.session("atomic")
+    cb.down()
+    cb.up(executors=1)
+    with pytest.raises(RuntimeUnavailable, match=r"cb\.session\('atomic'\)"), session:
+        pass
+
+
 # ---------------------------------------------------------------- several on one runtime
 
 
@@ -112,18 +148,18 @@ def test_who_connects_again_does_not_take_back_what_another_has_registered(alone
         program = f"""
             import cloudburst_nb as cb
             {connect}
-            cb.function(lambda: "old", name="model")
+            pipe = cb.dag("pipe", cb.function(lambda: "old", name="model"))
             print(cb.down())
             input()
             later = cb.function(lambda: "later", name="later")
             {connect}
-            print(cb.get_function("model")().get(), later().get())
+            print(cb.get_function("model")().get(), later().get(), pipe().get())
             """
         with Script(program) as script:
             script.line()
-            cb.function(lambda: "new", name="model")
+            cb.dag("pipe", cb.function(lambda: "new", name="model") >> cb.function(str.upper))
             script.process.stdin.write("\n")
-            assert script.end().split() == ["new", "later"]
+            assert script.end().split() == ["new", "later", "NEW"]
 
 
 def test_a_function_is_looked_up_as_it_is_now_whoever_has_registered_it(alone):
@@ -143,3 +179,16 @@ def test_a_record_has_the_code_that_another_has_registered(alone, tmp_path):
         assert cb.gather(futures, timeout=LIMIT) == [4, 3, 8]
     outcome = replay_of(read(tmp_path / "record"))
     assert (outcome.divergences, outcome.steps) == ([], 4)
+
+
+@pytest.mark.parametrize("delta", ["", "def delta(self, since): return self"])
+def test_a_lattice_that_was_edited_merges_as_it_does_now(alone, delta):
+    for most in (2, 5):
+        top = cell(f"""
+            class Top:
+                def __init__(self, numbers): self.numbers = sorted(set(numbers))[-{most}:]
+                def merge(self, other): return Top(self.numbers + other.numbers)
+                {delta}
+            """)["Top"]
+        cb.put("top", cb.lattice(top)(range(most, most + 6)))
+    assert cb.get("top").numbers == [6, 7, 8, 9, 10]

@@ -177,7 +177,8 @@ def _go_to(cwd: str) -> None:
         if _directory() != cwd:  # one may be begun where one may not go, as by `sudo -u`
             raise PermissionError(f"the notebook's directory {cwd!r} is closed to this executor") from None
     except OSError as error:
-        raise FileNotFoundError(f"the notebook's directory {cwd!r} is gone: {error}") from None
+        advice = "define the function again where it is to run"
+        raise FileNotFoundError(f"the notebook's directory {cwd!r} is gone: {error}; {advice}") from None
 
 
 def _directory() -> str:
