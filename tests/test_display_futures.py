@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import traceback
+
 import pytest
 
 from cloudburst_nb.display import futures as module
@@ -75,6 +77,26 @@ def test_a_failure_shows_the_remote_traceback_open() -> None:
     assert said.startswith("● failed broken after 5 ms ZeroDivisionError: division by zero Traceback")
     assert "1 < 2" in said
     assert said.endswith("stderr (1 line) oh")
+
+
+def noted(error: Exception) -> Exception:
+    error.add_note("a note")
+    return error
+
+
+@pytest.mark.parametrize(
+    ("error", "headline"),
+    [
+        (ValueError("X has NaN.\nSee the docs"), "ValueError: X has NaN."),
+        (noted(KeyError(1)), "KeyError: 1"),
+        (ExceptionGroup("both", [KeyError(1), KeyError(2)]), "ExceptionGroup: both (2 sub-exceptions)"),
+    ],
+)
+def test_a_failure_is_headed_by_the_line_that_names_its_exception(error: Exception, headline: str) -> None:
+    with pytest.raises(type(error)):
+        raise error from ZeroDivisionError()
+    said = read(failed(Failure("user", "", "".join(traceback.format_exception(error))))._repr_html_())
+    assert f"broken {headline} ZeroDivisionError" in said
 
 
 def test_a_failure_without_a_traceback_is_one_line() -> None:

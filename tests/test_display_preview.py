@@ -67,6 +67,10 @@ def test_an_array_says_its_shape_and_type() -> None:
         assert preview(np.full((9,) * dimensions, -0.123456789)).endswith("]" * dimensions + "</pre>")
 
 
+def test_of_an_array_with_very_many_axes_that_is_all() -> None:
+    assert read(preview(np.zeros((2,) * 14))).endswith("float64, 131 KB")
+
+
 def test_a_figure_is_a_picture() -> None:
     figure = Figure(figsize=(1, 1))
     figure.add_subplot()

@@ -116,6 +116,10 @@ def _along(start: list[float], end: list[float]) -> list[tuple[float, float]]:
     return [(x + part * (to_x - x), y) for part in parts] + [(to_x, y + part * (to_y - y)) for part in parts]
 
 
+def test_a_name_with_dollars_is_no_formula() -> None:
+    plots.breakdown([done(1, "cost_$1_$2")]).savefig(io.BytesIO())
+
+
 def test_a_breakdown_stacks_the_mean_stages_of_each_function() -> None:
     figure = plots.breakdown([done(), done(), pipe()])
     axes = figure.axes[0]

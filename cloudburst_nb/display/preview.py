@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import io
+import math
 import re
 import reprlib
 from collections import Counter, OrderedDict, defaultdict, namedtuple
@@ -165,6 +166,8 @@ def _array(value: Any) -> str:
         return ""
     caption = faint(f"{type(value).__name__} of shape {value.shape}, {value.dtype}, {size(value.nbytes)}")
     edge = 3 if value.ndim < 3 else 2 if value.ndim == 3 else 1
+    if math.prod(min(length, 2 * edge) for length in value.shape) > TEXT_CHARACTERS_MAX:
+        return caption  # NumPy would write all these elements, of which the first brackets are shown
     text = numpy.array2string(value, threshold=30, edgeitems=edge, max_line_width=100, separator=", ")
     if len(text) > TEXT_CHARACTERS_MAX:
         text = f"{text[:TEXT_CHARACTERS_MAX].rstrip()} …"

@@ -45,12 +45,13 @@ def breakdown(calls: Iterable[Any]) -> Figure:
     left = [0.0] * len(names)
     for stage, colour in STAGE_COLOURS.items():
         lengths = [rows[name].get(stage, 0.0) for name in names]
-        axes.barh(names, lengths, left=left, color=colour, height=0.62, label=stage)
+        axes.barh(range(len(names)), lengths, left=left, color=colour, height=0.62, label=stage)
         left = [start + length for start, length in zip(left, lengths, strict=True)]
     for row, total in enumerate(left):
         axes.annotate(
             plain(total), (total, row), (4, 0), textcoords="offset points", va="center", color=GREY, size=9
         )
+    axes.set_yticks(range(len(names)), names, parse_math=False)
     axes.invert_yaxis()
     axes.margins(x=0.1)
     axes.set_xlabel("mean per call, milliseconds")
