@@ -315,3 +315,21 @@ def test_what_is_imported_from_a_module_of_random_numbers_is_imported() -> None:
     ]
     module, _ = exported(defined("\n".join([*imports, "def f(): return r(), randint(1, 6), random()"]))["f"])
     assert module.text.splitlines()[:3] == imports
+
+
+def test_a_class_that_shares_an_assigned_global_is_not_imported() -> None:
+    text = "class Tick:\n    def go(self):\n        global COUNT\n        COUNT += 1\n"
+    names = defined(f"COUNT = 0\n{text}def f():\n    Tick().go()\n    return COUNT\n")
+    module = module_of(travelled(names["f"]), homes={names["Tick"]: ("other", "Tick")})
+    assert (made_of(module.text, {})["f"](), module.classes) == (1, {})
+
+
+def test_a_constant_that_a_method_has_as_well_is_written_once() -> None:
+    text = "class Circle:\n    @property\n    def area(self): return PI\n"
+    module, _ = exported(defined(f"PI = 3.14\n{text}def f(): return Circle().area - PI\n")["f"])
+    assert module.text.count("PI = 3.14") == 1
+
+
+def test_the_first_reason_to_keep_a_function_is_told() -> None:
+    names = defined("from enum import *\nclass Kind(Enum):\n    ONE = auto()\ndef f(): return Kind.ONE\n")
+    assert "'auto' is not defined" in module_of(travelled(names["f"]), pickled={names["Kind"]}).reason

@@ -549,6 +549,7 @@ def test_a_generator_of_ones_own_is_copied_and_that_of_its_module_is_not(how: An
     for own, shared in ((random.Random(1), random.random), (np.random.RandomState(1), np.random.random)):
         copied, same = decode(how([own, shared]))
         assert copied is not own
+        assert b"cloudburst" not in how(shared).data
         assert (copied.random(), same) == (own.random(), shared)
 
 

@@ -21,6 +21,7 @@ import hashlib
 import json
 import keyword
 import os
+import pickle
 import platform
 import shutil
 import sys
@@ -164,8 +165,14 @@ def _pickled_classes(functions: Iterable[_Function]) -> set[type]:
     due = list(functions)
     while due:
         for function in due:
-            module = module_of(function.raw, function.made.source, pickled)
-            pickled |= classes_of((module.kept, function.init))
+            try:
+                module = module_of(function.raw, function.made.source, pickled)
+                pickled |= classes_of((module.kept, function.init))
+            except (TypeError, pickle.PicklingError) as error:
+                raise UsageError(
+                    f"a class that {function.spec.name} uses was changed after that was registered, and "
+                    f"cannot be exported as it is now: {error}"
+                ) from None
             written += [(function, module)] if module.classes else []
         due = [function for function, module in written if module.has_any_of(pickled)]
         written = [(function, module) for function, module in written if not module.has_any_of(pickled)]

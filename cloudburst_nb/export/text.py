@@ -9,7 +9,8 @@ it captured, as of that moment. Modules become imports, functions and classes of
 text, small plain values literals; everything else is *kept*: written as a pickle that the module loads.
 
 A class is to be one class, whichever module has made an object of it. So its text stands in one module, from
-which others import it; and in none if a pickle has the class, which would bring another.
+which others import it; and in none if a pickle has the class, which would bring another. But a module in
+which a global is assigned keeps its classes to itself: their methods are to have that global, too.
 """
 
 from __future__ import annotations
@@ -28,12 +29,12 @@ import types
 from collections.abc import Callable, Container, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from cloudburst_nb.capturing import beside, by_reference, raw_of
+from cloudburst_nb.capturing import GLOBAL_WRITES, beside, by_reference, raw_of
 from cloudburst_nb.pickling import dump, place_in_process
 from cloudburst_nb.reading import source_of
 from cloudburst_runtime.by_value import submodules
 from cloudburst_runtime.parted import Parts
-from cloudburst_runtime.reads import globals_read
+from cloudburst_runtime.reads import global_names, globals_read
 
 LITERAL_CHARACTERS_MAX = 400
 FUTURE = "from __future__ import annotations\n\n"
@@ -112,16 +113,17 @@ def _written(raw: Any, source: str, pickled: Container[type], homes: Homes) -> M
     writer = _Writer()
     writer.define(raw.__name__ if hasattr(raw, "__name__") else "", raw, source)
     classes = {value: name for name, (value, _) in writer.definitions.items() if isinstance(value, type)}
+    body = writer.text({})
+    future = _differs(body, writer) is not None  # annotations may name what was never captured
+    if future and (failed := _differs(FUTURE + body, writer)) is not None:
+        raise _Unwritable(failed)
     for cls, name in classes.items():
         if _holds(cls, pickled):
             raise _Unwritable(f"{name} is also in something that no text can say")
-    body = writer.text({})
-    for future in (False, True):  # annotations may name what was never captured
-        failed = _differs(FUTURE + body if future else body, writer)
-        if failed is None:
-            own = {cls: name for cls, name in classes.items() if cls not in homes}
-            return Module(writer.text(homes), writer.kept, raw.__name__, future, classes=own)
-    raise _Unwritable(failed or "")
+    if writer.assigns:
+        return Module(body, writer.kept, raw.__name__, future)
+    own = {cls: name for cls, name in classes.items() if cls not in homes}
+    return Module(writer.text(homes), writer.kept, raw.__name__, future, classes=own)
 
 
 class _Writer:
@@ -133,6 +135,8 @@ class _Writer:
         self.values: list[str] = []
         self.definitions: dict[str, tuple[Any, str]] = {}
         self.kept: dict[str, object] = {}
+        self.assigns = False
+        """Whether a global is assigned in what it has written."""
 
     def text(self, homes: Homes) -> str:
         """The module's body."""
@@ -150,7 +154,7 @@ class _Writer:
         """Make ``name`` mean ``value``."""
         value = raw_of(value)
         if name in self.bound:
-            if self.bound[name] is not value:
+            if self.bound[name] is not value and not _is_one_constant(self.bound[name], value):
                 raise _Unwritable(f"two values are called {name}")
             return
         if hasattr(builtins, name) and getattr(builtins, name) is value:
@@ -184,6 +188,7 @@ class _Writer:
         for function in _functions_of(value):
             if function.__name__ not in written:  # made by the decorator of a dataclass
                 continue
+            self.assigns |= bool(global_names(function.__code__, GLOBAL_WRITES))
             for used, part in globals_read(function).items():
                 self.bind(used, part)
             lines = [f"import {module.__name__}" for module in submodules(function)]
@@ -286,6 +291,11 @@ def _is_literal(value: object) -> bool:
         return type(again) is type(value) and bool(again == value)
     except Exception:  # the repr and the comparison are anyone's code
         return False
+
+
+def _is_one_constant(one: object, other: object) -> bool:
+    """A function has copies of its globals, and the methods of its classes have the notebook's."""
+    return type(one) in (int, float, str, bytes) and type(one) is type(other) and one == other
 
 
 # ---------------------------------------------------------------- does the text say the same?

@@ -12,8 +12,6 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from . import inplace
-
 _SHARED = {"random": ("Random", "_inst"), "numpy.random.mtrand": ("RandomState", "_rand")}
 """By module: the class, and the variable that has the one for all."""
 MODULES = tuple(_SHARED)
@@ -42,5 +40,7 @@ def is_shared(value: object) -> bool:
 def _reduced(generator: Any) -> Any:
     if not is_shared(generator):
         return generator.__reduce_ex__(5)
+    import pkgutil  # nothing of ours, which whoever uses an exported package need not have
+
     module = type(generator).__module__
-    return inplace.part_of, (module, f".{_SHARED[module][1]}")
+    return pkgutil.resolve_name, (f"{module}:{_SHARED[module][1]}",)

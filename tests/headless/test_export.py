@@ -202,6 +202,14 @@ def test_the_manifest_lists_what_only_pickled_data_needs(tmp_path: Path) -> None
     [
         (("1 / 0",), 1, "ZeroDivisionError"),
         (("x = 1",), 1, "registers no function"),
+        (
+            (
+                "import cloudburst_nb as cb\nclass Db:\n    rows = None\n@cb.function\ndef f(): return Db()",
+                "Db.rows = (row for row in ())",
+            ),
+            1,
+            "a class that f uses was changed after",
+        ),
     ],
 )
 def test_what_cannot_be_exported_leaves_nothing(
