@@ -251,3 +251,36 @@ def test_notebooks_in_two_folders_each_have_their_own_module_of_a_name(told, nam
         print(run(count), counts[1]().get(60))
         """
     assert told(program) == ["a1", "b1", "a2", "b2", "edited1", "b3"]
+
+
+def test_a_module_from_a_folder_that_a_function_has_chosen_stays(told):
+    program = """
+        def choose():
+            sys.path.insert(0, os.path.abspath("repo"))
+            return importlib.import_module("utils").WHOSE
+
+        write("repo/utils", "WHOSE = 'repo'")
+        write("utils", "WHOSE = 'notebook'")
+        print(run(choose))
+        sys.path.append("/nowhere")
+        print(run(lambda: importlib.import_module("utils").WHOSE))
+        """
+    assert told(program) == ["repo", "repo"]
+
+
+def test_an_edit_reaches_a_module_whose_turn_it_is_not(told):
+    program = """
+        def read(whose):
+            os.chdir(f"{home}/{whose}")
+            return run(lambda: importlib.import_module("utils").VALUE)
+
+        home = os.getcwd()
+        sys.path.append(home)
+        run(abs, 1)
+        for whose in "ab":
+            write(f"{whose}/utils", "from common import VALUE")
+        for value in (1, 22):
+            write(f"{home}/common", f"VALUE = {value}")
+            print(read("b" if value > 1 else "a"), read("a" if value > 1 else "b"))
+        """
+    assert told(program) == ["1", "1", "22", "22"]

@@ -64,16 +64,21 @@ class Edits:
             with contextlib.suppress(OSError):  # it cannot tell two versions of one size and second
                 os.remove(spec.cached or "")
         if edited:
-            for package in self._outdated_by(spec.name for spec in edited):
+            outdated = self._outdated_by(spec.name for spec in edited)
+            self._forget_namesakes_that_import(outdated)
+            for package in outdated:
                 self._forget(package)
 
-    def follow_path(self) -> None:
-        """The import path has changed: a name that leads to another file now means that one."""
+    def follow_path(self, before: list[str]) -> None:
+        """The import path is another than this: a name that leads to another file now means that one.
+
+        What user code has imported from a folder of its own choice stays.
+        """
         for package in {*map(self._package_of, list(self._noted)), *self._namesakes}:
-            folder, _, part = package.rpartition(".")
-            wanted = _file_of(package, _variables(folder).get("__path__", ()) if folder else sys.path)
-            present = _origin(package)
+            wanted, present = _file_of(package, sys.path), _origin(package)
             if wanted in (None, present) or self._is_being_imported(package):
+                continue
+            if present not in (None, _file_of(package, before)) and package not in self._namesakes:
                 continue
             waiting = self._namesakes.setdefault(package, {})
             taken = self._take_out(package)
@@ -82,6 +87,7 @@ class Edits:
             if (due := waiting.pop(wanted, None)) is not None:
                 sys.modules.update(due.modules)
                 self._noted.update(due.noted)
+                folder, _, part = package.rpartition(".")
                 _variables(folder)[part] = due.modules[package]
 
     def _package_of(self, name: str) -> str:
@@ -108,6 +114,13 @@ class Edits:
         else:  # a namesake
             for name in self._names_in(package):
                 self._noted.pop(name, None)
+
+    def _forget_namesakes_that_import(self, packages: set[str]) -> None:
+        for package, waiting in self._namesakes.items():
+            for file, namesake in list(waiting.items()):
+                used = (name for spec, _ in namesake.noted.values() for name in _imports_of(spec))
+                if packages.intersection(map(self._package_of, used)) - {package}:
+                    del waiting[file]
 
     def _names_in(self, package: str) -> list[str]:
         return [name for name in {*sys.modules, *self._noted} if f"{name}.".startswith(f"{package}.")]
@@ -147,9 +160,11 @@ def _origin(name: str) -> str | None:
     return getattr(_variables(name).get("__spec__"), "origin", None)
 
 
-def _file_of(name: str, folders: Iterable[str]) -> str | None:
-    """The file that an import would read."""
-    return getattr(PathFinder.find_spec(name, list(folders)), "origin", None)
+def _file_of(name: str, path: list[str]) -> str | None:
+    """The file that an import would read, of a module that is in no package but folders."""
+    *folders, last = name.split(".")
+    places = [os.path.join(entry, *folders) for entry in path if isinstance(entry, str)]
+    return getattr(PathFinder.find_spec(last, places), "origin", None)
 
 
 def _imports_of(spec: ModuleSpec) -> Iterator[str]:

@@ -34,7 +34,7 @@ UNTOLD_PATH = [entry for entry in import_path() if not is_text(entry)]
 
 
 class Whereabouts:
-    """Those of this process. ``on_path`` is called when it has got another import path.
+    """Those of this process. ``on_path`` is told which import path it was given before, when it gets another.
 
     Attributes
     ----------
@@ -46,11 +46,12 @@ class Whereabouts:
         Whether it is told when that happens; else each call may have strayed.
     """
 
-    def __init__(self, on_path: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, on_path: Callable[[list[str]], None] = lambda before: None) -> None:
         self._on_path = on_path
         self._own_directory = _directory()
         self._own_path: list[str] | None = None
         """While it has a client's."""
+        self._given_path = sys.path.copy()
         self.context: Context | None = None
         self.strayed = self.hears = False
         self._contexts: list[Context] = []
@@ -103,9 +104,10 @@ class Whereabouts:
     def _take_path(self, given: list[str]) -> None:
         own = sys.path.copy() if self._own_path is None else self._own_path
         path, self._own_path = ([*given, *UNTOLD_PATH], own) if given else (own, None)
-        if path != sys.path:
-            sys.path[:] = path
-            self._on_path()
+        before, self._given_path = self._given_path, path
+        sys.path[:] = path
+        if path != before:
+            self._on_path(before)
 
     def _lay_over(self, environ: dict[str, str]) -> None:
         """Set a client's variables; those that only the one before had are as the runtime was started."""
