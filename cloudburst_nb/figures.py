@@ -61,6 +61,7 @@ def _axes(axes: Any) -> dict[str, Any]:
         **_if_any(
             xticks=_ticks(axes.xaxis),
             yticks=_ticks(axes.yaxis),
+            z=_depth(axes),
             tables=[_table(each) for each in axes.tables],
         ),
     }
@@ -75,13 +76,23 @@ def _legend(legend: Any) -> list[str]:
     return [text.get_text() for text in legend.get_texts()]
 
 
-def _ticks(axis: Any) -> list[str]:
+def _ticks(axis: Any) -> list[list[Any]]:
     from matplotlib.category import StrCategoryLocator
     from matplotlib.ticker import FixedLocator
 
     if not isinstance(axis.get_major_locator(), FixedLocator | StrCategoryLocator):
         return []
-    return list(map(str, axis.get_major_formatter().format_ticks(axis.get_majorticklocs())))
+    places = axis.get_majorticklocs()
+    labels = axis.get_major_formatter().format_ticks(places)
+    return [[_number(place), str(label)] for place, label in zip(places, labels, strict=True)]
+
+
+def _depth(axes: Any) -> list[Any]:
+    """The third axis, if there is one, and the lines along it."""
+    if not hasattr(axes, "zaxis"):
+        return []
+    lines = [_array(line.get_data_3d()[2]) for line in axes.get_lines() if hasattr(line, "get_data_3d")]
+    return [axes.get_zlabel(), [float(limit) for limit in axes.get_zlim()], _ticks(axes.zaxis), lines]
 
 
 def _table(table: Any) -> list[list[Any]]:

@@ -481,8 +481,10 @@ def test_a_long_list_that_leads_back_is_not_the_same_wherever_it_stands() -> Non
         lambda axes, words: axes.figure.text(0, 0, words[0]),
         lambda axes, words: axes.figure.supxlabel(words[0]),
         lambda axes, words: axes.figure.legend(axes.plot([[1, 2]]), words),
+        lambda axes, words: axes.set_xticks([0, 1 / ord(words[0][0]), 1], "abc"),
+        lambda axes, words: axes.figure.add_subplot(projection="3d").set_zlabel(words[0]),
     ],
-    ids=["bars", "lying bars", "ticks", "table", "text", "label", "legend"],
+    ids=["bars", "lying bars", "ticks", "table", "text", "label", "legend", "places of ticks", "third axis"],
 )
 def test_the_words_of_a_figure_are_part_of_what_it_shows(draw: Callable[..., object]) -> None:
     def digest(words: list[str], inches: float) -> str:

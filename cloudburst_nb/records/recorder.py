@@ -76,6 +76,8 @@ class Recorder:
         The index of each recorded call, by client and number.
     failure
         Why nothing is written any more, once something could not be.
+    has_to_fetch
+        Whether calls have run functions whose code is asked of the runtime, as they are written down.
     """
 
     def __init__(self, log: Log, cell: Callable[[], int] = lambda: 0) -> None:
@@ -84,6 +86,7 @@ class Recorder:
         self.keeper = Keeper(log)
         self.calls: dict[tuple[str, int], int] = {}
         self.failure: RecordError | None = None
+        self.has_to_fetch = False
         self._watched: dict[Client, WatchedShell] = {}
         self._open: dict[int, Opened] = {}
         self._indices = itertools.count()
@@ -138,6 +141,7 @@ class Recorder:
         for node, version in zip(plan.nodes, plan.versions, strict=True):
             if (function := (client, node.function, version)) not in self._functions:
                 self._functions.add(function)
+                self.has_to_fetch = True
                 self.note(partial(self._fetched, *function))
 
     def _fetched(self, client: int, name: str, version: int) -> LogEntry | None:
@@ -323,6 +327,12 @@ class WatchedShell:
         for call, future in zip(calls, futures, strict=True):
             self._watch(call, future)
         self._shell.submit_all(calls, futures)
+
+    def close(self, because: str) -> None:
+        """As of the shell."""
+        if self._recorder.has_to_fetch and not self._shell.loop.amid():
+            self._recorder.flush()
+        self._shell.close(because)
 
     def passed_on(self, result: Value) -> Value:
         """As it is: what is recorded is not to depend on how many calls were under way."""

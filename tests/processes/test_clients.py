@@ -177,6 +177,7 @@ def test_a_record_has_the_code_that_another_has_registered(alone, tmp_path):
     with cb.record(tmp_path / "record"):
         futures = [cb.get_function("double")(2), client.call("abs", (-3,)), cb.get_dag("both")(-4)]
         assert cb.gather(futures, timeout=LIMIT) == [4, 3, 8]
+        cb.down()
     outcome = replay_of(read(tmp_path / "record"))
     assert (outcome.divergences, outcome.steps) == ([], 4)
 
