@@ -8,7 +8,7 @@ The order of the edges is kept, since it is the order of a function's arguments.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime import values
@@ -21,7 +21,7 @@ from .expression import Composable, Edge, Expression, function_name
 if TYPE_CHECKING:
     import networkx
 
-__all__ = ["Composable", "Expression", "graph_of", "members_of", "spec_of"]
+__all__ = ["Composable", "Expression", "graph_of", "spec_of"]
 
 LINE_CHARACTERS_MAX = 80
 
@@ -85,17 +85,6 @@ def spec_of(
             setattr(nodes[index[function]], option, True)
     ends = [(_end(name, index, edge, 0), _end(name, index, edge, 1)) for edge in pairs]
     return DagSpec(name, nodes, list(dict.fromkeys(ends)), _known(name, index, colocated, "colocated"))
-
-
-def members_of(*given: object) -> Iterator[object]:
-    """What stands for functions in what `spec_of` was given, in lists and pairs too."""
-    for part in given:
-        if isinstance(part, Expression):
-            yield from part.members.values()
-        elif isinstance(part, list | tuple):
-            yield from members_of(*part)
-        else:
-            yield from part.nodes if _is_graph(part) else (part,)  # type: ignore[attr-defined]
 
 
 def _from_lists(

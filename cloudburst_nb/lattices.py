@@ -59,6 +59,11 @@ def lattice(cls: Any = None, /, *, name: str | None = None) -> Any:
     InvalidName
         If that is no name, or the name of a lattice that is there already, such as ``"counter"``.
 
+    Notes
+    -----
+    It is the stored element whose ``merge`` is called, with the code that it was stored with. After an edit
+    of the class, delete the key, and put what is to stay of it again.
+
     Examples
     --------
     >>> @cb.lattice

@@ -163,16 +163,9 @@ def _make(obj: Any, options: dict[str, Any]) -> CloudFunction:
     if packed.spec.kind == "class":
         return _make_class(packed, options)
     made = CloudFunction(packed, lambda: pack(packed.raw, **{**options, "name": packed.spec.name}))
-    if options["name"] is None:
-        return _introduced(made)
-    runtimes.announce(made)  # whoever says a name means what has it now
-    return made
-
-
-def _introduced(made: CloudFunction) -> CloudFunction:
-    runtimes.make_way(made)
+    if options["name"] is None:  # whoever says a name means what has it now
+        runtimes.make_way(made)
     runtimes.announce(made)
-    runtimes.keep_apart()
     return made
 
 
@@ -185,12 +178,17 @@ def _make_class(packed: Packed, options: dict[str, Any]) -> CloudFunction:
         made = CloudFunction(
             pack(packed.raw, **named, init=init), lambda: pack(packed.raw, **named, init=init)
         )
-        return _introduced(made)
+        runtimes.make_way(made)
+        runtimes.announce(made)
+        return made
 
     if _needs_arguments(packed):
         runtimes.state.unbound.add(packed.spec.name)
         return Unbound(packed, rebind)
-    return _introduced(CloudClass(packed, rebind, lambda: pack(packed.raw, **named)))
+    made = CloudClass(packed, rebind, lambda: pack(packed.raw, **named))
+    runtimes.make_way(made)
+    runtimes.announce(made)
+    return made
 
 
 def _needs_arguments(packed: Packed) -> bool:

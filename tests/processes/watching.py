@@ -102,9 +102,6 @@ def forget_all() -> None:
     state.current, state.ended = None, ""
     state.known.clear()
     state.pending.clear()
-    state.lacking.clear()
-    for name in list(state.dags):
-        runtimes.note_dag(name, None)
 
 
 @contextlib.contextmanager

@@ -66,10 +66,9 @@ def grown(
     if not isinstance(found, Custom) or found.kind != kind or not found.parts.values:
         return Grown(value)
     before = reveal(found, decode)
-    is_edited = type(before) is not type(value)  # then the newer code merges, and no older part is to stay
-    merged = value.merge(before) if is_edited else before.merge(value)
+    merged = before.merge(value)
     _check(key, kind, "merge", merged)
-    if is_edited or not callable(getattr(type(value), DELTA, None)) or len(found.parts.contents) >= PARTS_MAX:
+    if not callable(getattr(type(value), DELTA, None)) or len(found.parts.contents) >= PARTS_MAX:
         return Grown(merged)
     news = merged.delta(before)
     _check(key, kind, DELTA, news)
