@@ -1,19 +1,22 @@
 """Generators of random numbers that a function carries along: each copy gives the same numbers.
 
-Law: this module looks, and not far. It stays out of libraries' objects, since a fitted model keeps the
-generator that it was trained with; and a list of generators is taken to have one for each call.
+Law: this module looks, and not far. A fitted model keeps the generator that it was trained with: so it stays
+out of libraries' objects, and out of attributes that the code does not name. A list of generators is taken to
+have one for each call.
 """
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import types
 from collections.abc import Iterable, Iterator
+from typing import Any
 
 from cloudburst_runtime import generators
 from cloudburst_runtime.reads import codes_in
 
-from .capturing import Variable, beside, carried, survey, walks
+from .capturing import Variable, beside, survey, walks
 
 MAKERS = {
     "random.SystemRandom": "",
@@ -26,7 +29,6 @@ MAKERS = {
 """Types of generators, and what makes one; nothing if copies do not repeat each other."""
 
 DEPTH_MAX, ITEMS_MAX = 3, 32
-_HOLDERS = (types.MethodType, types.BuiltinMethodType, functools.partial, types.SimpleNamespace)
 
 
 def generators_among(function: object, variables: list[Variable]) -> Iterator[tuple[str, str]]:
@@ -39,43 +41,63 @@ def generators_among(function: object, variables: list[Variable]) -> Iterator[tu
     >>> list(generators_among(abs, variables))
     [('draw', 'random.Random(), or random.Random(seed)')]
     """
-    for name, _, value in (*variables, *_in_modules(function, variables)):
-        if maker := _maker_in(value, DEPTH_MAX):
+    methods = vars(function).values() if isinstance(function, type) else ()
+    named = _named_in((function, *methods, *(each.value for each in variables)))
+    for name, _, value in (*variables, *_in_modules(variables, named)):
+        if maker := _maker_in(value, named, DEPTH_MAX):
             yield name, maker
 
 
-def _in_modules(function: object, variables: list[Variable]) -> Iterator[Variable]:
-    """Of modules beside the notebook, what the code names, and what that carries along."""
-    modules = [each for each in variables if type(each.value) is types.ModuleType]
-    modules = [each for each in modules if beside(vars(each.value).get("__name__", ""))]
-    parts = (function, *(each.value for each in variables)) if modules else ()
+def _named_in(parts: Iterable[object]) -> set[object]:
+    """The attributes and keys that the functions among these may read."""
     codes = [code for each in parts if type(each) is types.FunctionType for code in codes_in(each.__code__)]
-    named = {name for code in codes for name in code.co_names}
-    for name, _, module in modules:
-        for inner in sorted(named.intersection(vars(module))):
-            part = vars(module)[inner]
+    return {name for code in codes for name in (*code.co_names, *code.co_consts) if type(name) is str}
+
+
+def _in_modules(variables: list[Variable], named: set[object]) -> Iterator[Variable]:
+    """Of modules beside the notebook, what the code names, and what that carries along."""
+    for name, _, module in variables:
+        inside = vars(module) if type(module) is types.ModuleType else {}
+        for inner in sorted(inside.keys() & named) if beside(inside.get("__name__", "")) else ():
+            part = inside[inner]
             found = survey(part).variables if walks(part) else [Variable(inner, "", part)]
             yield from (each._replace(name=f"{name}.{each.name}") for each in found)
 
 
-def _maker_in(value: object, depth: int) -> str:
-    for kind in type(value).__mro__:
-        if (maker := MAKERS.get(f"{kind.__module__}.{kind.__qualname__}")) is not None:
+def _maker_in(value: Any, named: set[object], depth: int) -> str:
+    kind = type(value)
+    for base in kind.__mro__:
+        if (maker := MAKERS.get(f"{base.__module__}.{base.__qualname__}")) is not None:
             return "" if generators.is_shared(value) else maker
-    makers = [maker for part in (_parts(value) if depth else ()) if (maker := _maker_in(part, depth - 1))]
-    return makers[0] if len(makers) == 1 or (makers and type(value) not in (list, tuple, dict)) else ""
+    if kind is types.MethodType:
+        named = named | {getattr(value, "__name__", "")}
+    parts = _parts(value, named) if depth else ()
+    makers = [maker for part in parts if (maker := _maker_in(part, named, depth - 1))]
+    return makers[0] if len(makers) == 1 or (makers and kind is not list and kind is not tuple) else ""
 
 
-def _parts(value: object) -> Iterable[object]:
-    if type(value) is dict:
-        return list(value.values()) if len(value) <= ITEMS_MAX else ()
-    if type(value) is list or type(value) is tuple:
+def _parts(value: Any, named: set[object]) -> Iterable[object]:
+    """What code with these names may come by. Nothing is asked of the value: that may run anybody's code."""
+    kind = type(value)
+    if kind is list or kind is tuple:
         return value if len(value) <= ITEMS_MAX else ()
-    if type(value) in _HOLDERS or (_is_own(type(value)) and not walks(value)):
-        called = [value.func] if type(value) is functools.partial else []
-        return called + [part for _, part in carried(value)][:ITEMS_MAX]
-    return ()
+    if kind is types.MethodType or kind is types.BuiltinMethodType:
+        return (value.__self__,)
+    if kind is functools.partial:
+        return (value.func, *value.args[:ITEMS_MAX], *value.keywords.values())
+    if kind is types.SimpleNamespace or kind.__module__ == "__main__" or beside(str(kind.__module__)):
+        named = _with_methods(kind, named)
+        with contextlib.suppress(AttributeError):
+            value = object.__getattribute__(value, "__dict__")
+    if type(value) is not dict or len(value) > ITEMS_MAX:
+        return ()
+    return [part for key, part in value.items() if type(key) is str and key in named]
 
 
-def _is_own(kind: type) -> bool:
-    return kind.__module__ == "__main__" or beside(str(kind.__module__))
+def _with_methods(kind: type, named: set[object]) -> set[object]:
+    """These names, and those in the methods that they lead to."""
+    members = {name: member for base in reversed(kind.__mro__) for name, member in vars(base).items()}
+    named = named | {"__call__"}
+    while more := _named_in(members[name] for name in members.keys() & named) - named:
+        named |= more
+    return named

@@ -334,9 +334,16 @@ HOLDERS = """
     from sklearn.neural_network import MLPClassifier
     class Holder:
         def __init__(self, rng): self.rng = rng
+        def run(self): return self.draw()
+        def draw(self): return self.rng.random()
+    class Fitted(Holder):
         def run(self): pass
+    class Odd:
+        __slots__ = ()
+        def __getattr__(self, name):
+            return None if name == "__dict__" else object.__getattribute__(self, name)
     class Own(random.Random): pass
-    def f(): return held
+    def f(): return held.run(), held['draws'], held.draws
     rng = np.random.default_rng(1)
     held = """
 
@@ -348,9 +355,10 @@ HOLDERS = """
         "random.Random().random",
         "functools.partial(rng.normal, 0)",
         "functools.partial(print, rng=rng)",
-        "{'rng': rng, 'size': 3}",
-        "Holder(rng).run",
-        "types.SimpleNamespace(rng=rng)",
+        "{'draws': rng, 'size': 3}",
+        "Holder(rng)",
+        "Holder(rng).draw",
+        "types.SimpleNamespace(draws=rng)",
         "Own()",
     ],
 )
@@ -373,6 +381,9 @@ def test_and_one_that_a_class_is_bound_with() -> None:
         "norm(0, 1)",
         "secrets.choice",
         "rng.spawn(4)",
+        "Fitted(rng)",
+        "{'unread': rng}",
+        "Odd()",
         "MLPClassifier(random_state=np.random.RandomState(1))",
     ],
 )
