@@ -325,7 +325,7 @@ def one_by_one(sandbox, task):
 def all_but_times(run, task):
     KEPT[:] = 0
     SEEDED.clear()
-    seeds = SimpleNamespace(for_class=lambda *_: None, for_task=lambda task: SEEDED.append(task.id.node))
+    seeds = SimpleNamespace(for_loading=lambda *_: None, for_task=lambda task: SEEDED.append(task.id.node))
     sandbox = Sandbox(SimpleNamespace(), Streams(100), seeds)
     sandbox.streams.take()
     run(sandbox, task)  # it loads the functions
@@ -340,7 +340,10 @@ def all_but_times(run, task):
         )
         for step in unfolded(outcome.steps)
     ]
-    return outcome.value and decode(outcome.value), outcome.failure, steps
+    failure = outcome.failure
+    if failure is not None and failure.exception is not None:  # once Dask is imported, its pickle has frames
+        failure.exception = encode(decode(failure.exception).with_traceback(None))
+    return outcome.value and decode(outcome.value), failure, steps
 
 
 @pytest.mark.parametrize(
@@ -395,7 +398,7 @@ def test_an_input_that_cannot_be_decoded_is_not_left_out_whatever_it_raises():
 def test_of_a_dag_that_is_cancelled_no_further_function_begins():
     task = whole(prints)
     seeds = SimpleNamespace(
-        for_class=lambda *_: None, for_task=lambda member: setattr(task, "cancelled", member.id.node == 1)
+        for_loading=lambda *_: None, for_task=lambda member: setattr(task, "cancelled", member.id.node == 1)
     )
     outcome = Sandbox(SimpleNamespace(), Streams(100), seeds).run_one(task)
     assert outcome.failure.kind == "CallCancelled"

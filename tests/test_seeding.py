@@ -58,12 +58,12 @@ def test_a_generator_that_is_given_a_seed_keeps_it() -> None:
 
 def test_a_class_draws_numbers_of_its_own() -> None:
     seeds = Seeds(7)
-    seeds.for_class("Model", 1)
+    seeds.for_loading("Model", 1)
     first = random.random()
     drawn(seeds, task(number=3))
-    seeds.for_class("Model", 1)
+    seeds.for_loading("Model", 1)
     assert random.random() == first
-    seeds.for_class("Model", 2)
+    seeds.for_loading("Model", 2)
     assert random.random() != first
 
 

@@ -1,8 +1,8 @@
 """Modules beside the notebook that functions import themselves: after an edit, they are imported again.
 
-Law: it finds nothing for Python, and looks for edits only when a function is loaded, so a call does not come
-by here. What imports an edited module is forgotten with it, and each with its whole package, so that code
-which has one of them keeps it whole. All others keep their state.
+Law: it finds nothing for Python, and looks for edits only when a function is loaded; a call comes by here
+only if it changes the import path. What imports an edited module is forgotten with it, and each with its
+whole package, so that code which has one of them keeps it whole. All others keep their state.
 
 Notebooks in two folders may each have a ``utils.py``. Such *namesakes* take turns in ``sys.modules``, as the
 import path changes, and each keeps its state.
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import functools
 import importlib.util
 import os
 import sys
@@ -43,6 +44,7 @@ class Edits:
         self._noted: dict[str, tuple[ModuleSpec, Stamp]] = {}
         self._namesakes: dict[str, dict[str, _Package]] = {}
         """Those whose turn it is not, by name and file."""
+        self._file_of = functools.cache(_file_of)
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> None:
         """A module is about to be imported."""
@@ -59,13 +61,15 @@ class Edits:
             self._roots.update(roots)
             self._sources = Sources(sorted(self._roots))
         _look_again_for_missing_folders()
+        self._file_of.cache_clear()
         edited = [spec for spec, stamp in list(self._noted.values()) if _stamp(spec) not in (stamp, None)]
         for spec in edited:
             with contextlib.suppress(OSError):  # it cannot tell two versions of one size and second
                 os.remove(spec.cached or "")
         if edited:
             outdated = self._outdated_by(spec.name for spec in edited)
-            self._forget_namesakes_that_import(outdated)
+            if not outdated.issubset(self._namesakes):  # those whose turn it is not may import it as well
+                self._namesakes = {package: {} for package in self._namesakes}
             for package in outdated:
                 self._forget(package)
 
@@ -75,10 +79,10 @@ class Edits:
         What user code has imported from a folder of its own choice stays.
         """
         for package in {*map(self._package_of, list(self._noted)), *self._namesakes}:
-            wanted, present = _file_of(package, sys.path), _origin(package)
+            wanted, present = self._file_of(package, *sys.path), _origin(package)
             if wanted in (None, present) or self._is_being_imported(package):
                 continue
-            if present not in (None, _file_of(package, before)) and package not in self._namesakes:
+            if present not in (None, self._file_of(package, *before)) and package not in self._namesakes:
                 continue
             waiting = self._namesakes.setdefault(package, {})
             taken = self._take_out(package)
@@ -114,13 +118,6 @@ class Edits:
         else:  # a namesake
             for name in self._names_in(package):
                 self._noted.pop(name, None)
-
-    def _forget_namesakes_that_import(self, packages: set[str]) -> None:
-        for package, waiting in self._namesakes.items():
-            for file, namesake in list(waiting.items()):
-                used = (name for spec, _ in namesake.noted.values() for name in _imports_of(spec))
-                if packages.intersection(map(self._package_of, used)) - {package}:
-                    del waiting[file]
 
     def _names_in(self, package: str) -> list[str]:
         return [name for name in {*sys.modules, *self._noted} if f"{name}.".startswith(f"{package}.")]
@@ -160,10 +157,10 @@ def _origin(name: str) -> str | None:
     return getattr(_variables(name).get("__spec__"), "origin", None)
 
 
-def _file_of(name: str, path: list[str]) -> str | None:
+def _file_of(name: str, *path: str) -> str | None:
     """The file that an import would read, of a module that is in no package but folders."""
     *folders, last = name.split(".")
-    places = [os.path.join(entry, *folders) for entry in path if isinstance(entry, str)]
+    places = [os.path.join(entry, *folders) for entry in path]
     return getattr(PathFinder.find_spec(last, places), "origin", None)
 
 

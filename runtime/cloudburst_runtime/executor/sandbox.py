@@ -529,7 +529,7 @@ class Sandbox:
         self.edits.before_loading(context.roots)
         failures.remember_cells(function.cells)
         if self.seeds is not None:  # it may name `default_rng`, which is to be the seeded one by then
-            self.seeds.for_class(function.name, function.version)
+            self.seeds.for_loading(function.name, function.version)
         edition = editions.Edition()
         call = (
             self._load_class(function, edition) if function.kind == "class" else _unpickled(function, edition)
@@ -543,7 +543,7 @@ class Sandbox:
         """Build the instance: once per executor and version."""
         made, args, kwargs = _unpickled(function, edition)
         if self.seeds is not None:
-            self.seeds.for_class(function.name, function.version)
+            self.seeds.for_loading(function.name, function.version)
         with self._at_lww() as task:
             library = (self._library_for(task),) if function.library_init else ()
             instance = made(*library, *args, **kwargs)

@@ -61,8 +61,8 @@ class Seeds:
         sources = [trigger.source for trigger in task.inputs]
         self._sow(derive(self._seed, "call", task.id.number, task.id.node, *sources))
 
-    def for_class(self, name: str, version: int) -> None:
-        """The next to run is the ``__init__`` of a class, or what loads a function."""
+    def for_loading(self, name: str, version: int) -> None:
+        """The next to run is what loads a function, or the ``__init__`` of a class."""
         self._sow(derive(self._seed, "class", name, version))
 
     def for_notebook(self) -> None:
