@@ -10,6 +10,8 @@ from __future__ import annotations
 
 import importlib
 import itertools
+import sys
+import warnings
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -17,14 +19,14 @@ import msgspec
 
 from cloudburst_nb import runtimes
 from cloudburst_nb.asking import is_whole
-from cloudburst_nb.dag import members_of, spec_of
+from cloudburst_nb.dag import spec_of
 from cloudburst_nb.elsewhere import CLIENT, told
 from cloudburst_nb.errors import CloudburstError, FunctionNotFound, SerializationError
 from cloudburst_nb.function import CloudFunction
 from cloudburst_nb.gathering import Futures
 from cloudburst_nb.interrupting import refusing
 from cloudburst_nb.making import function
-from cloudburst_nb.packaging import Packed
+from cloudburst_nb.packaging import Packed, frames_of_ours
 from cloudburst_nb.pipeline import Dag
 from cloudburst_nb.replication import Stores
 from cloudburst_nb.status import Status
@@ -71,6 +73,8 @@ class Client(Futures, Keys, Stores):
         super().__init__(shell, owned, settings)
         self._followers: list[Callable[[DagSpec | str], None]] = []
         self._displays: dict[str, Any] = {}  # of DAGs, by name
+        self._lacking: dict[str, CloudFunction] = {}
+        """Functions that are registered though they use names that do not exist yet."""
 
     def __reduce__(self) -> Any:
         raise SerializationError(
@@ -107,6 +111,8 @@ class Client(Futures, Keys, Stores):
         may have registered a later version since."""
         if made._home is not None and made._home._is_of_one_runtime_with(self):
             made._home = self
+        if made._packed.missing:
+            self._lacking[made.name] = made
         if (made._home is self and not made._is_behind()) or made._packed.spec.payload == b"":
             return
         spec = made._current_packed().spec
@@ -119,10 +125,8 @@ class Client(Futures, Keys, Stores):
         registered = self._shell.ask(lambda req: messages.Register(req, spec))
         made._version = registered.version
         made._home = self
-        if made._packed.missing:
-            runtimes.state.lacking[spec.name] = made
-        else:
-            runtimes.state.lacking.pop(spec.name, None)
+        if not made._packed.missing:
+            self._lacking.pop(spec.name, None)
         self._changed(spec.name)
 
     def _is_of_one_runtime_with(self, other: Client) -> bool:
@@ -266,10 +270,14 @@ class Client(Futures, Keys, Stores):
             check_name(name, "DAG"), what, functions, edges, colocated=colocated, gpu=gpu, batching=batching
         )
         dag = self.define_dag(spec, replace)
-        given = members_of(what, functions, edges)
-        if members := {each.name: each for each in given if isinstance(each, CloudFunction)}:
-            dag._members, runtimes.state.written[name] = members, dag
-            runtimes.keep_apart()
+        user = sys._getframe((level := frames_of_ours()) - 1)
+        for replaced in runtimes.note_given(spec, (user.f_code.co_filename, user.f_lineno)):
+            text = (
+                f"an earlier DAG was given another {replaced!r}, and runs this one from now on, since DAGs "
+                "go by names: make all of them before the first DAG, or give each a name of its own, with "
+                "cb.function(…, name=…)"
+            )
+            warnings.warn(text, RuntimeWarning, stacklevel=level)
         return dag
 
     def _define(self, spec: DagSpec, replace: bool) -> None:
@@ -281,7 +289,7 @@ class Client(Futures, Keys, Stores):
             self._check_bound(spec)
             raise
         self._nodes[spec.name] = [node.function for node in spec.nodes]
-        runtimes.note_dag(spec.name, spec)
+        runtimes.state.dags[spec.name] = spec
         self._changed(spec)
 
     def _check_bound(self, spec: DagSpec) -> None:
@@ -374,7 +382,7 @@ class Client(Futures, Keys, Stores):
         False
         """
         self._shell.ask(lambda req: messages.DeleteDag(req, check_name(name, "DAG")))
-        runtimes.note_dag(name, None)
+        runtimes.state.dags.pop(name, None)
         self._nodes.pop(name, None)
 
     def dags(self) -> list[str]:

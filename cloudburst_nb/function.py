@@ -88,6 +88,8 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def __init__(self, packed: Packed, pack_again: Callable[[], Packed] | None = None) -> None:
         self._home: Client | None = None
         self._version = 0
+        self._given_to: tuple[str, object] | None = None
+        """The last DAG that was defined with it, and on which occasion."""
         self._imported = bool(inplace.home) and _amid_import()
         """Whether an executor has it from a module that it imports: there it is a plain function."""
         self._take(packed, pack_again)
@@ -431,8 +433,8 @@ class CloudClass(CloudFunction[P, T_co]):
         arguments, and is registered under a name such as ``"Scale_1"`` if it is used again. A reference or a
         future among them becomes the value that it has now.
 
-        A DAG follows the class's name, so that a cell may bind it anew. But once DAGs were given several of
-        its bindings, as in a loop, each keeps its own.
+        A DAG follows the class's name, so that a cell may bind it anew. For DAGs with different bindings,
+        make all bindings first, and the DAGs then.
 
         Raises
         ------

@@ -67,6 +67,7 @@ __all__ = [
     "CapturedLargeValue",
     "Packed",
     "current_context",
+    "frames_of_ours",
     "pack",
     "raw_reduce",
 ]
@@ -441,7 +442,7 @@ def _warn_if_large(what: str, kind: str, nbytes: int, advice: str) -> None:
             f"{what}, of type {kind}, {nbytes / 1e6:.1f} MB, which travels with every registration: "
             f"put it in the store, {advice}"
         )
-        warnings.warn(text, CapturedLargeValue, stacklevel=_frames_of_ours())
+        warnings.warn(text, CapturedLargeValue, stacklevel=frames_of_ours())
 
 
 def _report_generators(label: str, raw: object, variables: list[Variable]) -> None:
@@ -450,10 +451,10 @@ def _report_generators(label: str, raw: object, variables: list[Variable]) -> No
             f"{label} captures `{name}`, of which each executor gets a copy, so calls will draw the same "
             f"random numbers: make a generator in the function, {own} with a seed for each call"
         )
-        warnings.warn(text, CapturedGenerator, stacklevel=_frames_of_ours())
+        warnings.warn(text, CapturedGenerator, stacklevel=frames_of_ours())
 
 
-def _frames_of_ours() -> int:
+def frames_of_ours() -> int:
     """The stack level of the user's line: the first frame outside this project."""
     level = 1
     frame: types.FrameType | None = sys._getframe(1)

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
-from msgspec.structs import replace
-
 from cloudburst_nb import runtimes
 from cloudburst_nb.dag import graph_of
 from cloudburst_nb.errors import InvalidDag
@@ -17,7 +15,6 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
     from cloudburst_nb.client import Client
-    from cloudburst_nb.function import CloudFunction
     from cloudburst_nb.future import CloudburstFuture
     from cloudburst_nb.widgets.drawing.widget import DagWidget
 
@@ -53,8 +50,6 @@ class Dag:
     def __init__(self, client: Client, spec: DagSpec) -> None:
         self._client = client
         self._heard: Callable[[CloudburstFuture], None] | None = None
-        self._members: dict[str, CloudFunction] = {}
-        """The cloud functions that it was given, by the names that they have in it."""
         self.name = spec.name
         self._adopt(spec)
 
@@ -62,17 +57,6 @@ class Dag:
         """This is what it is from now on."""
         self._spec = spec
         self.functions = [node.function for node in spec.nodes]
-
-    def _rename(self, names: dict[str, str]) -> None:
-        """Some of its functions have other names now."""
-        nodes = [replace(node, function=names.get(node.function, node.function)) for node in self._spec.nodes]
-        colocated = [names.get(name, name) for name in self._spec.colocated]
-        self._members = {names.get(name, name): member for name, member in self._members.items()}
-        self._adopt(replace(self._spec, nodes=nodes, colocated=colocated))
-        runtimes.note_dag(self.name, self._spec)
-        if runtimes.running():
-            self._client = runtimes.ensure()
-            self._client._define(self._spec, replace=True)
 
     def _move_to(self, client: Client) -> None:
         """Another client is in use. Calls go by name and mean the newest definition: maybe not this one."""
@@ -138,8 +122,8 @@ class Dag:
         client = runtimes.ensure()
         if client is not self._client:
             self._move_to(client)
-        if lacking := runtimes.state.lacking:
-            for function in filter(None, map(lacking.get, self.functions)):
+        if client._lacking:
+            for function in filter(None, map(client._lacking.get, self.functions)):
                 function._settle(client)
         after = continuation.name if isinstance(continuation, Dag) else continuation
         future = client._call_dag(

@@ -16,7 +16,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from cloudburst_nb.capturing import definition_of
+from cloudburst_nb.capturing import by_reference, definition_of
 from cloudburst_nb.errors import RuntimeUnavailable
 from cloudburst_runtime import inplace
 
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from cloudburst_nb.connection import Connection
     from cloudburst_nb.function import CloudFunction
     from cloudburst_nb.packaging import Packed
-    from cloudburst_nb.pipeline import Dag
     from cloudburst_runtime.launch.local import LocalRuntime
     from cloudburst_runtime.messages import DagSpec
 
@@ -45,15 +44,11 @@ class State:
         The names of classes whose ``__init__`` needs arguments: bound, they are among the known.
     dags
         The DAGs that were defined here, as an export writes them.
-    written
-        Those of them that were given cloud functions rather than names.
-    strayed
-        The names of those among these of which a function has stepped aside since.
-    lacking
-        Functions that were registered though they use names that do not exist yet.
     aside
         Bound classes, and functions of a loop, whose name another one has since, by the name that they get if
         they are used again.
+    followed
+        By a name that such a one has lost: the last DAG that it was given to, and on which occasion.
     ended
         Why there is no runtime, once there was one.
     detached
@@ -68,10 +63,8 @@ class State:
         self.known: dict[str, CloudFunction] = {}
         self.unbound: set[str] = set()
         self.dags: dict[str, DagSpec] = {}
-        self.written: dict[str, Dag] = {}
-        self.strayed: set[str] = set()
-        self.lacking: dict[str, CloudFunction] = {}
         self.aside: weakref.WeakValueDictionary[str, CloudFunction] = weakref.WeakValueDictionary()
+        self.followed: dict[str, tuple[str, object]] = {}
         self.ended = ""
         self.detached: list[LocalRuntime] = []
         self.watchers: list[Callable[[Client], None]] = []
@@ -183,61 +176,25 @@ def _are_two(former: Packed, made: Packed) -> bool:
         return any(former.init) or any(made.init)
     if definition_of(made.raw) is definition_of(former.raw):
         return made.raw is not former.raw
-    (one_home, one), (other_home, other) = _whence(former.raw), _whence(made.raw)
-    return one == other and one_home != other_home
+    (owner, name), (other_owner, other_name) = _place_of(former.raw), _place_of(made.raw)
+    are_installed = by_reference(former.raw) and by_reference(made.raw)
+    return name == other_name and (owner != other_owner or are_installed)
 
 
-def _whence(function: object) -> tuple[tuple[object, str], str]:
-    """Its module and class, and its name."""
+def _place_of(function: object) -> tuple[str, str]:
+    """The class that it is a method of, if any, and its name."""
     owner, _, name = str(getattr(function, "__qualname__", "")).rpartition("<locals>.")[2].rpartition(".")
-    return (getattr(function, "__module__", None), owner), name
+    return owner, name
 
 
 def _step_aside(former: CloudFunction) -> None:
     """Give it a name that nobody else has, to be registered under if it is used; the lock is held."""
     state.aside.pop(former.name, None)
+    if former._given_to is not None:
+        state.followed[former.name], former._given_to = former._given_to, None
     state.pending = [other for other in state.pending if other is not former]
     former._rename(_free_name(former.name))
     state.aside[former.name] = former
-    state.strayed.update(name for name, dag in state.written.items() if former in dag._members.values())
-
-
-def keep_apart() -> None:
-    """Have DAGs go on with a function that has stepped aside, if DAGs were given another of its kind as well.
-
-    Otherwise they follow its name: a class is bound anew, for all, by a cell that is run again.
-    """
-    with state.lock:
-        for name in sorted(state.strayed):
-            dag = state.written[name]
-            gone = {node: each for node, each in dag._members.items() if each.name != node}
-            if names := {node: each.name for node, each in gone.items() if _has_a_rival(each)}:
-                dag._rename(names)
-            if len(names) == len(gone):
-                state.strayed.discard(name)
-
-
-def _has_a_rival(function: CloudFunction) -> bool:
-    """A class that was edited is none of what it was bound to before."""
-    return any(
-        other is not function
-        and (other.raw is function.raw or not isinstance(other.raw, type))
-        and _are_two(function._packed, other._packed)
-        for dag in state.written.values()
-        for other in dag._members.values()
-    )
-
-
-def note_dag(name: str, spec: DagSpec | None) -> None:
-    """A DAG was defined here, or deleted."""
-    with state.lock:
-        if (written := state.written.get(name)) is not None and written._spec is not spec:
-            del state.written[name]
-            state.strayed.discard(name)
-        if spec is None:
-            state.dags.pop(name, None)
-        else:
-            state.dags[name] = spec
 
 
 def _free_name(name: str) -> str:
@@ -261,6 +218,34 @@ def call_in(names: Iterable[str]) -> None:
         bound = state.aside.pop(name, None)
         if bound is not None:
             announce(bound)
+
+
+def note_given(dag: DagSpec, line: object) -> list[str]:
+    """A DAG was defined by this line: those of its functions that replace what another DAG was given.
+
+    Only if one cell has defined both, or where there are no cells one line, as in a loop. Else it is meant.
+    """
+    occasion, found = cell_now() or line, []
+    with state.lock:
+        for name in (node.function for node in dag.nodes):
+            other, then = state.followed.pop(name, (dag.name, None))
+            if other != dag.name and then == occasion and other in state.dags:
+                found.append(name)
+            if (made := state.known.get(name)) is not None:
+                made._given_to = dag.name, occasion
+    return found
+
+
+def cell_now() -> int:
+    """The execution count of the cell that runs in this kernel; 0 outside of one."""
+    return max(0, len(cell_sources()) - 1)
+
+
+def cell_sources() -> list[str]:
+    """The sources of the cells that ran in this kernel, the present one last; IPython counts them from 1."""
+    module = sys.modules.get("IPython")
+    shell = None if module is None else module.get_ipython()
+    return [] if shell is None else list(shell.user_ns.get("In", []))
 
 
 def _register_pending(client: Client) -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import msgspec
 import pytest
 
@@ -165,7 +167,7 @@ def test_a_client_s_repeatable_reads_end_with_its_own_writes():
 
 
 def test_a_session_of_a_generator_that_is_closed_within_another_one_is_left():
-    client = object()
+    client = SimpleNamespace(closed=False)
 
     def reading():
         with notebook.Session(client, "dsc"):
@@ -185,7 +187,7 @@ def test_a_session_of_a_generator_that_is_closed_within_another_one_is_left():
 
 
 def test_of_a_session_that_was_entered_twice_the_inner_time_is_left_first():
-    client = object()
+    client = SimpleNamespace(closed=False)
     with notebook.Session(client, "dsc") as twice, notebook.Session(client, "sk"):
         with twice:
             pass

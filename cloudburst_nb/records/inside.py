@@ -23,7 +23,7 @@ from cloudburst_nb.past import Timings
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.keeping import Keeper
 from cloudburst_nb.records.outputs import MIME
-from cloudburst_nb.records.recorder import Recorder, cell_now
+from cloudburst_nb.records.recorder import Recorder
 from cloudburst_nb.records.recording import RECORDINGS, Recordings, environment
 
 OURS = ("cloudburst_nb.", "cloudburst_runtime.", "cloudburst_kernel.")
@@ -40,7 +40,7 @@ class Inside(Recordings):
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.recorder = Recorder(Log(folder), cell_now)
+        self.recorder = Recorder(Log(folder), runtimes.cell_now)
 
     def where(self) -> Path:
         return self.folder

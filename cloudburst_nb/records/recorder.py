@@ -13,7 +13,6 @@ from __future__ import annotations
 import itertools
 import os
 import queue
-import sys
 import threading
 import time
 import weakref
@@ -45,6 +44,8 @@ if TYPE_CHECKING:
 
 BLOCK_ENTRIES_MAX = 200
 BLOCK_AFTER_S = 0.5
+FETCH_S = 10.0
+"""How long the end of a client waits for the code of others' functions."""
 UNFINISHED = Failure("unfinished", "it had no outcome yet when the recording ended")
 
 Note: TypeAlias = Callable[[], LogEntry | None]
@@ -76,8 +77,6 @@ class Recorder:
         The index of each recorded call, by client and number.
     failure
         Why nothing is written any more, once something could not be.
-    has_to_fetch
-        Whether calls have run functions whose code is asked of the runtime, as they are written down.
     """
 
     def __init__(self, log: Log, cell: Callable[[], int] = lambda: 0) -> None:
@@ -86,7 +85,7 @@ class Recorder:
         self.keeper = Keeper(log)
         self.calls: dict[tuple[str, int], int] = {}
         self.failure: RecordError | None = None
-        self.has_to_fetch = False
+        self._fetches = False
         self._watched: dict[Client, WatchedShell] = {}
         self._open: dict[int, Opened] = {}
         self._indices = itertools.count()
@@ -141,7 +140,7 @@ class Recorder:
         for node, version in zip(plan.nodes, plan.versions, strict=True):
             if (function := (client, node.function, version)) not in self._functions:
                 self._functions.add(function)
-                self.has_to_fetch = True
+                self._fetches = True
                 self.note(partial(self._fetched, *function))
 
     def _fetched(self, client: int, name: str, version: int) -> LogEntry | None:
@@ -214,10 +213,16 @@ class Recorder:
 
     def keep_pace(self, shell: ClientShell, timeout: float | None = None) -> None:
         """Wait if too much is unwritten; not so a finalizer that would hold up a loop, or the writer."""
-        if self._pace.is_due and not (
-            self._closed or shell.loop.amid() or threading.current_thread() is self._thread
-        ):
+        if self._pace.is_due and self._may_wait(shell):
             self._pace.keep(timeout)
+
+    def before_closing(self, shell: ClientShell) -> None:
+        """Wait if code has to be fetched by way of a client."""
+        if self._fetches and self._may_wait(shell):
+            self._mark().wait(FETCH_S)
+
+    def _may_wait(self, shell: ClientShell) -> bool:
+        return not (self._closed or shell.loop.amid() or threading.current_thread() is self._thread)
 
     # ------------------------------------------------------------ writing
 
@@ -330,8 +335,7 @@ class WatchedShell:
 
     def close(self, because: str) -> None:
         """As of the shell."""
-        if self._recorder.has_to_fetch and not self._shell.loop.amid():
-            self._recorder.flush()
+        self._recorder.before_closing(self._shell)
         self._shell.close(because)
 
     def passed_on(self, result: Value) -> Value:
@@ -435,15 +439,3 @@ def _nodes(keeper: Keeper, call: OwnedCall) -> list[tuple[str, int, list[Kept] |
         invalid = None if node.invalid is None else [keeper.value(each) for each in node.invalid]
         nodes.append((node.function, version, invalid, node.batching))
     return nodes
-
-
-def cell_now() -> int:
-    """The execution count of the cell that runs in this kernel; 0 outside of one."""
-    return max(0, len(cell_sources()) - 1)
-
-
-def cell_sources() -> list[str]:
-    """The sources of the cells that ran in this kernel, the present one last; IPython counts them from 1."""
-    module = sys.modules.get("IPython")
-    shell = None if module is None else module.get_ipython()
-    return [] if shell is None else list(shell.user_ns.get("In", []))

@@ -20,7 +20,8 @@ from cloudburst_nb.content import digest_of
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.folder import Draft
 from cloudburst_nb.records.format import Cell, Environment, Head
-from cloudburst_nb.records.recorder import Recorder, cell_now, cell_sources
+from cloudburst_nb.records.recorder import Recorder
+from cloudburst_nb.runtimes import cell_now, cell_sources
 
 if TYPE_CHECKING:
     from cloudburst_nb.client import Client

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import itertools
 import json
 import os
 import pickle
@@ -12,7 +13,7 @@ import msgspec
 import pytest
 
 import cloudburst_nb as cb
-from cloudburst_nb.expression import Expression
+from cloudburst_nb import runtimes
 from tests.packing import cell
 from tests.processes.watching import eventually
 
@@ -196,29 +197,33 @@ class Scale:
 
 
 @pytest.mark.parametrize("kind", ["class", "function"])
-def test_dags_that_a_loop_makes_each_keep_what_they_were_given(kind):
+def test_dags_that_a_loop_makes_are_said_to_run_the_last_of_what_it_has_made(kind):
     make = cb.function(Scale).bind if kind == "class" else lambda k: cb.function(functools.partial(pow, k))
-    negate = cb.function(lambda x: -x, name="negate")
-    dags = [cb.dag(f"loop{factor}", make(factor) >> negate) for factor in (10, 20, 30)]
-    assert [dag(1).get(LIMIT) for dag in dags] == [-10, -20, -30]
-    assert [dag.functions for dag in dags] == [cb.get_dag(dag.name).functions for dag in dags]
-    for dag in dags:
-        cb.delete_dag(dag.name)
+    with pytest.warns(RuntimeWarning, match=r"earlier DAG was given another .* before the first DAG") as said:
+        dags = [cb.dag(f"{kind}{factor}", make(factor)) for factor in (10, 20)]
+    assert ([dag(1).get(LIMIT) for dag in dags], said[0].filename) == ([20, 20], __file__)
+    made = [make(factor) for factor in (30, 40)]
+    dags = [cb.dag(dag.name, each) for dag, each in zip(dags, made, strict=True)]
+    assert [dag(1).get(LIMIT) for dag in dags] == [30, 40]
 
 
-def test_a_dag_has_two_bindings_of_one_class_whatever_is_bound_later():
+def test_so_are_those_of_one_cell(monkeypatch):
+    monkeypatch.setattr(runtimes, "cell_now", lambda: 7)
+    scale = cb.function(Scale)
+    cb.dag("first", scale.bind(1))
+    with pytest.warns(RuntimeWarning, match="earlier DAG was given another 'Scale'"):
+        cb.dag("second", scale.bind(2))
+
+
+def test_an_expression_may_bind_a_class_twice():
     scale, negate = cb.function(Scale), cb.function(lambda x: -x, name="negate")
     written = scale.bind(2) >> negate >> scale.bind(5)
     twice = cb.dag("twice", written)
-    listed = cb.dag("listed", edges=[(scale.bind(3), scale.bind(7))])
-    scale.bind(100)
-    assert (twice(1).get(LIMIT), listed(1).get(LIMIT)) == (-10, 21)
-    assert repr(Expression.of(written)) == " >> ".join(twice.functions)
-    for dag in (twice, listed):
-        cb.delete_dag(dag.name)
+    assert (twice(1).get(LIMIT), repr(written)) == (-10, " >> ".join(twice.functions))
 
 
-def test_dags_follow_a_class_that_is_bound_anew_or_edited():
+def test_dags_follow_a_class_that_another_cell_binds_anew_or_edits(monkeypatch):
+    monkeypatch.setattr(runtimes, "cell_now", itertools.count(1).__next__)
     text = "class Shift:\n def __init__(self, by): self.by = by\n def run(self, x): return x {} self.by"
     shift = cb.function(cell(text.format("+"))["Shift"])
     model = shift.bind(1)

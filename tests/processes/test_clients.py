@@ -180,16 +180,3 @@ def test_a_record_has_the_code_that_another_has_registered(alone, tmp_path):
         cb.down()
     outcome = replay_of(read(tmp_path / "record"))
     assert (outcome.divergences, outcome.steps) == ([], 4)
-
-
-@pytest.mark.parametrize("delta", ["", "def delta(self, since): return self"])
-def test_a_lattice_that_was_edited_merges_as_it_does_now(alone, delta):
-    for most in (2, 5):
-        top = cell(f"""
-            class Top:
-                def __init__(self, numbers): self.numbers = sorted(set(numbers))[-{most}:]
-                def merge(self, other): return Top(self.numbers + other.numbers)
-                {delta}
-            """)["Top"]
-        cb.put("top", cb.lattice(top)(range(most, most + 6)))
-    assert cb.get("top").numbers == [6, 7, 8, 9, 10]

@@ -10,6 +10,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -128,12 +129,12 @@ def test_a_session_is_one_causal_history_of_notebook_and_functions():
 
 
 def test_sessions_of_two_clients_are_in_force_side_by_side(client):
-    other = object()
+    other = SimpleNamespace(closed=False)
     with client.session("dsc") as ours, Session(other, "sk") as theirs:
         assert (current(client), current(other)) == (ours._seen, theirs._seen)
         with client.session("mk") as inner:
             assert (current(client).level, current(other)) == (inner.level, theirs._seen)
-        with Session(object(), "lww"):
+        with Session(SimpleNamespace(closed=False), "lww"):
             cb.put("levels/two", "ours")
             assert cb.get("levels/two", siblings=True) == ["ours"]
             assert look("levels/two").get(LIMIT) == ["ours"]
