@@ -28,7 +28,7 @@ MAKERS = {
 }
 """Types of generators, and what makes one; nothing if copies do not repeat each other."""
 
-DEPTH_MAX, ITEMS_MAX = 3, 32
+DEPTH_MAX, ITEMS_MAX, NAMES_MAX = 3, 4, 32
 
 
 def generators_among(function: object, variables: list[Variable]) -> Iterator[tuple[str, str]]:
@@ -89,7 +89,7 @@ def _parts(value: Any, named: set[object]) -> Iterable[object]:
         named = _with_methods(kind, named)
         with contextlib.suppress(AttributeError):
             value = object.__getattribute__(value, "__dict__")
-    if type(value) is not dict or len(value) > ITEMS_MAX:
+    if type(value) is not dict or len(value) > NAMES_MAX:
         return ()
     return [part for key, part in value.items() if type(key) is str and key in named]
 

@@ -380,7 +380,7 @@ def test_and_one_that_a_class_is_bound_with() -> None:
         "np.random.normal.__self__",
         "norm(0, 1)",
         "secrets.choice",
-        "rng.spawn(4)",
+        "rng.spawn(2)",
         "Fitted(rng)",
         "{'unread': rng}",
         "Odd()",

@@ -21,7 +21,6 @@ THREAD_VARIABLES = (
     "BLIS_NUM_THREADS",
     "LOKY_MAX_CPU_COUNT",  # how many processors joblib says there are: LightGBM takes as many threads
     "POLARS_MAX_THREADS",
-    "NUMBA_NUM_THREADS",
 )
 """By which libraries learn of `Config.threads`; a client has no say in these."""
 

@@ -44,6 +44,10 @@ class Edits:
         self._noted: dict[str, tuple[ModuleSpec, Stamp]] = {}
         self._namesakes: dict[str, dict[str, _Package]] = {}
         """Those whose turn it is not, by name and file."""
+        self._packages: set[str] = set()
+        """All that were ever noted."""
+        self._on_path: set[str | None] = set()
+        """Files of theirs that a client's import path has led to."""
         self._file_of = functools.cache(_file_of)
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> None:
@@ -54,6 +58,7 @@ class Edits:
         spec = PathFinder.find_spec(name, folders)
         if spec is not None and sources.has(name, spec.origin):
             self._noted[name] = spec, _stamp(spec)
+            self._packages.add(self._package_of(name))
 
     def before_loading(self, roots: list[str]) -> None:
         """A function is loaded whose notebook has its modules under these folders."""
@@ -69,7 +74,7 @@ class Edits:
         if edited:
             outdated = self._outdated_by(spec.name for spec in edited)
             if not outdated.issubset(self._namesakes):  # those whose turn it is not may import it as well
-                self._namesakes = {package: {} for package in self._namesakes}
+                self._namesakes.clear()
             for package in outdated:
                 self._forget(package)
 
@@ -78,11 +83,13 @@ class Edits:
 
         What user code has imported from a folder of its own choice stays.
         """
-        for package in {*map(self._package_of, list(self._noted)), *self._namesakes}:
+        for package in list(self._packages):
+            self._on_path.add(self._file_of(package, *before))
             wanted, present = self._file_of(package, *sys.path), _origin(package)
-            if wanted in (None, present) or self._is_being_imported(package):
-                continue
-            if present not in (None, self._file_of(package, *before)) and package not in self._namesakes:
+            is_due = (
+                wanted in self._namesakes.get(package, ()) if present is None else present in self._on_path
+            )
+            if wanted in (None, present) or not is_due or self._is_being_imported(package):
                 continue
             waiting = self._namesakes.setdefault(package, {})
             taken = self._take_out(package)
