@@ -22,7 +22,6 @@ from cloudburst_nb.reference import CloudburstReference
 from cloudburst_nb.sessions import ENTERED
 from cloudburst_runtime import inplace
 from cloudburst_runtime.seconds import to_wait
-from cloudburst_runtime.values import as_bytes
 
 
 def as_its_function(method: Callable[..., Any]) -> Any:
@@ -144,13 +143,15 @@ class LocalLibrary:
             return {each: self.get(each, deserialize, siblings) for each in key}
         client = runtimes.ensure()
         missing: list[Any] | None = [] if siblings else None
-        if deserialize:
+        if deserialize is True:
             return client.get(key, missing, siblings=siblings)
-        from cloudburst_runtime.lattices import wrap  # few need it
+        from cloudburst_runtime.executor.library import undecoded  # few need these
+        from cloudburst_runtime.lattices import wrap
 
+        read = undecoded(deserialize)
         (found,) = client._lattices([key])
         show = wrap.siblings if siblings else wrap.reveal
-        return missing if found is None else show(found, as_bytes, key)
+        return missing if found is None else show(found, read, key)
 
     def put(
         self, key: str, value: object, lattice: str | None = None, *, durability: str | None = None

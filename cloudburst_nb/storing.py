@@ -99,6 +99,10 @@ class Keys(Connection):
                 stamp = self._shell.core.clock.tick(now_ms())
             made = element(key, value, lattice, self.name, stamp, level_of(None, session))
         except SerializationError:
+            if isinstance(value, CloudburstFuture):
+                raise SerializationError(
+                    f"key {key!r}: a future cannot be stored: put future.get(), or call with output_key"
+                ) from None
             if lattice in (None, "lww") and not isinstance(value, set):
                 raise SerializationError(
                     f"the value for key {key!r} cannot be stored: {explain(value, 'value')}"

@@ -498,3 +498,33 @@ def test_what_cannot_be_sent_is_refused_here_and_the_runtime_goes_on(client, wro
         with pytest.raises(TypeError, match="args is a"):
             client.call("inside", **given)
     assert cb.keys("no such") == []
+
+
+@pytest.mark.parametrize("default", [0, None, [], "none"])
+def test_a_default_is_not_taken_for_deserialize(default):
+    """It gave the bytes of the pickle, whose length and sum look like results."""
+    cb.put("store/listed", [1, 2, 3])
+    read = cb.function(lambda cloudburst, default: cloudburst.get("store/listed", default), name="read")
+    for call in (lambda: read(default).get(LIMIT), lambda: read.local(default)):
+        with pytest.raises(TypeError, match=r"takes no default.*cb\.get"):
+            call()
+
+
+def test_keys_of_a_map_that_would_become_one_are_refused():
+    with pytest.raises(ValueError, match="NaN"):
+        cb.put("store/nans", {float("nan"): 1, float("nan"): 2}, "map[counter]")
+
+
+@pytest.mark.parametrize(
+    ("value", "lattice", "advice"),
+    [(10, "counter", "lattice='counter', which adds it,"), ({"a": {1}, "b": 2}, "map", "lattice='map',")],
+)
+def test_who_puts_back_what_was_read_is_told_how(value, lattice, advice):
+    cb.put(key := f"store/back/{lattice}", value, lattice)
+    with pytest.raises(LatticeMismatch, match=advice):
+        cb.put(key, cb.get(key))
+
+
+def test_who_puts_a_future_is_told_what_to_put():
+    with pytest.raises(SerializationError, match=r"future\.get\(\).*output_key"):
+        cb.put("store/future", cb.function(abs)(1))

@@ -105,9 +105,14 @@ class UserLibrary:
             If the store is gone.
         ConsistencyError
             If the version that the call must read is no longer kept anywhere.
+        TypeError
+            If ``deserialize`` is no bool: it stands where `cloudburst_nb.get` has a default.
         """
         self._freshen()
-        show, read = all_values if siblings else reveal, decode if deserialize else as_bytes
+        show, read = (
+            all_values if siblings else reveal,
+            decode if deserialize is True else undecoded(deserialize),
+        )
         if type(key) is str or isinstance(key, Text) or not isinstance(key, Iterable):
             lattice = self._lookup_one(key)
             return _missing(siblings) if lattice is None else show(lattice, read, key)
@@ -252,6 +257,16 @@ class UserLibrary:
 
     def __reduce__(self) -> Any:
         raise SerializationError("the user library belongs to one running call; it cannot be sent or stored")
+
+
+def undecoded(deserialize: object) -> Callable[[Value], bytes]:
+    """What reads values for a ``deserialize`` that is not True; a `TypeError` if it is not False either."""
+    if deserialize is not False:
+        raise TypeError(
+            f"cloudburst.get takes no default, such as {deserialize!r:.40}: its second argument is "
+            "deserialize, a bool. It gives None for a missing key; cb.get(key, default) takes one"
+        )
+    return as_bytes
 
 
 def _missing(siblings: bool) -> list[Any] | None:

@@ -324,7 +324,9 @@ def _agree(mine: Any, theirs: Any, where: str) -> None:
                 _agree(own, part, f"{_shown(key)} of the map under {where}")
     elif family(mine) != family(theirs):
         top = where.startswith("key ") and mine.named
-        again = f"with lattice={_asked_for(mine)!r}, " if top else ""
+        asked = _asked_for(mine)
+        adds = "which adds it, " if asked.rstrip("]").rpartition("[")[2] in ("counter", "grow") else ""
+        again = f"with lattice={asked!r}, {adds}" if top else ""
         raise LatticeMismatch(
             f"{where} holds a {called(mine)!r} lattice, and a {called(theirs)!r} value was put: "
             f"put it {again}under another key, or delete the key first"
@@ -333,9 +335,8 @@ def _agree(mine: Any, theirs: Any, where: str) -> None:
 
 def _asked_for(element: Lattice) -> str:
     """What ``lattice=`` is to be for more of such an element."""
-    if isinstance(element, MapLattice) and element.entries:
-        return f"map[{_asked_for(next(iter(element.entries.values())))}]"
-    return called(element)
+    inner = set(map(_asked_for, element.entries.values())) if isinstance(element, MapLattice) else ()
+    return f"map[{min(inner)}]" if len(inner) == 1 else called(element)
 
 
 def below(mine: Lattice, theirs: Lattice | None) -> bool:

@@ -396,6 +396,8 @@ def _map(value: object, name: str, inner: str | None, writer: PeerName, stamp: M
         raise TypeError(f"lattice={name!r} takes a dict, not {type(value).__name__}")
     made = [delta(part, inner, writer, stamp) for part in value.values()]
     parts = dict(zip(all_canonical(value), made, strict=True))
+    if len(parts) < len(made):
+        raise ValueError("a map stores some of these keys as one, as it does all NaN: give it one of them")
     if not _CAUSAL.isdisjoint(map(type, made)) and any(map(is_causal_draft, made)):
         raise ValueError("a map holds no causal values and none of your own lattices: put it as a whole")
     return MapLattice({key: parts[key] for key in sorted(parts)})
