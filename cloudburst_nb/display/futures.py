@@ -5,7 +5,6 @@ Law: reads a future, and never waits for it; the value of a call that is done is
 
 from __future__ import annotations
 
-import re
 from html import escape
 from typing import TYPE_CHECKING, Any
 
@@ -30,14 +29,13 @@ from cloudburst_nb.display.html import (
     table,
 )
 from cloudburst_nb.display.preview import drawn, preview
-from cloudburst_nb.display.tracebacks import marked
+from cloudburst_nb.display.tracebacks import headline, marked
 
 if TYPE_CHECKING:
     from cloudburst_nb.future import CloudburstFuture
     from cloudburst_runtime.messages import Failure
 
 NODES_SHOWN_MAX = 60
-TRACEBACK_BEGINS = re.compile(r"(\s*\+ Exception Group )?Traceback \(most recent call last\):$")
 ERROR_CHARACTERS_MAX = 300
 STAGES = {"queued": QUEUED, "transfer": TRANSFER, "run": RUN}
 WAYS = {**STAGES, "return": RETURN, "load": LOAD}
@@ -77,18 +75,10 @@ def _value(future: CloudburstFuture) -> str:
 def _failure(failure: Failure) -> str:
     if not failure.traceback:
         return line(escape(f"{failure.kind}: {failure.message}"))
-    last = _headline(failure.traceback.strip())
+    last = headline(failure.traceback)
     if len(last) > ERROR_CHARACTERS_MAX:
         last = f"{last[:ERROR_CHARACTERS_MAX]}…"
     return folded(code(last), marked(failure.traceback.strip()), opened=True)
-
-
-def _headline(traceback: str) -> str:
-    """The line that names the last exception: its message may go on, and notes or those of a group follow."""
-    lines = traceback.splitlines()
-    begins = [at for at, text in enumerate(lines) if TRACEBACK_BEGINS.match(text)]
-    after = (text.removeprefix("  | ") for text in lines[begins[-1] + 1 :]) if begins else ()
-    return next((text for text in after if text[:1].strip()), lines[-1])
 
 
 def _split(timings: dict[str, Any], executor: str) -> str:

@@ -14,6 +14,7 @@ from html import escape
 from cloudburst_nb.display.html import pre
 
 FRAME = re.compile(r'^  File "(?P<file>.+)", line (?P<line>\d+)(?:, in (?P<name>.+))?$', re.MULTILINE)
+BEGINNING = re.compile(r"(\s*\+ Exception Group )?Traceback \(most recent call last\):$")
 _MARKED = "display:block;border-left:3px solid #E69F00;background:rgba(230,159,0,0.16);padding-left:4px"
 
 
@@ -23,6 +24,14 @@ def cell_of(filename: str) -> str:
     shell = ipython.get_ipython() if ipython is not None else None
     named = shell.compile.format_code_name(filename) if shell is not None else None
     return str(named[1]) if named and named[0] == "Cell" else ""
+
+
+def headline(traceback: str) -> str:
+    """The line that names the last exception: its message may go on, and notes or those of a group follow."""
+    lines = traceback.strip().splitlines()
+    begins = [at for at, text in enumerate(lines) if BEGINNING.match(text)]
+    after = (text.removeprefix("  | ") for text in lines[begins[-1] + 1 :]) if begins else ()
+    return next((text for text in after if text[:1].strip()), lines[-1])
 
 
 def named(text: str, cell: Callable[[str], str] = cell_of) -> str:

@@ -193,7 +193,7 @@ def test_a_new_version_is_stale_with_all_that_follows_and_a_run_from_there_keeps
 def test_a_failure_is_where_it_happened_and_what_is_before_it_can_be_kept(page: Page) -> None:
     @cb.function
     def add(numbers: list[int]) -> int:
-        raise ValueError("no sum today")
+        raise ValueError("no sum today\nnor tomorrow")
 
     page.do("arguments", node="load", text="5")
     states = page.run()

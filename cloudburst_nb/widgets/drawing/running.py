@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from cloudburst_nb.display.tracebacks import named
+from cloudburst_nb.display.tracebacks import headline, named
 from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.widgets.drawing.sketch import Sketch
 from cloudburst_runtime.messages import Produced, Running, Step
@@ -140,13 +140,13 @@ class Run:
 
     @property
     def reason(self) -> str:
-        """Why it failed, in one line: for an exception of user code as its traceback ends, with the class."""
+        """Why it failed, in one line: for an exception of user code as its traceback says, with the class."""
         result = self.future._result
         failure = None if result is None else result.failure
         if failure is None:
             return ""
         if failure.kind == "user" and failure.traceback.strip():
-            return failure.traceback.strip().splitlines()[-1]
+            return headline(failure.traceback)
         return failure.message
 
     @property
