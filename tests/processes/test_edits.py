@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import sys
 import textwrap
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from cloudburst_runtime.executor.edits import Edits
+from cloudburst_runtime.executor.whereabouts import Whereabouts
+from cloudburst_runtime.messages import Context
 from tests.processes.watching import Script
 
 pytestmark = pytest.mark.usefixtures("alone")
@@ -284,3 +288,15 @@ def test_an_edit_reaches_a_module_whose_turn_it_is_not(told):
             print(read("b" if value > 1 else "a"), read("a" if value > 1 else "b"))
         """
     assert told(program) == ["1", "1", "22", "22"]
+
+
+def test_what_is_no_text_in_an_executors_path_is_passed_over_as_imports_do(monkeypatch, tmp_path):
+    (tmp_path / "own_tools.py").touch()
+    monkeypatch.setattr(sys, "path", [None, str(tmp_path)])
+    edits = Edits()
+    whereabouts = Whereabouts(edits.follow_path)
+    edits.before_loading([f"{tmp_path}/"])
+    edits.find_spec("own_tools")
+    for path in (["/elsewhere"], []):
+        whereabouts.enter(Context(sys_path=path))
+    assert sys.path == [None, str(tmp_path)]

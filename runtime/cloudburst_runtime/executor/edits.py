@@ -23,7 +23,7 @@ from types import ModuleType
 from typing import Any, NamedTuple
 
 from cloudburst_runtime.imported import variables_of
-from cloudburst_runtime.sources import Sources
+from cloudburst_runtime.sources import Sources, import_path
 
 Stamp = tuple[int, int] | None
 
@@ -83,9 +83,10 @@ class Edits:
 
         What user code has imported from a folder of its own choice stays.
         """
+        path = import_path()
         for package in list(self._packages):
             self._on_path.add(self._file_of(package, *before))
-            wanted, present = self._file_of(package, *sys.path), _origin(package)
+            wanted, present = self._file_of(package, *path), _origin(package)
             is_due = (
                 wanted in self._namesakes.get(package, ()) if present is None else present in self._on_path
             )

@@ -51,7 +51,7 @@ class Whereabouts:
         self._own_directory = _directory()
         self._own_path: list[str] | None = None
         """While it has a client's."""
-        self._given_path = sys.path.copy()
+        self._given_path = import_path()
         self.context: Context | None = None
         self.strayed = self.hears = False
         self._contexts: list[Context] = []
@@ -103,10 +103,9 @@ class Whereabouts:
 
     def _take_path(self, given: list[str]) -> None:
         own = sys.path.copy() if self._own_path is None else self._own_path
-        path, self._own_path = ([*given, *UNTOLD_PATH], own) if given else (own, None)
-        before, self._given_path = self._given_path, path
-        sys.path[:] = path
-        if path != before:
+        sys.path[:], self._own_path = ([*given, *UNTOLD_PATH], own) if given else (own, None)
+        before, self._given_path = self._given_path, import_path()
+        if self._given_path != before:
             self._on_path(before)
 
     def _lay_over(self, environ: dict[str, str]) -> None:
