@@ -163,6 +163,12 @@ class _Listing(_Pickler):
         return super()._reduced(obj)
 
 
+def _listed(value: object) -> _Listing:
+    listing = _Listing(io.BytesIO(), lambda _: False)
+    listing.dump(value)
+    return listing
+
+
 def modules_of(value: object) -> set[str]:
     """The modules that the pickle of ``value`` imports where it is read, and its code where it runs.
 
@@ -172,8 +178,7 @@ def modules_of(value: object) -> set[str]:
     >>> modules_of([collections.Counter()])
     {'collections'}
     """
-    listing = _Listing(io.BytesIO(), lambda _: False)
-    listing.dump(value)
+    listing = _listed(value)
     return listing.modules | listing.imported
 
 
@@ -186,9 +191,7 @@ def classes_of(value: object) -> set[type]:
     >>> classes_of([collections.Counter()])
     {<class 'collections.Counter'>}
     """
-    listing = _Listing(io.BytesIO(), lambda _: False)
-    listing.dump(value)
-    return listing.classes
+    return _listed(value).classes
 
 
 def dump_with_libraries(value: object) -> tuple[bytes, list[str]]:

@@ -1,6 +1,6 @@
 """Strings that no message can hold: those with lone surrogates, as Python makes of bytes that are no UTF-8.
 
-Law: such a one is refused or spelled out before a core hears of it, which would try to send it for ever.
+Law: such a one is refused or spelled out before a core hears of it: its message could not be sent.
 """
 
 
