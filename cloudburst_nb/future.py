@@ -582,6 +582,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         if self._result is not None:
             if self._result.failure is not None:  # that of a call that was given up has no steps
                 states = {name: state if state == "done" else "cancelled" for name, state in states.items()}
+            else:  # it was outrun in a race
+                states |= {name: "cancelled" for name, state in states.items() if state == "running"}
             for step in self._steps():
                 states[names[step.node]] = "done"
             if self._result.failure is not None and self._result.steps:

@@ -18,7 +18,7 @@ import numpy as np
 import pytest
 
 from cloudburst_runtime.client.fusing import in_one
-from cloudburst_runtime.executor import figures
+from cloudburst_runtime.executor import figures, races
 from cloudburst_runtime.executor.fusion import Fused, Walk, count
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.sandbox import LONG_MS, Sandbox
@@ -510,3 +510,21 @@ def test_unloading_what_held_shared_memory_collects_garbage_unless_that_is_turne
     sandbox._loaded["f", 1] = SimpleNamespace(holds_shared=True)
     sandbox._unload()
     assert (sandbox._loaded, collector.collect.called) == ({}, is_enabled)
+
+
+@pytest.mark.parametrize(
+    ("listed", "result", "is_invalid"),
+    [
+        (-1, np.int64(-1), True),
+        (np.False_, False, True),
+        (float("nan"), np.float64("nan"), True),
+        (np.zeros(2), np.zeros(2), True),
+        (np.zeros(2), np.arange(2.0), False),
+        (np.zeros(1), np.zeros(2), False),
+        (0, False, False),
+        (0, np.float64(0), False),
+        (None, np.zeros(2), False),
+    ],
+)
+def test_an_invalid_result_is_known_also_as_numpy_has_it(listed, result, is_invalid):
+    assert races.is_invalid(result, [encode(listed)]) is is_invalid

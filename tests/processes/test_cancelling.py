@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import _thread
+import asyncio
+import contextlib
 import gc
 import os
 import signal
@@ -242,3 +244,50 @@ def test_no_call_is_cancelled_if_something_else_is_among_the_futures():
         cb.cancel(future, force=True)  # type: ignore[call-arg]
     assert not future.done()
     assert (cb.cancel([]), cb.cancel(future)) == (0, 1)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_function_that_cleans_up_can_use_the_store_to_the_end(is_async):
+    busy, tidied = f"calls/busy {is_async}", f"calls/tidied {is_async}"
+
+    @contextlib.contextmanager
+    def noted(cloudburst):
+        try:
+            cloudburst.put(busy, 7)
+            yield
+        finally:
+            cloudburst.put(f"{tidied} soon", cloudburst.get(f"{tidied} never"))
+            cloudburst.delete(busy)
+            cloudburst.put(tidied, cloudburst.get(busy))
+
+    def work(cloudburst):
+        with noted(cloudburst):
+            cloudburst.recv(timeout=None)
+
+    async def work_async(cloudburst):
+        with noted(cloudburst):
+            await asyncio.sleep(3_600)
+
+    future = cb.function(work_async if is_async else work)()
+    eventually(lambda: future.running() and cb.get(busy, None))
+    future.cancel()
+    eventually(lambda: cb.get(tidied, "not yet") is None)
+    assert cb.get(busy, None) is None
+
+
+def test_one_that_swallows_its_interrupt_is_stopped_when_it_next_uses_the_store(tmp_path):
+    @cb.function
+    def deaf(cloudburst):
+        try:
+            with contextlib.suppress(BaseException):
+                (tmp_path / "asleep").touch()
+                time.sleep(3_600)
+            while True:
+                cloudburst.put("calls/deaf", 1)
+        finally:
+            (tmp_path / "stopped").touch()
+
+    future = deaf()
+    eventually(lambda: future.running() and (tmp_path / "asleep").exists())
+    future.cancel()
+    eventually((tmp_path / "stopped").exists)

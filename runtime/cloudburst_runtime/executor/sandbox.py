@@ -25,7 +25,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, definitions, editions, inplace, payload
 from cloudburst_runtime.errors import CloudburstError, SerializationError
-from cloudburst_runtime.executor import arguments, failures, figures, hints, setbacks
+from cloudburst_runtime.executor import arguments, failures, figures, hints, races, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
 from cloudburst_runtime.executor.edits import Edits
 from cloudburst_runtime.executor.fusion import Fused, Walk
@@ -41,7 +41,7 @@ from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.texts import sendable
-from cloudburst_runtime.values import Value, decode, decode_own, encode, explain, size_of_number
+from cloudburst_runtime.values import Value, decode_own, encode, explain, size_of_number
 
 if TYPE_CHECKING:
     import asyncio
@@ -171,6 +171,12 @@ class Sandbox:
                 task.interrupted = True
             raise Interrupted
 
+    def is_cleaning_up(self) -> bool:
+        """Whether this thread was interrupted, and is in a ``finally`` or the like that this has led to."""
+        if threading.get_ident() != self.thread or not self.tasks:
+            return False
+        return self.tasks[0].interrupted and sys.exception() is not None
+
     def is_unwanted(self, task: Task) -> bool:
         """Whether user code that asks for this task may stop: of a batch, all have to be cancelled."""
         if task.cancelled and task.batching and any(each is task for each in self.tasks):
@@ -209,7 +215,7 @@ class Sandbox:
             else:
                 assert task.node is not None
                 if task.node.invalid:
-                    invalid = _is_invalid(result, task.node.invalid)
+                    invalid = races.is_invalid(result, task.node.invalid)
         stdout, stderr = self.streams.take()
         shown = figures.take() if figures.shown else None
         outcome = Outcome(value, failure, started, ended, stdout, stderr, invalid, decode_ms, shown)
@@ -495,7 +501,7 @@ class Sandbox:
         except BaseException as error:
             return None, _unsendable(error, result, task), False
         assert task.node is not None
-        return value, None, _is_invalid(result, task.node.invalid or [])
+        return value, None, races.is_invalid(result, task.node.invalid or [])
 
     # ------------------------------------------------------------ loading
 
@@ -622,17 +628,3 @@ def _unsendable(error: BaseException, result: Any, task: Task) -> Failure:
         culprit = sendable(explain(result, "the result"))
         return Failure("SerializationError", f"{name!r} returned what cannot be sent back: {culprit}")
     return failures.failure_of(error, name, OWN_FILES)  # a __reduce__ of the user's raised something else
-
-
-def _is_invalid(result: Any, invalid: list[Value]) -> bool:
-    """Whether a result is one of those that a MULTIEXEC node drops."""
-    for encoded in invalid:
-        value = decode(encoded)
-        if type(value) is not type(result):
-            continue
-        try:
-            if bool(value == result):
-                return True
-        except Exception:  # arrays and frames compare element by element
-            continue
-    return False

@@ -493,7 +493,7 @@ class ExecutorProcess:
         finally:
             sandbox.in_user_code = was
             self.interrupts.end()
-        if task.cancelled:
+        if task.cancelled and not sandbox.is_cleaning_up():
             sandbox.raise_if_cancelled()  # nobody was interrupted out there
         return result
 
@@ -519,10 +519,13 @@ class ExecutorProcess:
             task.hits += len(found)
             return found
         number, began = next(self._numbers), self._usage.asks_store()
+        goes_on = task.cancelled and self.sandbox.is_cleaning_up()
         try:
             self._sentry.pause()
             self.loop.post(Op(task, number, kind, arguments))
-            self.loop.wait(lambda: number in self._replies or self.sandbox.is_unwanted(task))
+            self.loop.wait(
+                lambda: number in self._replies or (self.sandbox.is_unwanted(task) and not goes_on)
+            )
             self._sentry.resume()
         finally:
             self._usage.asked_store(began)
@@ -572,6 +575,8 @@ class ExecutorProcess:
         self._looks += 1
         began = now_ms()
         found = self._outside(self._serve, task, done, None if timeout is None else began + timeout * 1000)
+        if task.cancelled:
+            self.sandbox.raise_if_cancelled()  # also amid cleaning up: no wait for mail lasts any more
         if timeout == 0 and not found:
             self._turns.in_vain(began)
         return found
