@@ -15,6 +15,7 @@ import contextlib
 import functools
 import importlib
 import operator
+import threading
 import types
 import weakref
 from collections.abc import Callable, Iterable, Mapping
@@ -29,6 +30,8 @@ _IN_C = types.WrapperDescriptorType
 
 _defined_here: weakref.WeakSet[type] = weakref.WeakSet()
 _lent: weakref.WeakKeyDictionary[type, set[str]] = weakref.WeakKeyDictionary()
+_building: weakref.WeakKeyDictionary[InPlace, threading.RLock] = weakref.WeakKeyDictionary()
+"""Beside them, for they are pickled."""
 
 captured: weakref.WeakSet[types.FunctionType] = weakref.WeakSet()
 """Cloud functions that came along with others, which call them as plain functions."""
@@ -299,7 +302,9 @@ class InPlace:
         if self.served_init:  # also if it is built: the library that it has kept is to serve this call, too
             made_with = served(self.args, self.kwargs)
         if self.instance is None:
-            self.instance = self.cls(*made_with, **self.kwargs)
+            with _building.setdefault(self, threading.RLock()):
+                if self.instance is None:
+                    self.instance = self.cls(*made_with, **self.kwargs)
         return self.instance.run(*(served(args, kwargs) if self.served_run else args), **kwargs)
 
     def __mro_entries__(self, bases: tuple[Any, ...]) -> tuple[type, ...]:

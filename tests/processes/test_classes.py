@@ -8,6 +8,7 @@ import json
 import os
 import pickle
 import threading
+import time
 
 import msgspec
 import pytest
@@ -385,3 +386,25 @@ def test_the_first_call_of_an_instance_begins_where_the_others_do_wherever_its_i
             return os.getcwd()
 
     assert {Wanderer().get(LIMIT) for _ in range(4)} == {os.getcwd()}
+
+
+def test_threads_of_a_function_share_one_instance_of_a_class_that_it_calls():
+    @cb.function
+    class Tally:
+        def __init__(self):
+            time.sleep(0.05)
+            self.seen = []
+
+        def run(self, item):
+            self.seen.append(item)
+            return len(self.seen)
+
+    @cb.function
+    def in_threads():
+        from concurrent.futures import ThreadPoolExecutor
+
+        with ThreadPoolExecutor(4) as threads:
+            list(threads.map(Tally, range(4)))
+        return Tally(4)
+
+    assert in_threads().get(60) == 5
