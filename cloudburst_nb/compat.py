@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from cloudburst_runtime.errors import (
+    ConsistencyError,
     DagExists,
     DagNotFound,
     FunctionNotFound,
@@ -28,6 +29,7 @@ from .enums import Consistency, ErrorCode
 from .expression import Composable
 from .kvs import (
     KvsClient,
+    Lattice,
     ListBasedOrderedSet,
     LWWPairLattice,
     MultiKeyCausalLattice,
@@ -101,10 +103,11 @@ class DagCall(NamedTuple):
     continuation: str | None = None
 
 
-class CallWithOutputKey(DagCall):
-    """One with an output key, under which a call that is continued with it leaves its result."""
+class CallWithOptions(DagCall):
+    """One with an output key or a level, which hold for a call that is continued with it, too."""
 
-    output_key: str
+    output_key: str | None
+    level: Consistency
 
 
 class CloudburstFunction(Composable):
@@ -388,7 +391,7 @@ class CloudburstConnection:
             If ``arg_map`` names a function that the DAG does not have; if the continuation has one of its
             own, or arguments for a function that the first DAG has, too.
         ConsistencyError
-            If there is no such level.
+            If there is no such level, or the continuation asks for another one than the call.
         Exception
             With ``direct_response``, whatever the DAG raised.
 
@@ -409,8 +412,9 @@ class CloudburstConnection:
         """
         level = Consistency.parse(consistency)
         node_args = _node_arguments(arg_map)
-        if isinstance(continuation, CallWithOutputKey) and output_key is None:
-            output_key = continuation.output_key
+        if isinstance(continuation, CallWithOptions):
+            output_key = continuation.output_key if output_key is None else output_key
+            level = _common(level, continuation.level)
         if isinstance(continuation, DagCall):
             node_args = self._continued(dname, node_args, continuation)
             continuation = continuation.name
@@ -419,7 +423,7 @@ class CloudburstConnection:
             check_name(output_key, "key")
         if dry_run:
             self._check_defined(dname, continuation)
-            return _dry(DagCall(dname, node_args, continuation), output_key)
+            return _dry(DagCall(dname, node_args, continuation), output_key, level)
         if output_key is None and not direct_response and level is not Consistency.LWW:
             output_key = self._client.new_key()  # the call itself writes it, with what it depends on
         future = self._client.call(
@@ -498,6 +502,8 @@ class CloudburstConnection:
         >>> CloudburstConnection().put_object("weights", {"bias": 0.5})
         True
         """
+        if isinstance(value, Lattice):
+            return self.kvs_client.put(key, value)
         self._client.put(key, value)
         return True
 
@@ -549,12 +555,23 @@ class CloudburstConnection:
         return [node.function for name in dags for node in self._dags[name].nodes]
 
 
-def _dry(call: DagCall, output_key: str | None) -> DagCall:
-    if output_key is None:
+def _dry(call: DagCall, output_key: str | None, level: Consistency) -> DagCall:
+    if output_key is None and level is Consistency.LWW:
         return call
-    keyed = CallWithOutputKey(*call)
-    keyed.output_key = output_key
-    return keyed
+    made = CallWithOptions(*call)
+    made.output_key, made.level = output_key, level
+    return made
+
+
+def _common(first: Consistency, then: Consistency) -> Consistency:
+    """The level of a call and its continuation: the one that either asks for."""
+    if then in (first, Consistency.LWW):
+        return first
+    if first is not Consistency.LWW:
+        raise ConsistencyError(
+            f"a call and its continuation run at one level, not at {first.value!r} and {then.value!r}"
+        )
+    return then
 
 
 def _class_and_arguments(pair: tuple[Any, ...]) -> tuple[type, tuple[tuple[Any, ...], dict[str, Any]]]:

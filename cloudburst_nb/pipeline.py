@@ -89,7 +89,7 @@ class Dag:
             The level that the whole DAG can rely on: ``"lww" "dsrr" "sk" "mk" "dsc" "atomic"``, or a
             `Consistency`; None: that of the session that is in force, else ``"lww"``.
         output_key
-            Store the result under this key before it is returned.
+            Store the result under this key before it is returned: as a whole, so a set does not merge.
         timeout
             Seconds that the call may take.
         continuation

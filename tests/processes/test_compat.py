@@ -290,3 +290,19 @@ def test_a_class_that_does_not_take_the_library_is_told_of_it(connection):
 
     with pytest.raises(TypeError, match=r"too many positional arguments.*first is the user library"):
         connection.register((Costly, 5), "costly")
+
+
+def test_a_continuation_runs_at_the_level_of_its_dry_run(connection, functions):
+    connection.register(lambda library, _: library.consistency, "level")
+    connection.register_dag("leads", ["incr"], [])
+    connection.register_dag("tells", ["level"], [])
+    then = connection.call_dag("tells", {}, consistency="dsc", dry_run=True)
+    assert connection.call_dag("leads", {"incr": 1}, continuation=then).get(LIMIT) == "dsc"
+    with pytest.raises(cb.errors.ConsistencyError, match="one level"):
+        connection.call_dag("leads", {"incr": 1}, consistency="dsrr", continuation=then)
+
+
+def test_put_object_merges_a_lattice(connection):
+    for element in (1, 2):
+        assert connection.put_object("merged", cb.compat.Serializer().dump_lattice({element}))
+    assert connection.get_object("merged") == {1, 2}
