@@ -129,7 +129,7 @@ def signature_of(entry: Callable[..., Any], *, drop: int = 0) -> str:
     '(key, depth=2)'
     """
     try:
-        whole = signature(entry)
+        whole = _told_by(entry)
         kept = list(whole.parameters.values())[drop:]
         text = str(whole.replace(parameters=kept))
     except Exception:  # the repr of a default value is anyone's code
@@ -137,6 +137,18 @@ def signature_of(entry: Callable[..., Any], *, drop: int = 0) -> str:
     if len(text) <= SIGNATURE_CHARACTERS_MAX:
         return text
     return f"{text[: SIGNATURE_CHARACTERS_MAX - 1]}…"
+
+
+def _told_by(entry: Callable[..., Any]) -> inspect.Signature:
+    """That of what a decorator has wrapped, unless the wrapper takes more by position."""
+    told = signature(entry)
+    if not inspect.isfunction(entry) or hasattr(entry, "__signature__"):
+        return told
+    if entry.__code__.co_argcount > len(told.parameters):
+        bare = types.FunctionType(entry.__code__, {}, None, entry.__defaults__, entry.__closure__)
+        bare.__kwdefaults__ = entry.__kwdefaults__
+        return signature(bare)
+    return told
 
 
 def may_take(name: str, told: str, raw: object) -> bool:

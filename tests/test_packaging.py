@@ -422,3 +422,12 @@ def test_of_many_captured_objects_of_a_class_only_the_first_is_looked_at(monkeyp
 def test_what_a_class_may_ask_of_the_library_is_read_off_its_methods(init: str, run: str, use: str) -> None:
     text = f"class C:\n def __init__(self, cloudburst): {init}\n def run(self, cloudburst): {run}"
     assert pack(cell(text)["C"]).spec.may_ask == use
+
+
+def test_the_signature_is_that_of_a_wrapper_which_takes_more():
+    def inner(x): ...
+
+    scaled = functools.wraps(inner)(lambda scale, x: None)
+    passing = functools.wraps(inner)(lambda *args, **kwargs: None)
+    renamed = functools.wraps(inner)(lambda value: None)
+    assert [pack(each).spec.signature for each in (scaled, passing, renamed)] == ["(scale, x)", "(x)", "(x)"]
