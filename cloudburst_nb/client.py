@@ -130,11 +130,12 @@ class Client(Futures, Keys, Stores):
         self._changed(spec.name)
 
     def _is_of_one_runtime_with(self, other: Client) -> bool:
-        """Another runtime may listen at the same TCP address, but has other keys."""
-        mine, theirs = (
-            getattr(where, "server_key", where) for where in (self._shell.where, other._shell.where)
-        )
-        return mine == theirs
+        return self._runtime == other._runtime
+
+    @property
+    def _runtime(self) -> object:
+        """What tells it from others: another one may listen at the same TCP address, but has other keys."""
+        return getattr(self._shell.where, "server_key", self._shell.where)
 
     def register(self, packed: Packed) -> CloudFunction:
         """Register what `packaging.pack` made."""

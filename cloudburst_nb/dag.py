@@ -8,6 +8,7 @@ The order of the edges is kept, since it is the order of a function's arguments.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -44,10 +45,12 @@ def spec_of(
         What the DAG is called by.
     what
         An `Expression`, one cloud function or name, a list, or a ``networkx.DiGraph`` whose nodes are
-        function names (node attributes: ``invalid``, ``gpu``, ``batching``).
+        function names (node attributes: ``invalid``, ``gpu``, ``batching``; edges are in the order of their
+        ``argument``, else of their adding).
     functions
         Instead: names or cloud functions; ``(name, [invalid results])`` for a function that runs once
-        per trigger, until it has a result that is not among the invalid ones.
+        per trigger, until it has a result that is not among the invalid ones. It does without an input whose
+        own function has raised; a failure further up, or a lost executor, fails the call.
     edges
         Pairs of names. The order of the edges into a function is the order of its arguments.
     colocated, gpu, batching
@@ -144,9 +147,16 @@ def _from_graph(graph: Any) -> tuple[list[DagNode], list[Edge]]:
         nodes.append(node)
     # By target: a graph lists its edges by source, which is not the order of the arguments.
     pairs = [
-        (function_name(source), function_name(target)) for target in graph for source in graph.pred[target]
+        (function_name(source), function_name(target))
+        for target in graph
+        for source in _in_order(graph.pred[target])
     ]
     return nodes, pairs
+
+
+def _in_order(edges: Any) -> list[Any]:
+    """The sources of the edges to a node. A copy of a graph keeps their attributes, but not their order."""
+    return sorted(edges, key=lambda source: edges[source].get("argument", math.inf))
 
 
 def _index(name: str, nodes: list[DagNode]) -> dict[str, int]:
@@ -191,7 +201,8 @@ def graph_of(spec: DagSpec) -> networkx.DiGraph[str]:
     """A DAG as a ``networkx.DiGraph``: nodes are function names, in order.
 
     Node attributes are ``gpu``, ``batching``, and ``invalid`` (a list) on a node that runs once per
-    trigger; graph attributes are ``name`` and ``colocated``.
+    trigger; graph attributes are ``name`` and ``colocated``. An edge has ``argument``: which of its target's
+    inputs it is, from 0.
 
     Examples
     --------
@@ -207,5 +218,6 @@ def graph_of(spec: DagSpec) -> networkx.DiGraph[str]:
         if node.invalid is not None:
             graph.nodes[node.function]["invalid"] = [values.decode(result) for result in node.invalid]
     for source, target in spec.edges:
-        graph.add_edge(spec.nodes[source].function, spec.nodes[target].function)
+        to = spec.nodes[target].function
+        graph.add_edge(spec.nodes[source].function, to, argument=len(graph.pred[to]))
     return graph

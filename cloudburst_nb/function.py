@@ -25,6 +25,7 @@ from cloudburst_nb.packaging import Packed, raw_reduce, unpack
 from cloudburst_nb.reading import may_take
 from cloudburst_nb.typed import P, T_co
 from cloudburst_runtime import inplace
+from cloudburst_runtime.errors import check_name
 from cloudburst_runtime.imported import variables_of
 
 if TYPE_CHECKING:
@@ -88,6 +89,7 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def __init__(self, packed: Packed, pack_again: Callable[[], Packed] | None = None) -> None:
         self._home: Client | None = None
         self._version = 0
+        self._copy_of = ""
         self._given_to: tuple[str, object] | None = None
         """The last DAG that was defined with it, and on which occasion."""
         self._imported = bool(inplace.home) and _amid_import()
@@ -225,8 +227,9 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def local(self, /, *args: Any, **kwargs: Any) -> Any:
         """Run it here and now, without an executor; returns the value itself, also of an ``async def``.
 
-        Cloud functions that it calls run here and now, too, as they do inside an executor. A reference or a
-        future among the arguments becomes its value, as in a call; a key must be there already.
+        Cloud functions that it calls run here and now, too, as they do inside an executor; not those that
+        its threads call, which get futures. A reference or a future among the arguments becomes its value,
+        as in a call; a key must be there already.
 
         Examples
         --------
@@ -235,6 +238,34 @@ class CloudFunction(Composable, Generic[P, T_co]):
         """
         args, kwargs = filled(args, kwargs)
         return _inline.call(self._as_reloaded()._run_here, args, kwargs)
+
+    def copy(self, name: str) -> CloudFunction[P, T_co]:
+        """Register it under another name as well, with its options and bound arguments, as it is now.
+
+        A function is one node of a DAG: so a DAG has it twice.
+
+        Raises
+        ------
+        InvalidName
+            If that is no name of a function.
+
+        Examples
+        --------
+        >>> cb.dag("fourth", square >> square.copy("square_again"))(2).get()
+        16
+        """
+        check_name(name, "function")
+        if self.raw is None:
+            self._fetch_code()
+        made: CloudFunction[P, T_co] = CloudFunction(self._packed_as(name))
+        made._copy_of = self.name
+        runtimes.announce(made)
+        return made
+
+    def _packed_as(self, name: str) -> Packed:
+        packed = self._current_packed()
+        spec = msgspec.structs.replace(packed.spec, name=name, version=0)
+        return Packed(spec, packed.raw, packed.captured, [], packed.init)
 
     def _as_reloaded(self) -> CloudFunction[P, T_co]:
         """What has its place in its module, if that was executed again: IPython's autoreload brings plain
@@ -478,6 +509,9 @@ class Unbound(CloudClass):
         self()
 
     def local(self, /, *args: Any, **kwargs: Any) -> NoReturn:
+        self()
+
+    def copy(self, name: str) -> NoReturn:
         self()
 
     @property

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 
 import networkx
@@ -364,3 +365,14 @@ def test_a_box_that_is_added_without_a_place_stands_free() -> None:
     for index, (x, y) in enumerate(places):
         for other_x, other_y in places[:index]:
             assert abs(x - other_x) >= 100 or abs(y - other_y) >= 42
+
+
+def test_two_rows_of_several_at_the_start_are_no_expression() -> None:
+    """Python has no ``>>`` between two lists."""
+    edges = [(source, target) for target in ("f2", "f3") for source in ("f0", "f1")]
+    assert ">>" not in code_of(drawn(*edges, ("f2", "f4"), ("f3", "f4")), NAMES)
+
+
+def test_a_dag_does_not_take_the_variable_of_one_of_its_functions() -> None:
+    sketch = dataclasses.replace(drawn(("f0", "f1")), name="f0")
+    assert code_of(sketch, NAMES) == 'f0_dag = cb.dag("f0", f0 >> f1)'

@@ -17,6 +17,7 @@ from cloudburst_nb.client import Client
 from cloudburst_nb.errors import InvalidDag
 from cloudburst_nb.packaging import pack
 from cloudburst_nb.pipeline import Dag
+from cloudburst_nb.widgets.drawing import views
 from cloudburst_nb.widgets.drawing.editing import apply
 from cloudburst_nb.widgets.drawing.editor import Editor
 from cloudburst_nb.widgets.drawing.measuring import Figures
@@ -452,3 +453,42 @@ def test_copies_go_by_a_definition_that_was_found(twice: Page) -> None:
         twice.editor.find(apply(twice.editor.sketch, "connect", ends, twice.editor.known).spec)
         cb.function(lambda x: x + 10, name="more")
         assert cb.runtimes.state.known[third](0).get(timeout=PATIENCE) == 10
+
+
+def test_a_copy_that_a_cell_defines_anew_is_a_copy_no_more(twice: Page) -> None:
+    name = twice.dag.functions[1]
+    cb.function(lambda x: 100 * x, name=name)
+    twice.editor.catch_up()
+    assert not twice.editor.sketch.nodes[name].copy_of
+    twice.do("undo")
+    cb.function(lambda x: x + 2, name="more")
+    assert twice.dag(0).get(timeout=PATIENCE) == 200
+
+
+def test_the_code_of_a_copy_makes_a_copy(twice: Page) -> None:
+    cb.function(lambda x: x + 2, name="more", retries=3)
+    exec(twice.seen["graph"]["code"], {"cb": cb})
+    assert cb.runtimes.state.known[twice.dag.functions[1]]._packed.spec.retries == 3
+    twice.editor.catch_up()
+    cb.function(lambda x: x + 10, name="more")
+    assert twice.dag(0).get(timeout=PATIENCE) == 20
+
+
+def test_what_is_kept_with_other_arguments_stays_stale(page: Page) -> None:
+    page.do("arguments", node="load", text="5")
+    page.run()
+    page.do("arguments", node="load", text="6")
+    page.run(begin="mean")
+    assert page.stale() == {"load", "add", "longest", "mean"}
+    page.run()
+    assert page.stale() == set()
+
+
+def test_results_of_a_runtime_that_has_ended_are_stale_whatever_the_versions(page: Page) -> None:
+    page.do("arguments", node="load", text="5")
+    page.run()
+    with cb.connect(page.editor._client().address) as same:
+        page.editor.palette.refresh(same)
+        assert not views.stale_in(page.editor.sketch, page.editor.known, page.editor.runs.last)
+    elsewhere = {name: each._replace(runtime="another") for name, each in page.editor.known.items()}
+    assert "load" in views.stale_in(page.editor.sketch, elsewhere, page.editor.runs.last)

@@ -563,3 +563,47 @@ def test_an_unknown_dag_is_refused_with_the_names_that_come_close():
     cb.dag("pipeline", load >> increment)
     with pytest.raises(DagNotFound, match="did you mean 'pipeline'"):
         cb.get_dag("pipelin")
+
+
+def test_a_copy_of_its_graph_has_the_arguments_in_their_order():
+    cb.function(lambda: 1, name="one")
+    cb.function(lambda: 10, name="ten")
+    cb.function(lambda a, b: a - b, name="less")
+    made = cb.dag("ordered", functions=["one", "ten", "less"], edges=[("ten", "less"), ("one", "less")])
+    assert cb.dag("copied", made.graph.copy())().get(60) == made().get(60) == 9
+
+
+def test_what_was_outrun_in_a_race_is_not_said_to_run(tmp_path):
+    def quick():
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
+        return 1
+
+    cb.function(quick, name="hare")
+    cb.function(lambda: time.sleep(3_600), name="tortoise")
+    cb.function(lambda x: x, name="judge")
+    edges = [("hare", "judge"), ("tortoise", "judge")]
+    future = cb.dag("outrun", functions=["hare", "tortoise", ("judge", [None])], edges=edges)()
+    eventually(lambda: future.node_states["tortoise"] == "running")
+    (tmp_path / "go").touch()
+    assert future.get(60) == 1
+    assert future.node_states == {"hare": "done", "tortoise": "cancelled", "judge": "done"}
+
+
+def test_a_copy_has_the_options_and_bound_arguments_of_its_function():
+    @cb.function(retries=3)
+    class Times:
+        def __init__(self, factor):
+            self.factor = factor
+
+        def run(self, x):
+            return self.factor * x
+
+    with pytest.raises(TypeError, match="bind them first"):
+        Times.copy("again")
+    sevenfold = Times.bind(7)
+    with pytest.raises(cb.errors.InvalidName):
+        sevenfold.copy("")
+    again = sevenfold.copy("again")
+    assert cb.dag("times twice", sevenfold >> again)(1).get(60) == 49
+    assert (again._packed.spec.retries, again.local(1)) == (3, 7)

@@ -31,6 +31,8 @@ class Known(NamedTuple):
 
     version: int
     signature: str = ""
+    runtime: object = None
+    """Each counts versions from 1."""
 
 
 class Takes(NamedTuple):

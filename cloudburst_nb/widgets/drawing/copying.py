@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
+import dataclasses
 from typing import TYPE_CHECKING
 
-import msgspec
-
 from cloudburst_nb import runtimes
-from cloudburst_nb.function import CloudFunction
-from cloudburst_nb.packaging import Packed
 from cloudburst_nb.widgets.drawing.editing import Refused
 from cloudburst_nb.widgets.drawing.sketch import Sketch
 
@@ -36,9 +33,16 @@ def _copy(client: Client, of: str, name: str) -> None:
     origin, known = runtimes.state.known.get(of), runtimes.state.known.get(name)
     if origin is None:
         raise Refused(f"{of!r} was registered by another process: only there it can be copied")
-    packed = origin._current_packed()
-    spec = msgspec.structs.replace(packed.spec, name=name, version=0)
-    if known is None or known._packed.spec != spec:
-        made = CloudFunction(Packed(spec, packed.raw, packed.captured, [], packed.init))
-        runtimes.announce(made)
-        client._adopt(made)
+    if known is None or (known._copy_of == of and known._packed.spec != origin._packed_as(name).spec):
+        client._adopt(origin.copy(name))
+
+
+def without_former_copies(sketch: Sketch) -> Sketch:
+    """The sketch in which those are no copies any more whose names a cell has given to other functions."""
+    known = runtimes.state.known
+    former = {
+        name: dataclasses.replace(node, copy_of="")
+        for name, node in sketch.nodes.items()
+        if node.copy_of and name in known and known[name]._copy_of != node.copy_of
+    }
+    return dataclasses.replace(sketch, nodes={**sketch.nodes, **former}) if former else sketch

@@ -18,7 +18,7 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.errors import CloudburstError
 from cloudburst_nb.widgets.drawing import placing, views
 from cloudburst_nb.widgets.drawing.checking import Known, marks, obstacle
-from cloudburst_nb.widgets.drawing.copying import register_copies
+from cloudburst_nb.widgets.drawing.copying import register_copies, without_former_copies
 from cloudburst_nb.widgets.drawing.editing import OPERATIONS, History, Refused, apply, refusals
 from cloudburst_nb.widgets.drawing.palette import Palette
 from cloudburst_nb.widgets.drawing.runs import Runs
@@ -238,6 +238,8 @@ class Editor:
         with self._lock:
             self._refresh()
             if self.known != self._offered:
+                if (made := without_former_copies(self.sketch)) is not self.sketch:
+                    self.history.push(made)
                 with contextlib.suppress(Refused, CloudburstError):  # said when it is to run
                     register_copies(self._client(), self.sketch)
                     self._define()
@@ -287,8 +289,7 @@ class Editor:
         if client is not self._home or sketch.name not in self.palette.dags:  # another runtime, or deleted
             self._home, self._defined = client, None
         self._define()
-        versions = {name: each.version for name, each in self.known.items() if name in sketch.nodes}
-        run = self.runs.begin(client, sketch, versions, start)
+        run = self.runs.begin(client, sketch, self.known, start)
         self._begun.set()
         run.future._subscribe(lambda done: self._ticker.wake())
         self._ticker.wake()

@@ -34,7 +34,6 @@ class Palette:
     def __init__(self) -> None:
         self.known: dict[str, Known] = {}
         self.dags: list[str] = []
-        self._of: Client | None = None
 
     def refresh(self, client: Client) -> None:
         """Ask the runtime."""
@@ -45,17 +44,17 @@ class Palette:
             }
         except CloudburstError:
             return
-        self.known, self.dags, self._of = found, reply.dags, client
+        self.known, self.dags = found, reply.dags
 
     def _known(self, client: Client, name: str, version: int) -> Known:
-        before = self.known.get(name) if client is self._of else None  # each runtime counts from v1
-        if before is not None and before.version == version:
+        before = self.known.get(name)
+        if before is not None and (before.version, before.runtime) == (version, client._runtime):
             return before
         own = runtimes.state.known.get(name)
         if own is not None and own._home is client and own._version == version:
-            return Known(version, own._packed.spec.signature)
+            return Known(version, own._packed.spec.signature, client._runtime)
         said = client._shell.ask(lambda req: messages.Describe(req, "function", name), timeout=PATIENCE_S)
-        return Known(version, said.function.signature)
+        return Known(version, said.function.signature, client._runtime)
 
     def published(self) -> list[dict[str, object]]:
         """As front ends get it."""

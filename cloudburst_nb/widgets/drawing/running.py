@@ -7,12 +7,13 @@ inputs are all there is shown as running: what it waits for then is only its tur
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from cloudburst_nb.display.tracebacks import headline, named
 from cloudburst_nb.future import CloudburstFuture
+from cloudburst_nb.widgets.drawing.checking import Known
 from cloudburst_nb.widgets.drawing.sketch import Sketch
 from cloudburst_runtime.messages import Produced, Running, Step
 from cloudburst_runtime.values import Value
@@ -41,6 +42,14 @@ class WatchedFuture(CloudburstFuture):
             self.produced[running.node] = running
 
 
+class Basis(NamedTuple):
+    """What a function's result was made with."""
+
+    function: Known
+    arguments: str
+    inputs: tuple[str, ...]
+
+
 class Run:
     """A run.
 
@@ -48,8 +57,9 @@ class Run:
     ----------
     number, began
         Its place among the runs of the editor, and when it began, as text.
-    sketch, versions
-        What ran: the drawing as of then, and the versions of its functions.
+    sketch, bases, versions
+        What ran: the drawing as of then; by function, what its result was made with, perhaps in an earlier
+        run; and the version in that.
     pinned
         Results of an earlier run that were given on instead of being made again.
     begin
@@ -61,7 +71,7 @@ class Run:
         number: int,
         began: str,
         sketch: Sketch,
-        versions: Mapping[str, int],
+        bases: Mapping[str, Basis],
         future: WatchedFuture,
         pinned: Mapping[str, Value],
         skipped: Collection[str] = (),
@@ -70,7 +80,8 @@ class Run:
         self.number = number
         self.began = began
         self.sketch = sketch
-        self.versions = dict(versions)
+        self.bases = dict(bases)
+        self.versions = {name: basis.function.version for name, basis in bases.items()}
         self.future = future
         self.pinned = dict(pinned)
         self.skipped = frozenset(skipped)

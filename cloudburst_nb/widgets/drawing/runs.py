@@ -12,9 +12,10 @@ from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb.widgets.drawing import arguments, views
+from cloudburst_nb.widgets.drawing.checking import Known
 from cloudburst_nb.widgets.drawing.editing import Refused
 from cloudburst_nb.widgets.drawing.measuring import KEPT_MAX, Book, measured
-from cloudburst_nb.widgets.drawing.running import Run, WatchedFuture
+from cloudburst_nb.widgets.drawing.running import Basis, Run, WatchedFuture
 from cloudburst_nb.widgets.drawing.sketch import Sketch
 from cloudburst_nb.widgets.drawing.ticking import Chore
 from cloudburst_runtime.laps import unfolded
@@ -85,7 +86,7 @@ class Runs:
             raise Refused("it is running: wait, or stop it")
         self.left = times - 1
 
-    def begin(self, client: Client, sketch: Sketch, versions: Mapping[str, int], start: str) -> Run:
+    def begin(self, client: Client, sketch: Sketch, known: Mapping[str, Known], start: str) -> Run:
         """Begin a run: at ``start``, with what is before it as it was in the last run; or from the sources.
 
         Raises
@@ -101,9 +102,13 @@ class Runs:
         future = _submit(client, sketch, arguments.evaluated(sketch, skipped), pins)
         kept = {name: last.value(name) for name in skipped} if last is not None else {}
         pinned = {name: value for name, value in kept.items() if value is not None}
-        used = dict(versions)
+        used = {
+            name: Basis(known[name], node.arguments, sketch.inputs[name])
+            for name, node in sketch.nodes.items()
+            if name in known
+        }
         if last is not None:  # what was not run again is what it was
-            used.update({name: last.versions[name] for name in skipped if name in last.versions})
+            used.update({name: last.bases[name] for name in skipped if name in last.bases})
         self._count += 1
         self._ended_at = 0.0
         run = Run(self._count, time.strftime("%H:%M:%S"), sketch, used, future, pinned, skipped, start)

@@ -169,15 +169,17 @@ def stale_in(sketch: Sketch, known: Mapping[str, Known], run: Run) -> dict[str, 
         return {}
     stale: dict[str, str] = {}
     for name in _in_order(sketch):
-        function, version = known.get(name), run.versions.get(name)
-        if version is None or name not in run.sketch.nodes:
+        if name not in run.bases:
             continue
-        before, now = run.sketch.nodes[name], sketch.nodes[name]
-        if function is not None and function.version != version:
-            stale[name] = f"stale: {name} is v{function.version} now, the last run used v{version}"
-        elif before.arguments != now.arguments:
+        used, arguments, inputs = run.bases[name]
+        function = known.get(name, used)
+        if function.runtime != used.runtime:
+            stale[name] = "stale: it ran on another runtime"
+        elif function.version != used.version:
+            stale[name] = f"stale: {name} is v{function.version} now, the last run used v{used.version}"
+        elif arguments != sketch.nodes[name].arguments:
             stale[name] = "stale: its arguments have changed since the last run"
-        elif run.sketch.inputs[name] != sketch.inputs[name]:
+        elif inputs != sketch.inputs[name]:
             stale[name] = "stale: its inputs have changed since the last run"
         else:
             above = next((source for source in sketch.inputs[name] if source in stale), None)

@@ -53,9 +53,15 @@ def code_of(sketch: Sketch, variables: Collection[str]) -> str:
     return "\n".join([*parts, call] if call else parts)
 
 
+def _variable_of(sketch: Sketch) -> str:
+    """Not that of one of its functions: the cell could not be run again."""
+    made = variable(sketch.name)
+    return f"{made}_dag" if made in map(variable, sketch.nodes) else made
+
+
 def _copies(sketch: Sketch) -> list[str]:
     return [
-        f"{variable(name)} = cb.function(cb.get_function({_text(node.copy_of)}).raw, name={_text(name)})"
+        f"{variable(name)} = cb.get_function({_text(node.copy_of)}).copy({_text(name)})"
         for name, node in sketch.nodes.items()
         if node.copy_of
     ]
@@ -69,7 +75,7 @@ def _definition(sketch: Sketch, variables: Collection[str]) -> list[str]:
         names = [name for name, node in sketch.nodes.items() if getattr(node, option)]
         if names:
             parts.append(_List(option, [_text(name) for name in names]))
-    begin = f"{variable(sketch.name)} = cb.dag("
+    begin = f"{_variable_of(sketch)} = cb.dag("
     line = f"{begin}{', '.join(map(str, parts))})"
     if len(line) <= LINE_CHARACTERS_MAX:
         return [line]
@@ -117,6 +123,8 @@ def _expression(sketch: Sketch, variables: Collection[str]) -> str:
         rows.append(row)
     if sorted(name for row in rows for name in row) != sorted(names):
         return ""
+    if rows[1:] and len(rows[0]) > 1 and len(rows[1]) > 1:  # Python has no >> between two lists
+        return ""
     return " >> ".join(_row(row) for row in rows)
 
 
@@ -162,4 +170,4 @@ def _call(sketch: Sketch) -> str:
     for option, value in vars(sketch.options).items():
         if value is not None:
             parts.append(f"{option}={_text(value) if isinstance(value, str) else value}")
-    return f"{variable(sketch.name)}({', '.join(parts)})" if parts else ""
+    return f"{_variable_of(sketch)}({', '.join(parts)})" if parts else ""
