@@ -271,7 +271,7 @@ def _add_runtime(commands: Any) -> None:
         "serve",
         help="start a runtime with the functions of an exported package, and stay with it until Ctrl-C",
         description="Start a runtime, register the functions and DAGs that `export` wrote, print its "
-        "address, and stay until SIGINT or SIGTERM.",
+        "address, and stay until SIGINT, SIGTERM or SIGHUP; if the runtime ends first, the status is 1.",
     )
     serve.add_argument("directory", metavar="DIR", type=Path)
     serve.set_defaults(command=_from_runtime("serve"))

@@ -10,7 +10,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import fcntl
-import functools
 import os
 import signal
 import stat
@@ -25,9 +24,12 @@ import cloudburst_nb
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.headless.parameters import parse_value
 from cloudburst_runtime.errors import CallTimeout, CloudburstError, LatticeMismatch, RuntimeUnavailable
+from cloudburst_runtime.shell.interrupts import ending
 from cloudburst_runtime.shell.names import SCHEME
 
 ADDRESS_VARIABLE = "CLOUDBURST_ADDRESS"
+LOOK_S = 2.0
+"""How often a command that stays looks whether its runtime is still there."""
 
 cb: Any = cloudburst_nb
 """The public interface; its static types are of no use to a caller that goes by names."""
@@ -37,7 +39,7 @@ def up(arguments: argparse.Namespace) -> int:
     """Start a runtime, print its address; stay with it if asked to."""
     with _started(arguments, detach=not arguments.foreground) as client:
         if arguments.foreground:
-            _stay(str(client.address))
+            _stay(client)
         else:
             remember(str(client.address))
     return 0
@@ -51,15 +53,16 @@ def serve(arguments: argparse.Namespace) -> int:
     with _started(arguments, detach=False) as client:
         names = export.register(client, package)
         print(f"serving {', '.join(names)}", flush=True)
-        _stay(str(client.address))
+        _stay(client)
     return 0
 
 
-def _stay(address: str) -> None:
-    """Let the other commands find the runtime at ``address`` until this one is to end."""
+def _stay(client: Any) -> None:
+    """Let the other commands find the client's runtime until this one is to end."""
+    address = str(client.address)
     remember(address)
     try:
-        _wait_for_end()
+        _wait_for_end(client)
     finally:
         _forget(address)
 
@@ -108,9 +111,14 @@ def store(arguments: argparse.Namespace) -> int:
         )
     ticket = read_ticket(arguments.key_file, arguments.connect)
     state_dir = "" if arguments.state_dir is None else os.path.abspath(arguments.state_dir)
-    say = functools.partial(print, flush=True)
-    handed_over = FarStore(ticket, arguments.memory, say, state_dir).run()
+    handed_over = FarStore(ticket, arguments.memory, _say, state_dir).run()
     return 0 if handed_over else 1
+
+
+def _say(text: str) -> None:
+    """Print, if anybody still listens: Ctrl-C ends a ``tee`` before the store has handed over its keys."""
+    with contextlib.suppress(OSError):
+        os.write(1, os.fsencode(f"{text}\n"))  # what stayed in a buffer would fail again at the end
 
 
 def call(arguments: argparse.Namespace) -> int:
@@ -377,9 +385,17 @@ def _check_private(folder: Path) -> None:
         raise UsageError(f"{folder}: not used, since others can enter it; remove it")
 
 
-def _wait_for_end() -> None:
-    """Return on SIGINT, SIGTERM or SIGHUP."""
+def _wait_for_end(client: Any) -> None:
+    """Return on a signal to end.
+
+    Raises
+    ------
+    RuntimeUnavailable
+        If the runtime ends first: whatever has started this command may want to start it again.
+    """
     asked = threading.Event()
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in ending():
         signal.signal(number, lambda *_: asked.set())
-    asked.wait()
+    while not asked.wait(LOOK_S):
+        if client.lost:
+            raise RuntimeUnavailable(f"the runtime at {client.address} has ended")

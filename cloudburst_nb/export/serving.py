@@ -29,12 +29,13 @@ if TYPE_CHECKING:
 
 
 class Package(NamedTuple):
-    """A loaded package: its manifest, and each function's object by name."""
+    """A loaded package: its manifest; by name, each function's object and options; and its DAGs."""
 
     manifest: dict[str, Any]
     objects: dict[str, Any]
     modules: list[types.ModuleType]
-    inits: dict[str, tuple[tuple[Any, ...], dict[str, Any]]]
+    options: dict[str, dict[str, Any]]
+    dags: list[DagSpec]
 
 
 def load(directory: str | os.PathLike[str]) -> Package:
@@ -45,9 +46,18 @@ def load(directory: str | os.PathLike[str]) -> Package:
     UsageError
         If it is none, of another format, or a module of it does not load.
     """
-    folder = Path(directory).absolute()
+    folder = Path(os.path.abspath(directory))
     manifest = _manifest(folder)
     package = _import(folder)
+    try:
+        return _loaded(package, manifest)
+    except Exception as error:
+        raise UsageError(
+            f"{folder}: it is not whole ({type(error).__name__}: {error}): export the notebook again"
+        ) from error
+
+
+def _loaded(package: str, manifest: dict[str, Any]) -> Package:
     functions = manifest["functions"]
     modules = {
         name: sys.modules[f"{package}.functions.{entry['module']}"] for name, entry in functions.items()
@@ -57,7 +67,16 @@ def load(directory: str | os.PathLike[str]) -> Package:
         manifest,
         {name: getattr(modules[name], entry["attribute"]) for name, entry in functions.items()},
         list(modules.values()),
-        {name: load_value(entry["init"]) for name, entry in functions.items() if entry["init"]},
+        {
+            name: {
+                "source": entry["source"],
+                "library": entry["library"],
+                "init": load_value(entry["init"]) if entry["init"] else None,
+                **entry["options"],
+            }
+            for name, entry in functions.items()
+        },
+        [_dag(name, entry) for name, entry in manifest["dags"].items()],
     )
 
 
@@ -79,7 +98,7 @@ def _manifest(folder: Path) -> dict[str, Any]:
 
 def _import(folder: Path) -> str:
     """Import the package and all its modules under the folder's name, whatever ``sys.path`` says."""
-    name = folder.name
+    name = folder.name.replace(".", "_")
     spec = importlib.util.spec_from_file_location(
         name, folder / "__init__.py", submodule_search_locations=[str(folder)]
     )
@@ -114,20 +133,14 @@ def register(client: Client, package: Package) -> list[str]:
     ['preprocess', 'vote', 'digits']
     """
     beside.include(package.modules)
-    for name, entry in package.manifest["functions"].items():
-        packed = pack(
-            package.objects[name],
-            name,
-            source=entry["source"],
-            library=entry["library"],
-            init=package.inits.get(name),
-            refresh=False,  # each function has a module of its own, and all would be looked at for each
-            **entry["options"],
-        )
-        client.register(packed)
-    for name, entry in package.manifest["dags"].items():
-        client.define_dag(_dag(name, entry))
-    return [*package.manifest["functions"], *package.manifest["dags"]]
+    for name, made in package.objects.items():
+        # Not refreshed: each function has a module of its own, and all would be looked at for each.
+        client.register(pack(made, name, refresh=False, **package.options[name]))
+    for name in package.objects.keys() & client.dags():  # of an earlier export: `call` would prefer it
+        client.delete_dag(name)
+    for spec in package.dags:
+        client.define_dag(spec)
+    return [*package.objects, *(spec.name for spec in package.dags)]
 
 
 def _dag(name: str, entry: dict[str, Any]) -> DagSpec:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb import beside, export
 from cloudburst_nb.cli import main
+from cloudburst_nb.export.package import MANIFEST
 from cloudburst_nb.headless.errors import UsageError
 from tests.notebooks_at_hand import environment, load, save, start, texts
 
@@ -93,10 +95,11 @@ def test_the_manifest_tells_what_is_there(package: Path) -> None:
     ]
 
 
-def test_it_is_served_and_called_from_the_command_line(package: Path, elsewhere: Path) -> None:
-    def program(*arguments: str | Path) -> list[str]:
-        return [sys.executable, "-m", "cloudburst_nb.cli", *map(str, arguments)]
+def program(*arguments: str | Path) -> list[str]:
+    return [sys.executable, "-m", "cloudburst_nb.cli", *map(str, arguments)]
 
+
+def test_it_is_served_and_called_from_the_command_line(package: Path, elsewhere: Path) -> None:
     surroundings = environment(XDG_RUNTIME_DIR=str(elsewhere))
     serving = subprocess.Popen(
         program("serve", package, "--executors", "2"), stdout=subprocess.PIPE, text=True, env=surroundings
@@ -282,3 +285,48 @@ def test_a_class_of_the_notebook_is_one_class_in_the_package(tmp_path: Path, els
     with cb.up(executors=2) as client:
         export.register(client, package)
         assert cb.gather([client.get_dag(name)() for name in ("red", "origin")], timeout=30) == [True, True]
+
+
+def test_serve_outlasts_its_terminal_under_nohup_and_ends_with_its_runtime(
+    package: Path, elsewhere: Path
+) -> None:
+    surroundings = environment(XDG_RUNTIME_DIR=str(elsewhere))
+    with subprocess.Popen(
+        ["nohup", *program("serve", package)],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        env=surroundings,
+    ) as serving:
+        try:
+            assert serving.stdout is not None
+            address, _ = serving.stdout.readline().strip(), serving.stdout.readline()
+            serving.send_signal(signal.SIGHUP)
+            subprocess.run(program("down", address), env=surroundings, check=True, timeout=60)
+            assert "has ended" in serving.communicate(timeout=60)[1]
+            assert serving.returncode == 1
+        finally:
+            serving.kill()
+
+
+def test_a_function_that_is_served_replaces_a_dag_of_its_name(package: Path, elsewhere: Path) -> None:
+    with cb.up(executors=1) as client:
+        cb.dag("negate", cb.function(abs))
+        export.register(client, export.load(package))
+        assert client.dags() == ["pipe"]
+
+
+def test_a_package_is_served_from_a_folder_of_any_name(package: Path, elsewhere: Path) -> None:
+    shutil.copytree(package, elsewhere / "made-1.2")
+    with cb.up(executors=1) as client:
+        export.register(client, export.load(elsewhere / "made-1.2" / "functions" / ".."))
+        assert client.get_dag("pipe")(12).get(30) == 70
+
+
+@pytest.mark.parametrize("lacking", ["attribute", "options", "dags"])
+def test_a_damaged_manifest_is_said_in_a_line(package: Path, elsewhere: Path, lacking: str) -> None:
+    manifest = shutil.copytree(package, elsewhere / "made") / MANIFEST
+    manifest.write_text(manifest.read_text().replace(f'"{lacking}"', '"other"'))
+    with pytest.raises(UsageError, match=f"{lacking}.*export the notebook again"):
+        export.load(elsewhere / "made")

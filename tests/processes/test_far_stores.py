@@ -24,7 +24,7 @@ from cloudburst_nb import runtimes
 from cloudburst_nb.errors import RuntimeUnavailable
 from cloudburst_runtime.shell.ticket import read_ticket, write_ticket
 from tests.processes.elsewhere import ANYWHERE, Start, Writing, hosts, settled
-from tests.processes.watching import alive, directory_of, eventually, forget_all, runtime
+from tests.processes.watching import PATIENCE, alive, directory_of, eventually, forget_all, runtime
 
 SILENCE_MS = 3_000
 
@@ -179,3 +179,19 @@ def test_who_may_not_join_is_told_why(elsewhere: Start, tmp_path: Path) -> None:
     out, status = known.said()
     assert (status, "start this store with a --state-dir of its own" in out) == (1, True), out
     assert [store.name for store in client.stores()] == ["node"]
+
+
+@pytest.mark.parametrize("numbers", [[signal.SIGINT], [signal.SIGHUP, signal.SIGHUP]])
+def test_one_whose_terminal_or_pipe_is_gone_hands_over(elsewhere: Start, numbers: list[int]) -> None:
+    client = cb.up(executors=1, replication=1, listen=ANYWHERE)
+    far = elsewhere(client)
+    far.joined()
+    for number in range(60):
+        client.put(f"k{number}", number)
+    assert far.process.stdout is not None
+    far.process.stdout.close()
+    far.process.stdout = None
+    for number in numbers:
+        far.send(number)
+    assert far.process.wait(PATIENCE) == 0
+    assert [client.get(f"k{number}") for number in range(60)] == list(range(60))

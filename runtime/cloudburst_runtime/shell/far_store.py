@@ -39,6 +39,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, STORE_ROLE, Millis, PeerName
 from cloudburst_runtime.messages import Depart, Enlisted, Hello, Reported, Retire, Ring
 from cloudburst_runtime.shell.disks import open_scratch, within_memory
+from cloudburst_runtime.shell.interrupts import ending
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.relay import RUNTIME_ENDED
 from cloudburst_runtime.shell.remote import RemoteHub
@@ -263,8 +264,8 @@ class FarStore:
 
     @contextmanager
     def _signalled(self) -> Iterator[None]:
-        """Within the block, SIGINT and SIGTERM are counted."""
-        former = {number: signal.signal(number, self._count) for number in (signal.SIGINT, signal.SIGTERM)}
+        """Within the block, the `ending` signals are counted."""
+        former = {number: signal.signal(number, self._count) for number in ending()}
         try:
             yield
         finally:
@@ -272,7 +273,8 @@ class FarStore:
                 signal.signal(number, handler)
 
     def _count(self, number: int, frame: Any) -> None:
-        self._signals += 1
+        if number != signal.SIGHUP or not self._signals:  # a terminal that closes may send two
+            self._signals += 1
         self.hub.wake()
 
 

@@ -172,3 +172,9 @@ class Interrupts:
             self.opened = False  # the wait is over; the next one is not to cut what it does at its end
             self._mark(error)
             raise
+
+
+def ending() -> list[int]:
+    """The signals that ask a command to end; SIGHUP not under ``nohup``."""
+    hangs_up = [] if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN else [signal.SIGHUP]
+    return [signal.SIGINT, signal.SIGTERM, *hangs_up]
