@@ -32,7 +32,9 @@ def add_what_runs(parser: Any) -> None:
         "-y", "--parameters", metavar="FILE", type=Path, help="a YAML file of names and values; -p goes first"
     )
     parser.add_argument(
-        "--cells", metavar="WHICH", help="execute these only, such as 1-5,tag:train (parameters always are)"
+        "--cells",
+        metavar="WHICH",
+        help="execute these of the file's code cells only, such as 1-5,tag:train (parameters always are)",
     )
     parser.add_argument("--timeout", metavar="S", type=seconds, help="seconds that each cell may take")
     parser.add_argument(

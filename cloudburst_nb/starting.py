@@ -112,8 +112,8 @@ def up(
         Where ``/dev/shm`` has no room, large values that it holds or sends count, too.
     seed
         Give each call its own random numbers, for ``random``, ``numpy.random`` and PyTorch on the CPU, that
-        follow from this whole number and from which call it is: the same in each run, with however many
-        executors.
+        follow from this whole number and from which call of its client it is: the same in each run, with
+        however many executors. So two clients draw the same, as do two ``cloudburst-nb call``.
     durability
         With a ``state_dir``, when a put is acknowledged: ``"disk"`` (the default), when it is on disk, or
         ``"memory"``, when the store has it, which begins to write it a tenth of a second later, or sooner if

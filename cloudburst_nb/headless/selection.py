@@ -1,7 +1,7 @@
 """Which cells of a notebook a run executes: ``--cells 1-5,tag:train``. Pure.
 
-Code cells that have something to execute are counted from 1, as the progress of a run shows them. What sets
-the parameters is executed whatever is chosen, since nothing else would be what was asked for.
+Code cells that have something to execute are counted from 1, as in the progress of a whole run without
+parameters. What sets these is executed whatever is chosen, since nothing else would be what was asked for.
 """
 
 from __future__ import annotations
