@@ -265,7 +265,7 @@ def _add_export(commands: Any) -> None:
 
 def _add_runtime(commands: Any) -> None:
     up = commands.add_parser("up", help="start a runtime that stays until `down`; prints its address")
-    up.add_argument("--foreground", action="store_true", help="stay, and end the runtime on Ctrl-C")
+    up.add_argument("--foreground", action="store_true", help="stay with it, and end it on Ctrl-C")
     up.set_defaults(command=_from_runtime("up"))
     serve = commands.add_parser(
         "serve",
@@ -302,8 +302,8 @@ def _add_store(commands: Any) -> None:
         "store",
         help="keep a share of a runtime's keys on this host, which may be another one than the runtime's",
         description="Join a runtime that listens as one more of its stores, and take over a share of its "
-        "keys. SIGTERM or Ctrl-C: hand everything over, then end; a second one: end at once. With a "
-        "--state-dir, what it has then is there when it is started again.",
+        "keys. SIGTERM, Ctrl-C or a closed terminal: hand everything over, then end; SIGTERM or Ctrl-C "
+        "meanwhile: end at once. With a --state-dir, what it has then is there when it is started again.",
         epilog="exit status: 0 all was handed over; 1 the runtime is gone, gave this store up or refused it; "
         "2 bad request.",
     )

@@ -24,7 +24,7 @@ import cloudburst_nb
 from cloudburst_nb.headless.errors import UsageError
 from cloudburst_nb.headless.parameters import parse_value
 from cloudburst_runtime.errors import CallTimeout, CloudburstError, LatticeMismatch, RuntimeUnavailable
-from cloudburst_runtime.shell.interrupts import ending
+from cloudburst_runtime.shell.interrupts import ending_signals
 from cloudburst_runtime.shell.names import SCHEME
 
 ADDRESS_VARIABLE = "CLOUDBURST_ADDRESS"
@@ -394,7 +394,7 @@ def _wait_for_end(client: Any) -> None:
         If the runtime ends first: whatever has started this command may want to start it again.
     """
     asked = threading.Event()
-    for number in ending():
+    for number in ending_signals():
         signal.signal(number, lambda *_: asked.set())
     while not asked.wait(LOOK_S):
         if client.lost:

@@ -490,6 +490,8 @@ class CloudburstConnection:
     def put_object(self, key: str, value: object) -> bool:
         """Store a value under a key; True once the store has it.
 
+        A lattice is merged with what is there, as by ``kvs_client.put``, and with that one's errors.
+
         Raises
         ------
         SerializationError

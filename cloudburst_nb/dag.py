@@ -165,7 +165,10 @@ def _index(name: str, nodes: list[DagNode]) -> dict[str, int]:
     index: dict[str, int] = {}
     for number, node in enumerate(nodes):
         if index.setdefault(node.function, number) != number:
-            raise InvalidDag(f"DAG {name!r} names function {node.function!r} twice: each is one node of it")
+            raise InvalidDag(
+                f"DAG {name!r} names function {node.function!r} twice: each is one node of it; "
+                "its .copy(name) is another"
+            )
     return index
 
 

@@ -52,8 +52,8 @@ def _amid_import() -> bool:
     return False
 
 
-def _renamed(packed: Packed, name: str) -> Packed:
-    return msgspec.structs.replace(packed, spec=msgspec.structs.replace(packed.spec, name=name))
+def _renamed(packed: Packed, name: str, **besides: Any) -> Packed:
+    return msgspec.structs.replace(packed, spec=msgspec.structs.replace(packed.spec, name=name, **besides))
 
 
 @told(FUNCTION)
@@ -242,12 +242,19 @@ class CloudFunction(Composable, Generic[P, T_co]):
     def copy(self, name: str) -> CloudFunction[P, T_co]:
         """Register it under another name as well, with its options and bound arguments, as it is now.
 
-        A function is one node of a DAG: so a DAG has it twice.
+        A function is one node of a DAG; with a copy, a DAG can have it twice.
+
+        Returns
+        -------
+        CloudFunction
+            The copy. That of a class keeps its arguments, and has no ``bind``.
 
         Raises
         ------
         InvalidName
             If that is no name of a function.
+        SerializationError
+            If it was looked up by name, and its code cannot be read here.
 
         Examples
         --------
@@ -257,15 +264,14 @@ class CloudFunction(Composable, Generic[P, T_co]):
         check_name(name, "function")
         if self.raw is None:
             self._fetch_code()
-        made: CloudFunction[P, T_co] = CloudFunction(self._packed_as(name))
+        made: CloudFunction[P, T_co] = CloudFunction(self._packed_as(name), self._pack_again)
+        made._rename(name)  # also what is packed again
         made._copy_of = self.name
         runtimes.announce(made)
         return made
 
     def _packed_as(self, name: str) -> Packed:
-        packed = self._current_packed()
-        spec = msgspec.structs.replace(packed.spec, name=name, version=0)
-        return Packed(spec, packed.raw, packed.captured, [], packed.init)
+        return _renamed(self._current_packed(), name, version=0)
 
     def _as_reloaded(self) -> CloudFunction[P, T_co]:
         """What has its place in its module, if that was executed again: IPython's autoreload brings plain

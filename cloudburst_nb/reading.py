@@ -144,7 +144,8 @@ def _told_by(entry: Callable[..., Any]) -> inspect.Signature:
     told = signature(entry)
     if not inspect.isfunction(entry) or hasattr(entry, "__signature__"):
         return told
-    if entry.__code__.co_argcount > len(told.parameters):
+    by_position = sum(each.kind < each.KEYWORD_ONLY for each in told.parameters.values())
+    if entry.__code__.co_argcount > by_position:
         bare = types.FunctionType(entry.__code__, {}, None, entry.__defaults__, entry.__closure__)
         bare.__kwdefaults__ = entry.__kwdefaults__
         return signature(bare)

@@ -431,3 +431,5 @@ def test_the_signature_is_that_of_a_wrapper_which_takes_more():
     passing = functools.wraps(inner)(lambda *args, **kwargs: None)
     renamed = functools.wraps(inner)(lambda value: None)
     assert [pack(each).spec.signature for each in (scaled, passing, renamed)] == ["(scale, x)", "(x)", "(x)"]
+    with_option = functools.wraps(lambda x, *, k=1: None)(lambda x, extra, **kwargs: None)
+    assert pack(with_option, "with_option").spec.signature == "(x, extra, **kwargs)"

@@ -127,6 +127,8 @@ def _lies_elsewhere(module: types.ModuleType, folder: Path) -> bool:
 def register(client: Client, package: Package) -> list[str]:
     """Register the functions and DAGs of a package; their names.
 
+    They replace what has these names, as from an earlier export in a ``state_dir``: a function a DAG, too.
+
     Examples
     --------
     >>> register(client, load("digits"))  # doctest: +SKIP
@@ -136,7 +138,7 @@ def register(client: Client, package: Package) -> list[str]:
     for name, made in package.objects.items():
         # Not refreshed: each function has a module of its own, and all would be looked at for each.
         client.register(pack(made, name, refresh=False, **package.options[name]))
-    for name in package.objects.keys() & client.dags():  # of an earlier export: `call` would prefer it
+    for name in package.objects.keys() & client.dags():  # `call` would prefer it
         client.delete_dag(name)
     for spec in package.dags:
         client.define_dag(spec)

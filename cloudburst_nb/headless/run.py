@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
 from cloudburst_nb.overrides import Executors, variables
+from cloudburst_runtime.shell.interrupts import ending_signals
 
 from . import document, pages, parameters
 from .errors import UsageError
@@ -343,8 +344,7 @@ def _signals(ask: Callable[[int], None]) -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    wanted = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    before = {number: signal.signal(number, lambda got, _frame: ask(got)) for number in wanted}
+    before = {number: signal.signal(number, lambda got, _frame: ask(got)) for number in ending_signals()}
     try:
         yield
     finally:

@@ -357,3 +357,17 @@ def test_who_listens_no_more_does_not_keep_the_notebook_from_being_written(tmp_p
         pipe.close()
     process.wait(timeout=60)
     assert "the end" in texts(load(tmp_path / "nb.out.ipynb").cells[-1])
+
+
+@pytest.mark.notebook
+def test_a_run_under_nohup_outlasts_its_terminal(tmp_path: Path) -> None:
+    hang_up = "import os, signal, time\nos.kill(os.getppid(), signal.SIGHUP)\ntime.sleep(0.5)"
+    process = start(
+        save(tmp_path / "nb.ipynb", hang_up, "1"),
+        preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN),
+    )
+    try:
+        _, err = process.communicate(timeout=60)
+    finally:
+        process.kill()
+    assert process.returncode == 0, err

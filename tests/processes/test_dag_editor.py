@@ -460,7 +460,9 @@ def test_a_copy_that_a_cell_defines_anew_is_a_copy_no_more(twice: Page) -> None:
     cb.function(lambda x: 100 * x, name=name)
     twice.editor.catch_up()
     assert not twice.editor.sketch.nodes[name].copy_of
-    twice.do("undo")
+    for step in ("undo", "redo"):
+        twice.do(step)
+        assert ".copy(" not in twice.seen["graph"]["code"]
     cb.function(lambda x: x + 2, name="more")
     assert twice.dag(0).get(timeout=PATIENCE) == 200
 

@@ -607,3 +607,10 @@ def test_a_copy_has_the_options_and_bound_arguments_of_its_function():
     again = sevenfold.copy("again")
     assert cb.dag("times twice", sevenfold >> again)(1).get(60) == 49
     assert (again._packed.spec.retries, again.local(1)) == (3, 7)
+
+
+def test_a_copy_gets_a_helper_that_is_defined_after_it():
+    cell = {"cb": cb, "__name__": "__main__"}
+    exec("@cb.function\ndef early(x): return late(x)\nagain = early.copy('early_again')", cell)
+    exec("def late(x): return x + 1", cell)
+    assert cell["again"](1).get(60) == 2

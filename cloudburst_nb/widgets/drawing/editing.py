@@ -323,6 +323,10 @@ class History:
         self._sketches = [*self._sketches[: self._at + 1][-HISTORY_MAX:], sketch]
         self._at = len(self._sketches) - 1
 
+    def amend(self, change: Callable[[Sketch], Sketch]) -> None:
+        """Change all sketches: for what has happened elsewhere, and cannot be undone here."""
+        self._sketches = [change(sketch) for sketch in self._sketches]
+
     def undo(self) -> bool:
         """Back by one, if there is one."""
         return self._go(-1)

@@ -238,8 +238,7 @@ class Editor:
         with self._lock:
             self._refresh()
             if self.known != self._offered:
-                if (made := without_former_copies(self.sketch)) is not self.sketch:
-                    self.history.push(made)
+                self.history.amend(without_former_copies)
                 with contextlib.suppress(Refused, CloudburstError):  # said when it is to run
                     register_copies(self._client(), self.sketch)
                     self._define()

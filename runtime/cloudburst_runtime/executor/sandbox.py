@@ -172,7 +172,7 @@ class Sandbox:
             raise Interrupted
 
     def is_cleaning_up(self) -> bool:
-        """Whether this thread was interrupted, and is in a ``finally`` or the like that this has led to."""
+        """Whether this thread was interrupted, and handles an exception: asyncio raises one of its own."""
         if threading.get_ident() != self.thread or not self.tasks:
             return False
         return self.tasks[0].interrupted and sys.exception() is not None

@@ -39,7 +39,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.ids import NODE, STORE_ROLE, Millis, PeerName
 from cloudburst_runtime.messages import Depart, Enlisted, Hello, Reported, Retire, Ring
 from cloudburst_runtime.shell.disks import open_scratch, within_memory
-from cloudburst_runtime.shell.interrupts import ending
+from cloudburst_runtime.shell.interrupts import ending_signals
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.relay import RUNTIME_ENDED
 from cloudburst_runtime.shell.remote import RemoteHub
@@ -200,7 +200,7 @@ class FarStore:
     # ------------------------------------------------------------ life
 
     def run(self) -> bool:
-        """Serve until the runtime is gone or lets this store go, which SIGINT and SIGTERM ask it to.
+        """Serve until the runtime is gone or lets this store go, which the `ending_signals` ask it to.
 
         Returns
         -------
@@ -264,8 +264,8 @@ class FarStore:
 
     @contextmanager
     def _signalled(self) -> Iterator[None]:
-        """Within the block, the `ending` signals are counted."""
-        former = {number: signal.signal(number, self._count) for number in ending()}
+        """Within the block, the `ending_signals` are counted."""
+        former = {number: signal.signal(number, self._count) for number in ending_signals()}
         try:
             yield
         finally:

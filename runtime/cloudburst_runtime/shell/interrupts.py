@@ -174,7 +174,7 @@ class Interrupts:
             raise
 
 
-def ending() -> list[int]:
+def ending_signals() -> list[int]:
     """The signals that ask a command to end; SIGHUP not under ``nohup``."""
     hangs_up = [] if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN else [signal.SIGHUP]
     return [signal.SIGINT, signal.SIGTERM, *hangs_up]
