@@ -43,7 +43,6 @@ from . import (
     reads,
     slices,
     structs,
-    twins,
 )
 from .by_name import Collect
 from .config import PYTHON
@@ -169,7 +168,6 @@ class Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return bytecode.code, (obj.co_name, PYTHON, obj.co_filename, *parts)
         if issubclass(type(obj), type):
             models.build(obj)
-            twins.identify(obj)
         reduced = super().reducer_override(obj)
         if reduced is NotImplemented:
             if models.is_validated_call(type(obj)):

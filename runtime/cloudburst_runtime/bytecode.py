@@ -13,9 +13,13 @@ import types
 from collections.abc import Iterator
 from typing import Any
 
-from cloudpickle.cloudpickle import _DYNAMIC_CLASS_TRACKER_BY_CLASS, _make_skeleton_class
+from cloudpickle.cloudpickle import (
+    _DYNAMIC_CLASS_TRACKER_BY_CLASS,
+    _DYNAMIC_CLASS_TRACKER_BY_ID,
+    _make_skeleton_class,
+)
 
-from . import inplace, twins
+from . import inplace
 from .config import PYTHON
 from .errors import SerializationError
 
@@ -53,7 +57,7 @@ def empty_class(name: str, python: str, make: Any, *parts: Any) -> Any:
     without it: what it did in the notebook travels, too.
     """
     check(name, python)
-    known = twins.known(parts[-2])  # where cloudpickle has the identity, of enums too
+    known = _DYNAMIC_CLASS_TRACKER_BY_ID.get(parts[-2])  # where cloudpickle has the identity, of enums too
     if known is not None:
         return known
     try:

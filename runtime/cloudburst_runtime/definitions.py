@@ -18,7 +18,7 @@ from collections.abc import Callable
 from operator import attrgetter, getitem, gt
 from typing import Any, NamedTuple
 
-from . import editions, twins
+from . import editions
 from .makeup import Makeup
 from .mutables import Unsteady
 
@@ -127,7 +127,7 @@ def family(data: bytes | memoryview) -> Classes:
     """The same with the rest of its family."""
     data, reader = bytes(data), id(editions.running)
     known = _read.get((data, _ANYBODY)) or _read.get((data, reader))
-    if known is not None and not any(map(twins.is_superseded, known.classes)) and _is_restored(known):
+    if known is not None and _is_restored(known):
         _credit(known)
         return known.classes
     if (stale := _read.pop((data, reader), None)) is not None:

@@ -35,7 +35,7 @@ _FROZEN_DICT = getattr(builtins, "frozendict", None)
 """Since Python 3.15; each field of a dataclass has one."""
 _BOOKS = frozenset((dict, list, set, types.MappingProxyType))
 """In what Python keeps its books on a class: fields, annotations, members."""
-BOOK_NAMES = frozenset(
+_BOOK_NAMES = frozenset(
     (
         *("__annotations__", "__annotations_cache__", "__slots__", "__slotnames__"),
         *("__dataclass_fields__", "_field_defaults"),
@@ -251,7 +251,7 @@ class Makeup:
         self._holders.append(table)
         self._tables.append(table)
         for name, part in list(table.items()):
-            if name in BOOK_NAMES:
+            if name in _BOOK_NAMES:
                 self._books([part])
             elif name not in _NOT_SENT:
                 self._all([part])
