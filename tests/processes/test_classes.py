@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import pickle
+import sys
 import threading
 import time
 
@@ -408,3 +409,18 @@ def test_threads_of_a_function_share_one_instance_of_a_class_that_it_calls():
         return Tally(4)
 
     assert in_threads().get(60) == 5
+
+
+def test_a_cell_that_is_run_again_undoes_a_patch_of_its_class(monkeypatch):
+    def defined():
+        cell = {"__name__": "__main__"}
+        exec("class Patched: pass", cell)
+        monkeypatch.setattr(sys.modules["__main__"], "Patched", cell["Patched"], raising=False)
+        return cell["Patched"]
+
+    look = cb.function(lambda each: getattr(each, "extra", None), name="look")
+    first = defined()
+    assert look(first()).get(60) is None
+    first.extra = "patched"
+    assert look(first()).get(60) == "patched"
+    assert look(defined()()).get(60) is None
