@@ -291,3 +291,26 @@ def test_one_that_swallows_its_interrupt_is_stopped_when_it_next_uses_the_store(
     eventually(lambda: future.running() and (tmp_path / "asleep").exists())
     future.cancel()
     eventually((tmp_path / "stopped").exists)
+
+
+@pytest.mark.parametrize("how", ["goes on", "waits"])
+def test_cleaning_up_with_the_store_has_an_end(tmp_path, how):
+    @cb.function
+    def stubborn(cloudburst):
+        try:
+            while True:
+                try:
+                    (tmp_path / "begun").touch()
+                    time.sleep(0.01)
+                    cloudburst.put("calls/stubborn", 1)
+                except BaseException:
+                    cloudburst.put("calls/stubborn", 2)
+                    while how == "waits":
+                        cloudburst.get("calls/never")
+        finally:
+            (tmp_path / "stopped").touch()
+
+    future = stubborn()
+    eventually(lambda: future.running() and (tmp_path / "begun").exists())
+    future.cancel()
+    eventually((tmp_path / "stopped").exists)

@@ -58,6 +58,8 @@ LONG_MS = 0.5
 """Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
+CLEANUP_SECONDS_MAX = 2.0
+"""How long an interrupted function may still use the store."""
 
 
 Given = tuple[Value | None, Failure | None, bool]
@@ -157,6 +159,7 @@ class Sandbox:
         self.load_ms = 0.0
         """How long it took to load the function of the task that runs."""
         self._asyncio: asyncio.AbstractEventLoop | None = None
+        self._cleans_until = 0.0
         os.register_at_fork(after_in_child=self._after_fork)
 
     def _after_fork(self) -> None:
@@ -167,15 +170,17 @@ class Sandbox:
     def raise_if_cancelled(self) -> None:
         """Interrupt what runs, if nobody wants any of it; only in the thread that runs it."""
         if threading.get_ident() == self.thread and all(task.cancelled for task in self.tasks):
+            is_first = not any(task.interrupted for task in self.tasks)  # else it has had its chance
+            self._cleans_until = monotonic() + CLEANUP_SECONDS_MAX if is_first else 0.0
             for task in self.tasks:
                 task.interrupted = True
             raise Interrupted
 
     def is_cleaning_up(self) -> bool:
-        """Whether this thread was interrupted, and handles an exception: asyncio raises one of its own."""
+        """Whether this thread was interrupted just now, and handles an exception (asyncio has its own)."""
         if threading.get_ident() != self.thread or not self.tasks:
             return False
-        return self.tasks[0].interrupted and sys.exception() is not None
+        return self.tasks[0].interrupted and sys.exception() is not None and monotonic() < self._cleans_until
 
     def is_unwanted(self, task: Task) -> bool:
         """Whether user code that asks for this task may stop: of a batch, all have to be cancelled."""
