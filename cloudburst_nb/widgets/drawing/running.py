@@ -57,9 +57,9 @@ class Run:
     ----------
     number, began
         Its place among the runs of the editor, and when it began, as text.
-    sketch, bases, versions
-        What ran: the drawing as of then; by function, what its result was made with, perhaps in an earlier
-        run; and the version in that.
+    sketch, bases
+        What ran: the drawing as of then; and by function, what its result was made with, perhaps in an
+        earlier run.
     pinned
         Results of an earlier run that were given on instead of being made again.
     begin
@@ -81,12 +81,15 @@ class Run:
         self.began = began
         self.sketch = sketch
         self.bases = dict(bases)
-        self.versions = {name: basis.function.version for name, basis in bases.items()}
         self.future = future
         self.pinned = dict(pinned)
         self.skipped = frozenset(skipped)
         self.begin = begin
         self.names = list(sketch.nodes)
+
+    def version(self, name: str) -> int:
+        """That of a function which made its result; 0 if it took no part."""
+        return self.bases[name].function.version if name in self.bases else 0
 
     # ------------------------------------------------------------ state
 

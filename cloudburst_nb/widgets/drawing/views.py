@@ -215,7 +215,7 @@ def details(name: str, run: Run | None) -> dict[str, Any]:
         "node": name,
         "run": run.number,
         "state": run.states()[name],
-        "version": run.versions.get(name, 0),
+        "version": run.version(name),
         "value": ("" if value is None else _shown(value)) + figures,
         "nbytes": 0 if value is None else value.nbytes,
         "stdout": stdout[-PRINTED_CHARACTERS_MAX:],
@@ -245,7 +245,7 @@ def comparison(first: Run, second: Run) -> dict[str, Any]:
             {
                 "node": name,
                 "ms": times,
-                "versions": [run.versions.get(name, 0) for run in runs],
+                "versions": [run.version(name) for run in runs],
                 "states": [each.get(name, "") for each in states],
             }
         )
