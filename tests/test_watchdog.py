@@ -7,10 +7,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from cloudburst_runtime.config import GRACE_MS
 from cloudburst_runtime.executor.limits import Limits
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.launch.watchdog import (
-    GRACE_MS,
     LEAD_MS,
     NEEDED_GRACE_MS,
     OVERRAN,

@@ -30,6 +30,9 @@ DURABILITIES = ("disk", "memory")
 SPIN_US = 80
 """About what it costs a processor to fall asleep and be woken, with the cold caches that follow."""
 
+GRACE_MS = 2_000.0
+"""For interrupted user code to clean up: so long it may use the store, and a late one is not killed."""
+
 FUSED_NODES = 100
 """``fuse_ms`` is for so many functions. That leaves each 10 µs, a fraction of what a task costs."""
 

@@ -7,8 +7,8 @@ import sys
 import pytest
 
 import cloudburst_nb as cb
+from cloudburst_runtime.config import GRACE_MS
 from cloudburst_runtime.errors import CallCancelled, CallTimeout
-from cloudburst_runtime.launch.watchdog import GRACE_MS
 from cloudburst_runtime.shell import respite
 from tests.processes.watching import PATIENCE, eventually
 

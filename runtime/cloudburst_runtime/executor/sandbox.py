@@ -24,6 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cloudburst_runtime import bytecode, definitions, editions, inplace, payload
+from cloudburst_runtime.config import GRACE_MS
 from cloudburst_runtime.errors import CloudburstError, SerializationError
 from cloudburst_runtime.executor import arguments, failures, figures, hints, races, setbacks
 from cloudburst_runtime.executor.ballast import Ballast
@@ -58,8 +59,6 @@ LONG_MS = 0.5
 """Whoever waits for user code that runs so long has fallen asleep."""
 CANCEL_SECONDS_MAX = 1.0
 """How long a coroutine that is left over may take to end."""
-CLEANUP_SECONDS_MAX = 2.0
-"""How long an interrupted function may still use the store."""
 
 
 Given = tuple[Value | None, Failure | None, bool]
@@ -171,7 +170,7 @@ class Sandbox:
         """Interrupt what runs, if nobody wants any of it; only in the thread that runs it."""
         if threading.get_ident() == self.thread and all(task.cancelled for task in self.tasks):
             is_first = not any(task.interrupted for task in self.tasks)  # else it has had its chance
-            self._cleans_until = monotonic() + CLEANUP_SECONDS_MAX if is_first else 0.0
+            self._cleans_until = monotonic() + GRACE_MS / 1000 if is_first else 0.0
             for task in self.tasks:
                 task.interrupted = True
             raise Interrupted

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from math import inf
 
+from cloudburst_runtime.config import GRACE_MS
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Kill, Overdue
 from cloudburst_runtime.shell.stopwatch import Dial
@@ -20,11 +21,8 @@ LEAD_MS = 200.0
 """For so long it is left to the executor, which has more to tell: what was printed, and which steps ran.
 So often, too, it is looked for runs that have begun unannounced."""
 
-GRACE_MS = 2_000.0
-"""For user code to clean up."""
-
 NEEDED_GRACE_MS = 60_000.0
-"""Where another call would pay for it, and another attempt of that fare the same."""
+"""In place of `GRACE_MS` where another call would pay for it, and another attempt of that fare the same."""
 
 SLEEP_MS_MAX = 3_600_000.0
 """A limit may be longer than the system lets anybody wait."""
