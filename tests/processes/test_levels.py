@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import os
+import queue
 import signal
 import threading
 import time
@@ -346,6 +347,19 @@ def test_plain_and_causal_writes_share_a_key_at_atomic_too():
     with cb.session("atomic"):
         assert (cb.get("levels/right"), cb.get("levels/left")) == (10, 91)
     cb.delete("levels/left")
+
+
+def test_a_callback_after_the_end_of_its_block_reads_anew():
+    cb.put("levels/left", 100)
+    cb.put("levels/right", 0)
+    read = queue.Queue()
+    with cb.session("atomic"):
+        assert cb.get("levels/left") == 100
+        later = cb.function(abs)(cb.ref("levels/callback"), consistency="lww")
+        later.add_done_callback(lambda _: read.put((cb.get("levels/left"), current(later._client).level)))
+    elsewhere(10)
+    cb.put("levels/callback", 1)
+    assert read.get(timeout=LIMIT) == (90, "atomic")
 
 
 def test_a_block_whose_past_is_kept_no_more_is_to_begin_again():
