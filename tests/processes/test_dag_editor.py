@@ -191,6 +191,28 @@ def test_a_new_version_is_stale_with_all_that_follows_and_a_run_from_there_keeps
     assert row["states"] == ["done", "done"]
 
 
+def test_a_competitor_that_has_raised_shows_why_though_the_race_is_won(
+    client: Client, tmp_path: Path
+) -> None:
+    def finisher() -> int:
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
+        return 1
+
+    cb.function(finisher)
+    cb.function(lambda: 1 / 0, name="stumbler")
+    cb.function(lambda x: x, name="umpire")
+    edges = [("stumbler", "umpire"), ("finisher", "umpire")]
+    dag = cb.dag("stumbled", functions=["stumbler", "finisher", ("umpire", [None])], edges=edges)
+    page = Page(client, dag._spec, dag)
+    page.do("run")
+    page.until(lambda: page.states().get("stumbler") == "failed")
+    (tmp_path / "go").touch()
+    page.until(lambda: page.seen["status"]["state"] == "done")
+    assert page.states() == {"stumbler": "failed", "finisher": "done", "umpire": "done"}
+    assert "ZeroDivisionError" in page.nodes()["stumbler"]["traceback"]
+
+
 def test_a_failure_is_where_it_happened_and_what_is_before_it_can_be_kept(page: Page) -> None:
     @cb.function
     def add(numbers: list[int]) -> int:

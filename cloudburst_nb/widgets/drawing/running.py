@@ -199,10 +199,14 @@ class Run:
 
     def traceback(self, name: str) -> str:
         """The remote traceback, if it is this function that failed."""
-        result = self.future._result
-        if result is None or result.failure is None or name != self.failed_at:
+        ended = (
+            self.future._result
+            if name == self.failed_at
+            else self.future.produced.get(self.names.index(name))
+        )
+        if ended is None or ended.failure is None:
             return ""
-        return named(result.failure.traceback or result.failure.message)[-TEXT_CHARACTERS_MAX:]
+        return named(ended.failure.traceback or ended.failure.message)[-TEXT_CHARACTERS_MAX:]
 
     # ------------------------------------------------------------ what can be kept
 
