@@ -72,7 +72,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         shows as a picture.
     node_states : dict
         Function name → ``"waiting"``, ``"running"``, ``"done"`` or ``"failed"``; ``"cancelled"`` is what had
-        not ended when the call failed or was given up.
+        not ended when the call failed or was given up, and what a race has done without.
 
     Examples
     --------
@@ -581,10 +581,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
             states[names[node]] = "running"
         states.update((names[node], "done") for node in self._known_done(news))
         if self._result is not None:
-            if self._result.failure is not None:  # that of a call that was given up has no steps
-                states = {name: state if state == "done" else "cancelled" for name, state in states.items()}
-            else:  # it was outrun in a race
-                states |= {name: "cancelled" for name, state in states.items() if state == "running"}
+            states = {name: state if state == "done" else "cancelled" for name, state in states.items()}
             for step in self._steps():
                 states[names[step.node]] = "done"
             if self._result.failure is not None and self._result.steps:

@@ -115,7 +115,7 @@ def test_a_dag_has_a_row_for_each_function() -> None:
     said = words(made)
     assert "● done load queued 1 ms, run 2 ms e1" in said
     assert "● done left queued 1 ms, run 0.5 ms e2" in said
-    assert said.endswith("● waiting merge")
+    assert said.endswith("● cancelled merge")
     assert len(pictures(made._repr_html_())) == 3
 
 

@@ -590,6 +590,25 @@ def test_what_was_outrun_in_a_race_is_not_said_to_run(tmp_path):
     assert future.node_states == {"hare": "done", "tortoise": "cancelled", "judge": "done"}
 
 
+def test_a_competitor_that_has_raised_is_not_said_to_be_done(tmp_path):
+    def finisher():
+        while not (tmp_path / "go").exists():
+            time.sleep(0.01)
+        return 1
+
+    cb.function(finisher)
+    cb.function(lambda: 0, name="starter")
+    cb.function(lambda x: 1 / x, name="stumbler")
+    cb.function(lambda x: x, name="umpire")
+    edges = [("starter", "stumbler"), ("stumbler", "umpire"), ("finisher", "umpire")]
+    functions = ["starter", "stumbler", "finisher", ("umpire", [None])]
+    future = cb.dag("stumbled", functions=functions, edges=edges)()
+    eventually(lambda: future.node_states["starter"] == "done")  # the umpire has told what has come
+    (tmp_path / "go").touch()
+    assert future.get(60) == 1
+    assert future.node_states == {**dict.fromkeys(future.node_states, "done"), "stumbler": "cancelled"}
+
+
 def test_a_copy_has_the_options_and_bound_arguments_of_its_function():
     @cb.function(retries=3)
     class Times:

@@ -310,7 +310,8 @@ def news(task: Task, executor: PeerName) -> Send:
     number, attempt = task.id.number, task.id.attempt
     node = task.id.node if task.doing < 0 else task.doing
     waits = task.state == "waiting"
-    done = sorted(nodes_of(merged(trigger.trail for trigger in task.triggers.values())))
+    ran = nodes_of(merged(trigger.trail for trigger in task.triggers.values()))
+    done = sorted(ran - {source for source, trigger in task.triggers.items() if trigger.failure is not None})
     if task.doing >= 0 and type(task.function) is Fused:
         done = task.function.before(node)
     return Send(
