@@ -227,8 +227,9 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         """One item of the value, to be given to another call without waiting: ``get()[index]`` there.
 
         That call gets all of the value and picks the item, unless the function has returned `Parts`: then the
-        item travels alone, which many parts of one value need. If there is no such item, that call fails with
-        what ``value[index]`` raises.
+        item travels alone, which many parts of one value need. Where the value is nothing but numbers, texts,
+        lists, tuples and dicts, so do all but the first 16; for that it is decoded here, and stays so.
+        If there is no such item, that call fails with what ``value[index]`` raises.
 
         Parameters
         ----------

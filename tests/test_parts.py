@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import pickle
 from functools import reduce
+from itertools import islice, repeat
 
 import msgspec
 import numpy as np
@@ -13,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime import values
-from cloudburst_runtime.client.parts import Apart
+from cloudburst_runtime.client.parts import PICKED_MAX, Apart
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.messages import Inline
 from cloudburst_runtime.parted import Parts
@@ -99,6 +100,43 @@ def test_the_long_pickle_of_what_is_no_parts_is_not_copied_for_each_item():
     assert first.buffers[0] is second.buffers[0] is passed[0].buffers[0]
 
 
+def after_many_picks(value: Value, indexes) -> Apart:
+    apart = Apart(value)
+    for index in islice(indexes, PICKED_MAX):
+        apart.item(index)
+    return apart
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+@pytest.mark.parametrize("kind", [list, tuple, lambda rows: {str(row["n"]): row for row in rows}])
+def test_of_plain_data_that_many_parts_are_taken_from_each_item_travels_alone(kind, is_shared, monkeypatch):
+    """Else n calls decode n items each."""
+    whole = kind([{"n": n, "text": f"{n:0100}"} for n in range(2_000)])
+    value, indexes = encode(whole), [*whole] if type(whole) is dict else range(-2_000, 2_000)
+    apart = after_many_picks(shared(value, monkeypatch) if is_shared else value, indexes)
+    for index in indexes[PICKED_MAX:]:
+        item = apart.item(index)
+        assert (decode(item), item.nbytes < 200) == (whole[index], True)
+    with pytest.raises(LookupError, match=r"part\(2000\) of a future was asked for"):
+        decode(apart.item(2_000))
+
+
+@pytest.mark.parametrize(
+    "last",
+    [[{"a", "b"}], (frozenset(),), "long" * 10_000],
+    ids=["set", "frozenset", "long"],
+)
+def test_an_item_that_would_be_reordered_or_is_most_of_the_value_is_picked_where_it_is_decoded(last):
+    value = encode([*range(1_000), last])
+    item = after_many_picks(value, range(1_000)).item(-1)
+    assert (decode(item), item.nbytes >= value.nbytes) == (last, True)
+
+
+def test_one_part_that_is_taken_again_and_again_is_no_reason_to_decode_the_whole():
+    value = encode([*range(1_000)])
+    assert after_many_picks(value, repeat(0)).item(1).nbytes >= value.nbytes
+
+
 def test_small_plain_items_are_not_looked_into_and_share_nothing(monkeypatch):
     same, looked_into = {"a": [1.5, b"\x93__main__"]}, []
     monkeypatch.setattr(values, "stands_out", lambda value, *_: looked_into.append(value))
@@ -151,7 +189,7 @@ class Explosive:
 
 def test_no_other_item_of_parts_is_decoded_and_nothing_to_take_a_value_apart():
     assert decode(Apart(encode(Parts([Explosive(), 2]))).item(1)) == 2
-    Apart(encode([Explosive(), 2])).item(1)
+    after_many_picks(encode([*range(100), Explosive()]), range(100)).item(99)
 
 
 @pytest.mark.parametrize(

@@ -10,6 +10,7 @@ was given, that takes *n* times as long as it must.
 from __future__ import annotations
 
 import contextlib
+import io
 import pickle
 import struct
 from collections.abc import Iterable, Mapping
@@ -18,6 +19,7 @@ from types import SimpleNamespace
 from typing import Any, TypeVar, final
 
 from . import arrays
+from .uncollected import uncollected
 
 T = TypeVar("T")
 Index = int | str
@@ -93,6 +95,46 @@ def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
             pickler.clear_memo()
             count += 1
     return written[:count]
+
+
+class _PlainUnpickler(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> Any:
+        raise pickle.UnpicklingError
+
+
+def plain_value(data: bytes) -> Any:
+    """That of a pickle which names nothing, so that no code runs; else None.
+
+    Examples
+    --------
+    >>> plain_value(pickle.dumps([1, "a"])), plain_value(pickle.dumps([1, range(3)]))
+    ([1, 'a'], None)
+    """
+    with contextlib.suppress(pickle.UnpicklingError, MemoryError):
+        return uncollected(_PlainUnpickler(io.BytesIO(data)).load)
+    return None
+
+
+class _OrderedPickler(pickle.Pickler):
+    """Refuses sets: after one more way through a pickle, their elements may come in another order."""
+
+    def persistent_id(self, obj: Any) -> None:
+        if type(obj) is set or type(obj) is frozenset:
+            raise pickle.PicklingError
+
+
+def plain_item(whole: Any, index: Index) -> bytes | None:
+    """The pickle of an item of a `plain_value`; None if there is no such item, or it has a set.
+
+    Examples
+    --------
+    >>> pickle.loads(plain_item(["a"], 0)), plain_item(["a"], 1), plain_item([{"a"}], 0)
+    ('a', None, None)
+    """
+    with contextlib.suppress(LookupError, TypeError, pickle.PicklingError, RecursionError, MemoryError):
+        _OrderedPickler(file := io.BytesIO(), 5).dump(whole[index])
+        return file.getvalue()
+    return None
 
 
 def _begin(function: str) -> bytes:

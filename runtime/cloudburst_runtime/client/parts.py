@@ -1,19 +1,26 @@
 """A result of which calls get one item each.
 
-Law: nothing is decoded here, and no buffer is copied.
+Law: no code of the user's runs here, and no array is copied.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Any
 
 import msgspec
 
-from cloudburst_runtime import parted
+from cloudburst_runtime import parted, streams
 from cloudburst_runtime.parted import Index
 from cloudburst_runtime.shared import spans
 from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN
 from cloudburst_runtime.values import NO_BUFFERS, Value, in_buffers
+
+PICKED_MAX = 16
+"""So many different items are picked from the whole, before that is decoded here: this takes as long as one
+of those calls does for it."""
+SHARE_MAX = 1 / 8
+"""A larger item of the whole goes with that, which many calls share."""
 
 
 def as_it_is(value: Value) -> Value:
@@ -32,7 +39,8 @@ class Apart:
     """The items of an encoded value, each as a value by itself.
 
     Of what was `Parts` that is the item alone. Of anything else, and for an index that is not there, it is
-    the whole, from which the item is picked where it is decoded.
+    the whole, from which the item is picked where it is decoded. But if many are taken of mere numbers, texts
+    and Python's containers, these go alone as well: else *n* calls would decode *n* items each.
 
     Examples
     --------
@@ -43,7 +51,7 @@ class Apart:
     1
     """
 
-    __slots__ = ("_count", "_starts", "_value", "_whole")
+    __slots__ = ("_count", "_picked", "_plain", "_starts", "_value", "_whole")
 
     def __init__(self, value: Value) -> None:
         self._value = value
@@ -52,6 +60,9 @@ class Apart:
         # a pickle is copied into each item, and a buffer is not; but none can be added to shared ones
         may_move = value.shared is None and len(value.data) >= OUT_OF_BAND_BYTES_MIN
         self._whole = in_buffers(value) if may_move else value
+        self._picked: set[Index] = set()
+        """Those that go with the whole."""
+        self._plain: Any = None
 
     def has(self, index: Index) -> bool:
         """Whether that item is there by itself."""
@@ -60,6 +71,8 @@ class Apart:
     def item(self, index: Index, passed_on: Callable[[Value], Value] = as_it_is) -> Value:
         """That of ``value[index]``; ``passed_on``: the whole as many calls are to get it."""
         if isinstance(index, str) or not self.has(index):
+            if (alone := self._alone(index)) is not None:
+                return Value(alone, NO_BUFFERS)
             whole = passed_on(self._whole)
             buffers = len(whole.buffers if whole.shared is None else whole.shared.lengths)
             return Value(parted.picked(whole.data, buffers, index), whole.buffers, whole.shared)
@@ -69,3 +82,23 @@ class Apart:
         if (shared := self._value.shared) is None:
             return Value(data, self._value.buffers[first:last])
         return Value(data, [], shared.within(self._starts[first], shared.lengths[first:last]))
+
+    def _alone(self, index: Index) -> bytes | None:
+        """The pickle of an item of what was no `Parts`, if it is worth making and can be made."""
+        if index in self._picked:
+            return None
+        data = parted.plain_item(self._plain, index) if self._plain is not None else None
+        if data is not None and len(data) <= SHARE_MAX * self._value.nbytes:
+            return data
+        self._picked.add(index)
+        if len(self._picked) == PICKED_MAX:
+            self._plain = _plain(self._value)
+        return None
+
+
+def _plain(value: Value) -> Any:
+    """As `parted.plain_value`."""
+    buffers = value.buffers if value.shared is None else value.shared.views()
+    if len(buffers) != streams.pieces_in(value.data):
+        return None
+    return parted.plain_value(b"".join(buffers) or value.data)
