@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 from cloudburst_nb.asking import executor_range
-from cloudburst_runtime.shell import cgroups, heap, memory
+from cloudburst_runtime.shell import cgroups, heap, memory, processors
 from cloudburst_runtime.shell.arena import copied
 from cloudburst_runtime.values import encode
 
@@ -69,6 +70,17 @@ def test_each_file_is_read_once_to_say_how_many_processes_there_is_room_for(syst
     monkeypatch.setattr(cgroups, "read", lambda path: paths.append(path) or system.read(path))
     memory.places()
     assert len(paths) == len(set(paths))
+
+
+@pytest.mark.parametrize(("quota", "spares"), [(100_000, False), (200_000, True)])
+def test_a_container_with_one_core_of_many_has_no_time_to_spare(
+    system: System, monkeypatch: pytest.MonkeyPatch, quota: int, spares: bool
+) -> None:
+    monkeypatch.setattr(os, "sched_getaffinity", lambda pid: {*range(8)})
+    monkeypatch.setattr(processors, "on_battery", lambda: False)
+    system.files["/proc/self/cgroup"] = "0::/\n"
+    system.group("", cpu_max=f"{quota} 100000")
+    assert processors.to_spare() is spares
 
 
 def test_from_inside_of_a_container_its_group_is_the_root(system: System) -> None:

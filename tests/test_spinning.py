@@ -493,12 +493,16 @@ def test_there_is_no_room_on_a_machine_without_time_to_spare() -> None:
     assert not spin.has_room
 
 
-def test_a_battery_is_noticed(tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", ["BAT0", "CMB0", "macsmc-battery"])
+def test_a_battery_is_noticed(tmp_path: Path, name: str) -> None:
     assert not on_battery(tmp_path)
-    (tmp_path / "BAT0").mkdir()
+    (tmp_path / name).mkdir()
+    (tmp_path / name / "type").write_text("Battery\n")
     assert not on_battery(tmp_path)  # it says nothing
-    status = tmp_path / "BAT0" / "status"
+    status = tmp_path / name / "status"
     status.write_text("Charging\n")
     assert not on_battery(tmp_path)
     status.write_text("Discharging\n")
     assert on_battery(tmp_path)
+    (tmp_path / name / "scope").write_text("Device\n")  # that of a mouse
+    assert not on_battery(tmp_path)

@@ -9,9 +9,9 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable
-from io import FileIO
 from typing import Any
 
+from cloudburst_runtime.shell import cgroups
 from cloudburst_runtime.shell.affinity import bind, free
 from cloudburst_runtime.shell.libc import LIBC
 
@@ -52,8 +52,8 @@ def here() -> int:
 
 
 def to_spare() -> bool:
-    """Whether this process has more than one processor, and the machine is not on its battery."""
-    return len(os.sched_getaffinity(0)) > 1 and not on_battery()
+    """Whether this process may keep more than one processor busy, and the machine is not on its battery."""
+    return cgroups.cores() > 1 and not on_battery()
 
 
 def on_battery(supplies: str | os.PathLike[str] = "/sys/class/power_supply") -> bool:
@@ -64,8 +64,6 @@ def on_battery(supplies: str | os.PathLike[str] = "/sys/class/power_supply") -> 
 
 
 def _discharges(supply: str) -> bool:
-    """Whether this supply is a battery that is being used."""
-    if os.path.basename(supply).startswith("BAT"):
-        with contextlib.suppress(OSError), FileIO(os.path.join(supply, "status")) as status:
-            return status.read().strip() == b"Discharging"
-    return False
+    """Whether this supply is a battery that is being used, and not that of a mouse or the like."""
+    said = (cgroups.read(os.path.join(supply, name)).strip() for name in ("type", "scope", "status"))
+    return next(said) == "Battery" and next(said) != "Device" and next(said) == "Discharging"
