@@ -95,8 +95,8 @@ $(VENV)/.bench: pyproject.toml $(VENV)/.base
 bench: $(VENV)/.bench  ## this project, its peers and the machine's limit: about an hour; QUICK=1: three
 	$(BIN)/python -m benchmarks $(if $(QUICK),--quick) $(if $(RESUME),--resume) --json out/bench.json
 
-bench-report: $(VENV)/.base  ## docs/benchmarks.md, docs/latency.md and the README's table, from make bench
-	$(BIN)/python -m benchmarks.report out/bench.json --readme README.md
+bench-report: $(VENV)/.base  ## docs/benchmarks.md, docs/latency.md and the README's table, from make bench or the published run
+	$(BIN)/python -m benchmarks.report $(or $(wildcard out/bench.json),docs/figures.json.gz) --readme README.md
 
 records: $(VENV)/.base  ## record the example notebooks again, after a change that is meant
 	@for notebook in notebooks/*.ipynb; do record=notebooks/records/$$(basename $$notebook .ipynb); \

@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from benchmarks.cases.arrays import AROUND
+from benchmarks.cases.arrays import AROUND, UNMAPPED
 from benchmarks.cases.calls import BESIDE_ZMQ
 from benchmarks.cases.chains import HOP, ON_TWO
 from benchmarks.cases.levels import LATENCY, label
+from benchmarks.cases.store import GET_FIRST, HELD, PUT_READ, REWRITTEN
 from benchmarks.chosen import OURS, Result, by_name, ours, row
 from benchmarks.table import figure_text
 
@@ -176,13 +177,21 @@ GOALS = (
     *(Goal(f"{name}, ahead of the best peer", ahead(name), 5.0, least=True) for name in BURST),
     Goal("10 × 8 MB, hot, beyond the time in one process", beyond("10 × 8 MB, hot", AROUND), 0.25e-3, "s"),
     Goal("10 × 8 MB, cold, to one process on newly mapped memory", to_limit("10 × 8 MB, cold"), 1.5),
+    Goal("the same of cold arrays whose memory is new to the executor", to_limit(UNMAPPED), 1.5),
     Goal("get inside a function, 8 B", median("get inside a function, 8 B"), 3e-6, "s"),
     Goal("get inside a function, 8 MB", median("get inside a function, 8 MB"), 8e-6, "s"),
     Goal("put from the client, 8 B, to a ping-pong", to_limit("put from the client, 8 B"), 2.0),
+    Goal("the same of a key that a function reads", to_limit(PUT_READ), 2.0),
     Goal("get from the client, 8 B, to a ping-pong", to_limit("get from the client, 8 B"), 1.5),
     Goal("the same of another key each time", to_limit("get of 1,000 keys in turn, 8 B"), 1.5),
     Goal("put from the client, 8 MB, to a copy", to_limit("put from the client, 8 MB"), 1.6),
+    Goal(
+        "the same under a new key, to a copy into new memory",
+        to_limit("put of a new key each time, 8 MB"),
+        1.6,
+    ),
     Goal("get from the client, 8 MB", median("get from the client, 8 MB"), 0.1e-3, "s"),
+    Goal("the first get of what a function has put", median(GET_FIRST), 0.1e-3, "s"),
     Goal("shared counter, to a ping-pong", to_limit(COUNTER), 2.5),
     Goal("random DAGs at dsc, to lww", at_level("dsc", "p50"), 1.3),
     Goal("their p99, to that of lww", at_level("dsc", "p99"), 2.0),
@@ -202,6 +211,8 @@ GOALS = (
     Goal("a call among the most in flight, to one among a tenth", last_step("calls in flight"), 1.3),
     Goal("a node of the largest DAGs, to one of those a tenth the size", last_step("DAG nodes"), 1.3),
     Goal("memory for each small key", per_key, 500.0, "B"),
+    Goal("the same of one with eight versions", median(REWRITTEN), 500.0, "B"),
+    Goal("the same of one that a function has read", median(HELD), 500.0, "B"),
 )
 """In the order of the cases."""
 

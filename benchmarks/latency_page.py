@@ -8,14 +8,25 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from benchmarks import large_put, runs
+from benchmarks import large_put, runs, start
 from benchmarks.cases import spins
 from benchmarks.cases.arrays import AROUND
 from benchmarks.cases.chains import HOP
-from benchmarks.cases.stages import GROUP, PUT_BYTES, TOTAL, WHOLES, put_title, title
+from benchmarks.cases.stages import (
+    BURST_CALLS,
+    BURST_SHARES,
+    GROUP,
+    PUT_BYTES,
+    TOTAL,
+    WHOLES,
+    burst_title,
+    put_title,
+    start_title,
+    title,
+)
 from benchmarks.chosen import ours, row
 from benchmarks.goals import AWAITED, in_plain_python, verdicts
-from benchmarks.table import seconds_text
+from benchmarks.table import figure_text, seconds_text
 from cloudburst_runtime.config import SPIN_US
 
 PAGE = """\
@@ -69,7 +80,7 @@ Where to wake another core takes long, a client that makes such calls one by one
 its own ([`shell/handoff.py`](../runtime/cloudburst_runtime/shell/handoff.py)). It tries both ways, and keeps
 to the faster one; on one core, nothing that one process does is hidden behind another's work.
 
-{looking}{longer}{floors}{put}## What tracing costs when it is off
+{looking}{longer}{floors}{burst}{put}{start}## What tracing costs when it is off
 
 Nothing. A runtime that is started with `trace=True` puts its stamps in front of the core, the socket's
 `wait` and the sandbox, once, when a process starts
@@ -88,8 +99,9 @@ the thread that has most, the client's included; of a run that has only their su
 
 A ping-pong here is one across two cores, which is the kinder measure: a client and its executor may share one
 core, and so may plain Python's processes, which is why these can be below the limit. Of the rows for the
-store, a *get* is of a key that was read before, unless it says otherwise; a small *put* and the counter's
-increment are left for the store, and not waited for.
+store, unless they say otherwise, a *get* is of a key that was read before, and a *put* overwrites a key
+that no other process holds. Then a small one is left for the store, as the counter's increment is, and not
+waited for. Where the usual case is the easiest one, the next rows hold harder ones to the same goal.
 
 {goals}
 {machines}"""
@@ -144,6 +156,30 @@ processor's caches full of the array.
 
 """
 
+BURST_TEXT = """\
+## What many calls at once take of the processors
+
+One of {calls:,} no-ops takes {client} in the client, and {runtime} in the runtime's processes together.
+The client is one thread, which allows {by_client:,.0f} calls a second; {cores} cores allow
+{by_cores:,.0f} for both.
+
+"""
+
+START_TEXT = """\
+## What a start is made of
+
+A new interpreter imports, step by step, what the client or the supervisor does; each step has what it adds of
+time and memory (PSS). The client's `import` is its steps up to `cloudburst_nb`, without the interpreter. `up`
+waits for all of the supervisor's, and the client takes its last step meanwhile.
+
+{table}
+
+What the first result takes beyond the supervisor's steps goes into the forks, the connections and the call.
+What memory there is at rest beyond both sums is mostly the pages that the node and the executors have copied:
+a forked process copies each one on which it counts a reference.
+
+"""
+
 MACHINES_TEXT = """
 ## The same goals on other machines
 
@@ -162,6 +198,10 @@ WHY = {
     "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "spread over": "each of the eleven functions is a step of its own then, with an executor's stages from "
     "**receive** to **end**; the limit's processes pass five messages on as one",
+    "a function reads": "the put waits for the store, which tells the executor that holds the key before it "
+    "answers: two processes are woken, and Python is at work in three",
+    "first get": "the store is asked, as for another small key, and the memory is held and mapped",
+    "new memory": "the system gives out and clears each page as it is first written to",
     "another key": "the store is asked, and answers: a ping-pong, and Python at work at both ends",
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. Two executors mostly have a core each, and the next one "
@@ -170,7 +210,7 @@ WHY = {
     "to twice as long while other machines use the same core of the host, and a share of waking the client, "
     "which sleeps for a long chain. " + AWAKE,
     "calls at once": "they cost processor time, not waiting: the client's stages and the executors', on "
-    "cores that three processes share; each call has a future, a header and retries of its own",
+    "cores that three processes share (see above); each call has a future, a header and retries of its own",
     "shared counter": "it is a call that writes: the stages of a no-op, and within **run** a write "
     "that is encoded and left for the store. That takes many of them at a time, on the same two cores",
     "get from the client": "the store keeps a client informed of what it reads again and again; what is "
@@ -199,9 +239,8 @@ WHY = {
     "(`tests/test_growth.py` counts them); the time differs with which processes share a core",
     "in flight": "client and executor execute no more bytecodes for a call (`tests/test_growth.py` counts "
     "them), but of a few calls at once each still travels by itself, and three processes share two cores",
-    "import": "modules are read and run, which takes as long as the machine needs for it at that time: what "
-    "others need for theirs says how fast that is",
-    "up, to the first": "what the runtime's processes do in that time is mostly to import, and to fork",
+    "import": "modules are read and run (the table on a start)",
+    "up, to the first": "what the supervisor does in that time is mostly to import (the table on a start)",
     "ahead of": "it is the no-op call, whose stages are above",
     "pyzmq": "it is the no-op call, whose stages are above",
     "cold": "it is the hot call, and before it each of ten values is asked of the store, and mapped",
@@ -209,16 +248,18 @@ WHY = {
     "travels along; the functions of the case do nothing but read. The stages at each level are above",
     "that of lww": "the slowest DAGs are those that have to fetch a version which fits what they have read",
     "down": "each process of the runtime is told to end, and waited for",
-    "memory at rest": "the client, which is the user's own interpreter, is over a quarter of it, and NumPy, "
-    "which the supervisor imports for all executors, a sixth. A forked process copies each page on which it "
-    "counts a reference: 4 to 5 MB. Without NumPy the goal would be met; but then each executor "
-    "that needs it would import its own, within a call",
+    "memory at rest": "see the table on a start. The client is the user's own interpreter. The supervisor "
+    "imports NumPy for all executors: else each one that needs it would import its own, within a call",
     "processor at rest": "it is the timers of the node and the executors, each of which wakes a process",
     "wake-ups at rest": "the count begins half a second after a call, and has the timers which that has "
     "left, each of which runs out once",
     "more keys": "a call touches no key; the time differs with which processes share a core",
     "largest DAGs": "a trigger grows with the DAG by a byte and a bit for each node "
     "(`tests/test_trails.py`); the time differs with which processes share a core",
+    "versions": "the store keeps the latest versions of a key, eight unless `cb.up(history=…)` says less; "
+    "each is a value, its stamp and its number",
+    "has read": "an executor holds what it has read, with its version, and the store notes whom to tell of a "
+    "change",
     "small key": "it is the key, its value, its version and their entries in the store's tables",
     "get inside": "no message is sent: the key is looked up, its version noted, and its value unpickled",
 }
@@ -242,7 +283,9 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
         looking=_looking(result),
         longer=_longer(result),
         floors=_floors(result),
+        burst=_burst(result),
         put=_put(result),
+        start=_start(result),
         goals="\n".join(_goals(result)),
         machines=MACHINES_TEXT.format(table="\n".join(runs.table(known))) if known else "",
         traced=_median(row(result, TOTAL)),
@@ -304,6 +347,40 @@ def _put(result: dict[str, Any]) -> str:
     return PUT_TEXT.format(
         megabytes=PUT_BYTES // 10**6, copy=copy, table="\n".join(_table(measured, large_put.STAGES))
     )
+
+
+def _burst(result: dict[str, Any]) -> str:
+    """The section on the processor time of many calls; empty if that was not measured."""
+    client, runtime = (row(result, burst_title(who)) for who in BURST_SHARES)
+    if not (client and runtime):
+        return ""
+    cores = result["machine"]["cores"]
+    return BURST_TEXT.format(
+        calls=BURST_CALLS,
+        client=_median(client),
+        runtime=_median(runtime),
+        cores=cores,
+        by_client=1 / client["p50"],
+        by_cores=cores / (client["p50"] + runtime["p50"]),
+    )
+
+
+def _start(result: dict[str, Any]) -> str:
+    """The section on the steps of a start; empty if these were not measured."""
+    lines = [f"| process | step | {' | '.join(start.UNITS)} |", "|---|---|" + "---:|" * len(start.UNITS)]
+    for process, steps in start.STEPS.items():
+        took = {}
+        for step in (start.INTERPRETER, *steps):
+            found = [row(result, start_title(process, step, what)) for what in start.UNITS]
+            if not all(found):
+                return ""
+            took[step] = [each["p50"] for each in found if each]
+        took["**the sum**"] = [sum(column) for column in zip(*took.values(), strict=True)]
+        for step, figures in took.items():
+            lines.append(
+                f"| {process} | {step} | {' | '.join(map(figure_text, figures, start.UNITS.values()))} |"
+            )
+    return START_TEXT.format(table="\n".join(lines))
 
 
 def _longer(result: dict[str, Any]) -> str:

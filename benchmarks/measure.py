@@ -214,9 +214,9 @@ def rehearsed(probe: Probe, lead_seconds: float = 0.0) -> Probe:
     return block
 
 
-def sparing(probe: Probe) -> Probe:
+def sparing(probe: Probe, count_max: int = SPARING_COUNT_MAX) -> Probe:
     """The same with few samples in a block, for each keeps much memory."""
-    return lambda count, seconds: probe(min(count, SPARING_COUNT_MAX), seconds)
+    return lambda count, seconds: probe(min(count, count_max), seconds)
 
 
 def all_but(call: Callable[[], float]) -> Probe:

@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 from benchmarks import work
-from benchmarks.measure import Probe, rehearsed, timed
+from benchmarks.measure import Probe, check, rehearsed, timed
 from benchmarks.our_runtime import Runtime
 
 ASKING_SECONDS, ASKING_SECONDS_PER_KEY = 5e-3, 50e-6
@@ -133,6 +133,21 @@ class Growth(Runtime):
             self._before = memory(children_of())
         self._fill(count)
         return lambda *_: [(memory(children_of()) - self._before) / count]
+
+    def bytes_per_used_key(self, count: int, writes: int, is_read: bool) -> Probe:
+        """The same of keys that were written so often, and perhaps read by a function."""
+        from benchmarks.processes import children_of, memory
+
+        def read(cloudburst: Any) -> int:
+            return sum(len(cloudburst.get(f"filled{index}")) for index in range(count))
+
+        before = memory(children_of())
+        for turn, index in itertools.product(range(writes), range(count)):
+            self.cb.put(f"filled{index}", b"%8d" % turn)
+        self.cb.get("filled0")  # the store has taken all that was left for it
+        if is_read:
+            check(self._function("read", read)().get(), 8 * count)
+        return lambda *_: [(memory(children_of()) - before) / count]
 
     def _fill(self, count: int) -> None:
         for index in range(getattr(self, "_filled", 0), count):

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from benchmarks import dags, stores, work
-from benchmarks.measure import Probe, abreast, all_but, sparing, timed
+from benchmarks.measure import Probe, abreast, all_but, check, sparing, timed
 from benchmarks.our_runtime import Call, Runtime
 from benchmarks.writers import Writers
 
@@ -27,6 +27,11 @@ class State(Runtime):
             lambda: call().get(), expect=work.sum_of_arrays(size), before=store if state == "cold" else None
         )
 
+    def arrays_unmapped(self, size: int) -> Probe:
+        """Cold arrays that all stay, so that each lies in memory which no executor has touched."""
+        call, store = self._stored_arrays(size, deletes=False)
+        return sparing(timed(lambda: call().get(), expect=work.sum_of_arrays(size), before=store), 1)
+
     def around_sum(self, size: int) -> Probe:
         """What a call that sums hot arrays takes besides the sum."""
         call = self._stored_arrays(size, work.time_of_total)[0]
@@ -36,7 +41,7 @@ class State(Runtime):
         return self._stored_arrays(size)[0]
 
     def _stored_arrays(
-        self, size: int, sums: Callable[..., float] = work.total
+        self, size: int, sums: Callable[..., float] = work.total, deletes: bool = True
     ) -> tuple[Call, Callable[[], None]]:
         """What sums ten arrays of the store, and what puts new ones in their place."""
         total = self._function(sums.__name__, sums)
@@ -44,7 +49,7 @@ class State(Runtime):
         kept: list[str] = []
 
         def store() -> None:
-            for key in kept:
+            for key in kept if deletes else ():
                 self.cb.delete(key)
             kept[:] = [f"array{next(self._names)}" for _ in arrays]
             for key, array in zip(kept, arrays, strict=True):
@@ -59,7 +64,15 @@ class State(Runtime):
 
     def counter(self) -> Probe:
         call = self.counting()
-        return timed(lambda: call().get())
+        bumps = timed(lambda: call().get())
+
+        def block(count: int, seconds: float) -> list[float]:
+            before = self.cb.get("counter", 0)
+            samples = bumps(count, seconds)
+            check(self.cb.get("counter") - before, len(samples))
+            return samples
+
+        return block
 
     def counting(self) -> Call:
         def bump(cloudburst: Any) -> None:
@@ -71,6 +84,31 @@ class State(Runtime):
     def put(self, size: int) -> Probe:
         value = work.value_of(size)
         return timed(lambda: self.cb.put(f"value{size}", value))
+
+    def put_read(self, size: int) -> Probe:
+        """Before each put a function reads the key, so that its executor holds it."""
+        value, read = (
+            work.value_of(size),
+            self._function("read_one", lambda cloudburst: len(cloudburst.get("read"))),
+        )
+        self.cb.put("read", value)
+        return timed(lambda: self.cb.put("read", value), before=lambda: check(read().get(), size))
+
+    def get_first(self, size: int) -> Probe:
+        """Of a key that a function has just put."""
+        write = self._function(
+            f"write{size}", lambda cloudburst, key: cloudburst.put(key, work.value_of(size))
+        )
+        key = ""
+
+        def anew() -> None:
+            nonlocal key
+            if key:
+                self.cb.delete(key)
+            key = f"first{next(self._names)}"
+            write(key).get()
+
+        return timed(lambda: self.cb.get(key).nbytes, expect=size, before=anew)
 
     def put_and_get(self, kind: str, size: int) -> Probe:
         data = work.data_of(kind, size)

@@ -1,6 +1,6 @@
 """This project as a contender: two executors, as any user would use it.
 
-Law: public names of `cloudburst_nb` only, but for what `benchmarks.writers` and `benchmarks.large_put` do.
+Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put` and `start` do.
 """
 
 from __future__ import annotations
@@ -11,13 +11,14 @@ import time
 from functools import partial
 from typing import Any
 
-from benchmarks import large_put, pauses, work
+from benchmarks import large_put, pauses, start, work
 from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
 from benchmarks.our_notebook import Notebook
 from benchmarks.our_programs import Programs
 from benchmarks.our_runtime import Call
 from benchmarks.our_state import State
+from benchmarks.processes import children_of, cpu_seconds
 from benchmarks.travelling import Define, Mapper
 
 
@@ -112,6 +113,23 @@ class Cloudburst(Programs, State, Notebook):
             ("put", size),
             lambda: partial(large_put.stages_of, partial(self.cb.put, "staged", work.value_of(size))),
         )
+
+    def start_step(self, process: str, part: str) -> Probe:
+        """What one step of a start takes."""
+        return self._part(part, ("start", process), lambda: partial(start.steps_of, process))
+
+    def burst_share(self, who: str, calls: int) -> Probe:
+        """The processor time that the client or the runtime takes for one of so many calls at once."""
+        burst = self.burst(calls)
+
+        def shares(count: int, seconds: float) -> list[dict[str, float]]:
+            pids = children_of()
+            client, runtime = time.process_time(), cpu_seconds(pids)
+            made = calls * len(burst(count, seconds))
+            client, runtime = time.process_time() - client, cpu_seconds(pids) - runtime
+            return [{"client": client / made, "runtime": runtime / made}]
+
+        return self._part(who, ("burst", calls), lambda: shares)
 
     def calling(self) -> Call:
         return lambda: self.same(1)

@@ -7,6 +7,7 @@ Law: nothing is typed that can be computed; the same figures give the same page.
 from __future__ import annotations
 
 import argparse
+import gzip
 import json
 from collections.abc import Iterator
 from pathlib import Path
@@ -29,12 +30,14 @@ from benchmarks.our_growth import SPREAD_SECONDS
 from benchmarks.table import HEADINGS, cells, ratio_text, title
 
 PICTURE = "images/benchmarks.png"
+FIGURES = "figures.json.gz"
+"""Of the run that the pages show, beside them."""
 
 INTRODUCTION = """\
 # Benchmarks
 
 This page is generated: `make bench` measures, `make bench-report` writes the page and its picture from the
-figures. {effort}
+figures, which lie beside it ([`{figures}`]({figures})). {effort}
 
 Measured on {date}: {cores} cores ({processor}), {system}, Python {python}, cloudburst-nb {version};
 {minutes:.0f} minutes in all.
@@ -151,7 +154,7 @@ ARRAYS_NOTE = """\
 *Cold* arrays are new for each call. This project, Ray and Dask have stored them before the time is taken (see
 *put from the client* for that), while the pools and ipyparallel send them within it; the pools do so with
 hot ones, too. The limit maps its memory for each sum. An executor keeps the mappings of memory that is used
-again, which is how it can be below that.
+again, which is how it can be below that; memory that it has not mapped is a case of its own.
 """
 
 CODE_NOTE = """\
@@ -180,27 +183,28 @@ NOTES = {
 def main(arguments: list[str] | None = None) -> None:
     """Read the figures; write the pages, the picture, and the README's table."""
     parser = argparse.ArgumentParser(prog="python -m benchmarks.report", description="Write the page.")
-    parser.add_argument("json", help="what python -m benchmarks has written")
+    parser.add_argument("json", help=f"what python -m benchmarks has written, or docs/{FIGURES}")
     parser.add_argument("--docs", default="docs", help="the directory of the pages")
     parser.add_argument("--readme", default="", help="a README to put the most important figures into")
     options = parser.parse_args(arguments)
     try:
-        text = Path(options.json).read_text()
+        data = Path(options.json).read_bytes()
     except FileNotFoundError:
         parser.error(f"there are no figures in {options.json}: make bench measures them")
-    result = json.loads(text)
+    result = json.loads(gzip.decompress(data) if options.json.endswith(".gz") else data)
     write(result, Path(options.docs))
     if options.readme:
         digest.update(result, Path(options.readme))
 
 
 def write(result: dict[str, Any], docs: Path) -> None:
-    """The pages and the picture, and what the run says of the goals, for the pages to come."""
+    """The pages, the picture and their figures, and what the run says of the goals, for the pages to come."""
     from benchmarks.picture import draw
 
     picture = docs / PICTURE
     picture.parent.mkdir(parents=True, exist_ok=True)
     draw(result, picture)
+    (docs / FIGURES).write_bytes(gzip.compress(json.dumps(result).encode(), mtime=0))
     (docs / "benchmarks.md").write_text(page(result))
     if stages := latency_page.page(result, runs.keep(result, docs)):
         (docs / "latency.md").write_text(stages)
@@ -224,6 +228,7 @@ def introduction(result: dict[str, Any]) -> str:
         version=machine["cloudburst-nb"],
         minutes=result["seconds"] / 60,
         picture=PICTURE,
+        figures=FIGURES,
         effort=quick if result["quick"] else "",
     ).replace(" \n", "\n")
 

@@ -390,8 +390,10 @@ def describe(
 def best_peer(
     measured: list[tuple[Entry, list[list[float]]]],
 ) -> tuple[Entry, list[list[float]]] | None:
-    """The peer with the lowest median."""
-    peers = [(entry, rounds) for entry, rounds in measured if entry.role == "peer"]
+    """The peer with the lowest median. One below nothing is a difference that noise has made."""
+    peers = [
+        (entry, rounds) for entry, rounds in measured if entry.role == "peer" and figures(rounds).p50 >= 0
+    ]
     return min(peers, key=lambda pair: figures(pair[1]).p50, default=None)
 
 

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 import benchmarks.cases  # noqa: F401  registers the cases
-from benchmarks import digest, goals, large_put, latency_page, report, run
+from benchmarks import digest, goals, large_put, latency_page, report, run, start
 from benchmarks.__main__ import chosen
 from benchmarks.case import FULL, QUICK, Case
 from benchmarks.cases import spins
 from benchmarks.cases.chains import ON_TWO
-from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, put_title, title
+from benchmarks.cases.stages import GROUP, TOTAL, WHOLES, burst_title, put_title, start_title, title
 from benchmarks.contender import PEERS
 from cloudburst_runtime.shell.tracing import DAG_STAGES, STAGES
 from tests.benchmarking import entry, result_of
@@ -145,6 +145,27 @@ def test_the_page_has_the_stages_of_a_large_put_if_they_were_measured() -> None:
     assert f"| **seal** | {large_put.STAGES['seal']} | 20.0 µs | 20.0 µs | 20% |" in page
     assert "by one thread, takes 15.0 µs" in page
     assert "stages of a put of" not in latency_page.page(result_of(*STAGED))
+
+
+def test_the_page_has_the_steps_of_a_start_if_all_were_measured() -> None:
+    measured = [
+        case(start_title(process, step, what), GROUP, ours=figure)
+        for process, steps in start.STEPS.items()
+        for step in (start.INTERPRETER, *steps)
+        for what, figure in (("time", 0.02), ("memory", 3e6))
+    ]
+    page = latency_page.page(result_of(*STAGED, *measured))
+    assert (
+        "| supervisor | NumPy | 20.0 ms | 3.00 MB |\n| supervisor | **the sum** | 80.0 ms | 12.0 MB |" in page
+    )
+    assert "start is made of" not in latency_page.page(result_of(*STAGED, *measured[:-1]))
+
+
+def test_the_page_says_what_rate_the_processor_time_of_many_calls_allows() -> None:
+    client, runtime = case(burst_title("client"), ours=20 * US), case(burst_title("runtime"), ours=30 * US)
+    result = result_of(*STAGED, client, runtime)
+    result["machine"]["cores"] = 2
+    assert "allows 50,000 calls a second; 2 cores allow\n40,000 for both" in latency_page.page(result)
 
 
 def test_the_page_says_what_looks_of_each_length_gain_and_cost() -> None:

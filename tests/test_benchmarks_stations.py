@@ -23,6 +23,7 @@ from benchmarks import calm, machine, measure, report, run, stations, work
 from benchmarks.__main__ import chosen, main
 from benchmarks.bare import Bare
 from benchmarks.case import FULL, QUICK, Case
+from benchmarks.chosen import ours
 from benchmarks.contender import CONTENDERS, Contender, contender_class
 from benchmarks.lives import Lives
 from benchmarks.processes import cpu_seconds
@@ -346,6 +347,19 @@ def test_cases_with_probes_of_their_own_run_against_a_real_runtime() -> None:
     assert [case["notes"] for case in result["cases"]] == [{}] * 9
     assert [len(case["rows"]) for case in result["cases"]] == [3, 3, 1, 1, 2, 1, 1, 2, 4]
     assert all(row["p50"] > 0 for case in result["cases"] for row in case["rows"])
+
+
+@pytest.mark.processes
+def test_so_do_the_harder_cases_of_the_goals_and_the_steps_of_a_start() -> None:
+    wanted = [
+        case for text in ("that a function", "what a function", "not mapped") for case in chosen(QUICK, text)
+    ]
+    wanted += [*chosen(FULL, "supervisor: NumPy"), *chosen(FULL, "processor time of 2,000")]
+    result = run.Bench(TINY, [], lambda line: None).run(
+        dataclasses.replace(case, rounds=1) for case in wanted
+    )
+    assert [case["notes"] for case in result["cases"]] == [{}] * 8
+    assert all(ours(case)["p50"] > 0 for case in result["cases"])
 
 
 @pytest.mark.processes

@@ -107,8 +107,13 @@ def test_page_and_picture_are_written_from_the_figures_alone(tmp_path: Path) -> 
     assert "*did not take part: gone is not installed*" in page
     assert "it \\| did not answer" in page
     assert (tmp_path / "docs" / "images" / "benchmarks.png").read_bytes().startswith(b"\x89PNG")
-    report.main([str(figures), "--docs", str(tmp_path / "again")])
+    report.main([str(tmp_path / "docs" / report.FIGURES), "--docs", str(tmp_path / "again")])
     assert (tmp_path / "again" / "benchmarks.md").read_text() == page
+
+
+def test_a_peer_that_seems_to_take_less_than_no_time_is_not_the_best() -> None:
+    noisy, plain = (entry("peer", "noisy"), [[-5e-4]]), (entry("peer", "plain"), [[5e-4]])
+    assert run.best_peer([noisy, plain]) == plain
 
 
 def test_the_picture_takes_points_and_bars_from_the_cases() -> None:

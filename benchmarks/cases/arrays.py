@@ -8,6 +8,7 @@ GROUP = "Ten arrays summed by a function"
 SIZES = (10_000, 100_000, 1_000_000, 8_000_000)
 SIZES_QUICK = (10_000, 8_000_000)
 AROUND = "10 × 8 MB, hot, all but the sum"
+UNMAPPED = "10 × 8 MB, cold, in memory that the executor has not mapped"
 
 
 @cases_of
@@ -27,6 +28,14 @@ def arrays(effort: Effort) -> list[Case]:
         for state in ("hot", "cold")
         for size in (SIZES_QUICK if effort.quick else SIZES)
     ]
+
+
+@cases_of
+def unmapped(effort: Effort) -> list[Case]:
+    """The usual cold arrays take the place of others, whose memory the executor has mapped."""
+    size, own = SIZES[-1], {"only_for": "unmapped"}
+    limit = "in_process", (size, "cold")
+    return [Case(GROUP, UNMAPPED, "arrays_unmapped", (size,), limit, peers=False, options=own)]
 
 
 @cases_of

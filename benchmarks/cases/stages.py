@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from benchmarks import large_put
+from benchmarks import large_put, start
 from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Where the time of a call goes"
@@ -30,6 +30,7 @@ WHOLES = (
     Whole("shared counter", ("counting",)),
     Whole("10 × 8 MB, hot", ("summing", 8_000_000)),
     Whole("10 at once and their sum", ("fanning", 10)),
+    Whole("the same on two executors", ("fanning", 10), IN_TURN),
     Whole("chain of 2 on two executors", ("chaining", 2), IN_TURN),
     Whole("chain of 10 on two executors", ("chaining", 10), IN_TURN),
     Whole(
@@ -41,11 +42,23 @@ WHOLES = (
 )
 
 PUT_BYTES = 8_000_000
+BURST_CALLS = 2_000
+BURST_SHARES = ("client", "runtime")
 
 
 def put_title(stage: str) -> str:
     """What the case of a stage of a large put is called."""
     return f"put of {PUT_BYTES // 10**6} MB: {stage}"
+
+
+def start_title(process: str, step: str, what: str) -> str:
+    """What the case of the time or the memory of a step of a start is called."""
+    return f"start of the {process}: {start.part(step, what)}"
+
+
+def burst_title(who: str) -> str:
+    """What the case of somebody's processor time for many calls is called."""
+    return f"processor time of {BURST_CALLS:,} calls at once: {who}"
 
 
 def title(whole: Whole, stage: str) -> str:
@@ -95,4 +108,32 @@ def stages_of_a_put(effort: Effort) -> list[Case]:
             options=TRACED,
         )
         for name in (() if effort.quick else large_put.STAGES)
+    ]
+
+
+@cases_of
+def steps_of_a_start(effort: Effort) -> list[Case]:
+    """The time and the memory of each step, for client and supervisor."""
+    return [
+        Case(
+            GROUP,
+            start_title(process, step, what),
+            "start_step",
+            (process, start.part(step, what)),
+            peers=False,
+            unit=unit,
+            options=TRACED,
+        )
+        for process, steps in ({} if effort.quick else start.STEPS).items()
+        for step in (start.INTERPRETER, *steps)
+        for what, unit in start.UNITS.items()
+    ]
+
+
+@cases_of
+def shares_of_a_burst(effort: Effort) -> list[Case]:
+    """Who computes for how long for one of many calls."""
+    return [
+        Case(GROUP, burst_title(who), "burst_share", (who, BURST_CALLS), peers=False)
+        for who in (() if effort.quick else BURST_SHARES)
     ]

@@ -16,6 +16,11 @@ WORDS = 5_000
 WRITERS = 100
 WRITTEN, WRITTEN_QUICK = 20_000, 5_000
 BYTES_MAX_SMALL = 100_000
+PUT_READ = "put of a key that a function reads, 8 B"
+GET_FIRST = "first get of what a function has put, 8 MB"
+REWRITTEN = "memory of a small key that was written eight times"
+HELD = "memory of a small key that a function has read"
+USED, USED_QUICK = 50_000, 3_000
 WAYS = (
     ("put from the client", "put"),
     ("get from the client", "get"),
@@ -54,11 +59,40 @@ def in_turn(effort: Effort) -> list[Case]:
 
 
 @cases_of
+def shared(effort: Effort) -> list[Case]:
+    """Keys that a function uses, too."""
+    limit = messages_limit("ping_pong")
+    return [
+        Case(GROUP, PUT_READ, "put_read", (8,), peers=False, **limit),
+        Case(GROUP, GET_FIRST, "get_first", (8_000_000,), peers=False, **limit),
+    ]
+
+
+@cases_of
 def new_memory(effort: Effort) -> list[Case]:
     """Arrays that all stay, so that no memory is used again: the limit is NumPy's copy into a new array."""
     size = 8_000_000
     name, own = f"put of a new key each time, {size_text(size)}", {"only_for": "new memory"}
     return [Case(GROUP, name, "put_kept", (size,), ("copy_kept", (size,)), peers=False, options=own)]
+
+
+@cases_of
+def used_keys(effort: Effort) -> list[Case]:
+    """The memory of a key that is more than written once."""
+    count = USED_QUICK if effort.quick else USED
+    return [
+        Case(
+            GROUP,
+            name,
+            "bytes_per_used_key",
+            (count, *use),
+            peers=False,
+            unit="B",
+            options={"only_for": name},
+            rounds=1,
+        )
+        for name, use in {REWRITTEN: (8, False), HELD: (1, True)}.items()
+    ]
 
 
 @cases_of

@@ -188,11 +188,16 @@ ray.shutdown()
         return self._compiled(build, (1,), 1 + length)
 
     def compiled_further_hop(self, short: int, long: int) -> Probe:
-        """A block of each length in turn, as the actors serve one graph at a time."""
+        """A block of each length in turn, as the actors serve one graph at a time.
+
+        Now and then a graph takes many times as long for a whole block: of the short one, the best counts.
+        """
         less, more = self.compiled_chain(short), self.compiled_chain(long)
+        usual = math.inf
 
         def block(count: int, seconds: float) -> list[float]:
-            usual = statistics.median(less(count, seconds))
+            nonlocal usual
+            usual = min(usual, statistics.median(less(count, seconds)))
             return [(took - usual) / (long - short) for took in more(count, seconds)]
 
         return block
