@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from cloudburst_runtime import series
+from cloudburst_runtime import definitions, series
 from cloudburst_runtime.errors import SerializationError
-from cloudburst_runtime.series import SEEN_MIN, Series
+from cloudburst_runtime.series import CLASSES_SEEN_MIN, SEEN_MIN, Series
 from cloudburst_runtime.values import Value, decode, encode
 from tests.packing import cell, told
 from tests.test_capturing import SHARING
@@ -69,6 +69,24 @@ def test_what_the_functions_of_rows_reach_is_pickled_once(row: str, tmp_path: Pa
     sent = [each.data for each in mapped(row, made)]
     assert made["Counted"].times == SEEN_MIN + 1
     assert told(sent[::-1], f"[read(n)() for n in range({ROWS})]", tmp_path) == [*range(99 + ROWS, 99, -1)]
+
+
+def test_so_is_a_class_that_can_have_no_definition(tmp_path: Path) -> None:
+    made = cell(f"""{NOTEBOOK}
+    class Visit:
+        def __init__(self, n): self.n = n
+        def go(self): return count() or (add(self.n), total)
+    """)
+    sent = [each.data for each in mapped("Visit(n)", made)]
+    assert made["Counted"].times == CLASSES_SEEN_MIN + 1 < ROWS
+    assert told(sent, f"[read(n).go() for n in range({ROWS})]", tmp_path) == [
+        (100 + n, 1) for n in range(ROWS)
+    ]
+
+
+def test_a_class_that_can_have_one_gets_it_though_its_table_is_long() -> None:
+    made = cell("TABLE = [*range(9_999)]\nclass Looks:\n def get(self): return TABLE[-1]")
+    assert definitions.__name__.encode() in mapped("Looks()", made)[-1].data
 
 
 def test_functions_that_take_turns_have_a_preamble_each_and_nothing_of_the_other() -> None:
@@ -164,3 +182,11 @@ def test_functions_of_a_row_that_share_a_variable_go_on_sharing_it(row: str) -> 
         before = read()
         add(5)
         assert read() == before + 5
+
+
+def test_a_class_keeps_its_definition_between_rows_that_have_functions(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(series, "CLASSES_SEEN_MIN", 3)
+    made = cell(f"{NOTEBOOK}\n    class Plain: ...")
+    assert definitions.__name__.encode() in mapped("Plain() if n % 2 else closure(n)", made)[-1].data

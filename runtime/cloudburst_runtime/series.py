@@ -3,7 +3,7 @@
 Law: each is a whole pickle all the same, and what is one object in it arrives as one. The reader remembers
 nothing. What a function reaches is taken to stay as it is while the series lasts.
 
-Rows with the same functions begin with the same *preamble*: a pickle of these, which ends by dropping what
+Rows with the same code begin with the same *preamble*: a pickle of that, which ends by dropping what
 it has made. The pickler of a row starts with the memo that this has left, so it only refers to all of that.
 A loop makes many functions of one code; so the preamble has a *mould* of each, without closure and defaults.
 """
@@ -19,7 +19,7 @@ from typing import Any
 
 from . import annotated, decorated, inplace, kinds, reads
 from .by_value import ValuePickler, place_of
-from .definitions import Checked
+from .definitions import TRIES_MAX, Checked
 from .makeup import travels_by_name
 from .spelling import collector
 from .streams import File
@@ -30,6 +30,8 @@ PREAMBLES_MAX, PREAMBLES_BYTES_MAX = 256, 1 << 26
 """No further ones are made when there are so many, or they are so long together."""
 SEEN_MIN = 3
 """Of so many rows with the same code, the last is the first to have a preamble."""
+CLASSES_SEEN_MIN = 2 * TRIES_MAX
+"""The same where that is classes alone: until then they may get definitions, which the reader remembers."""
 
 _CONTAINERS = frozenset((tuple, list, dict))
 _HOLDERS = frozenset((functools.partial, MethodType, CellType))
@@ -56,13 +58,18 @@ class Series:
         self.checked: Checked = {}
         self.has_code = self.rebinds = False
         self._seen: dict[tuple[object, ...], int] = {}
+        """How many rows with this code had some of it apart from definitions."""
+        self._last: tuple[object, ...] = ()
         self._preambles: dict[tuple[object, ...], _Preamble] = {}
         self._bytes = 0
         self._plain: dict[type, bool] = {}
 
     def pickler(self, value: object, file: File, buffers: list[memoryview]) -> ValuePickler:
         """The one that is to dump the next value; ``file`` and ``buffers`` get its preamble, if any."""
-        preamble = self._preamble(self._code_in(value)) if self.has_code and not self.rebinds else None
+        last, self._last, preamble = self._last, (), None
+        if self.has_code and not self.rebinds:
+            self._seen[last] = self._seen.get(last, 0) + 1
+            preamble = self._preamble(self._code_in(value))
         if preamble is None:
             return ValuePickler(file, collector(buffers), checked=self.checked)
         file.begin_with(preamble.data, preamble.long)
@@ -70,14 +77,14 @@ class Series:
         return _RowPickler(file, buffers, preamble)
 
     def _preamble(self, code: Code) -> _Preamble | None:
-        key = (*code,)
+        key = self._last = (*code,)
         if (known := self._preambles.get(key)) is not None:
             return known
         is_full = len(self._preambles) >= PREAMBLES_MAX or self._bytes >= PREAMBLES_BYTES_MAX
-        if is_full or FunctionType not in map(type, code.values()):  # classes alone may get definitions
+        if is_full or not code:
             return None
-        seen = self._seen[key] = self._seen.get(key, 0) + 1
-        if seen < SEEN_MIN:
+        seen = self._seen.get(key, 0) + 1
+        if seen < (SEEN_MIN if FunctionType in map(type, code.values()) else CLASSES_SEEN_MIN):
             return None
         new = self._preambles[key] = _Preamble(code)
         self._bytes += new.nbytes
