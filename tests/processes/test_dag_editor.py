@@ -213,6 +213,16 @@ def test_a_competitor_that_has_raised_shows_why_though_the_race_is_won(
     assert "ZeroDivisionError" in page.nodes()["stumbler"]["traceback"]
 
 
+def test_a_competitor_that_was_outrun_does_not_wait_in_a_run_that_is_done(client: Client) -> None:
+    cb.function(lambda: 1, name="hare")
+    cb.function(lambda: time.sleep(3_600), name="tortoise")
+    cb.function(lambda x: x, name="judge")
+    edges = [("hare", "judge"), ("tortoise", "judge")]
+    dag = cb.dag("outrun", functions=["hare", "tortoise", ("judge", [None])], edges=edges)
+    page = Page(client, dag._spec, dag)
+    assert page.run() == {"hare": "done", "tortoise": "cancelled", "judge": "done"}
+
+
 def test_a_failure_is_where_it_happened_and_what_is_before_it_can_be_kept(page: Page) -> None:
     @cb.function
     def add(numbers: list[int]) -> int:

@@ -136,8 +136,6 @@ class Run:
         assert result is not None
         for step in result.steps:
             states[self.names[step.node]] = "done"
-        if result.failure is None:
-            return states
         # Nobody waits for the others any more, and what they give is dropped.
         states = {name: "cancelled" if state == "waiting" else state for name, state in states.items()}
         if self.state != "cancelled" and self.failed_at:
