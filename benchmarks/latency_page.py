@@ -159,8 +159,8 @@ processor's caches full of the array.
 BURST_TEXT = """\
 ## What many calls at once take of the processors
 
-One of {calls:,} no-ops takes {client} in the client, and {runtime} in the runtime's processes together.
-The client is one thread, which allows {by_client:,.0f} calls a second; {cores} cores allow
+One of {calls:,} no-ops takes {client} in the client, its looks for answers included, and {runtime} in the
+runtime's processes together. One interpreter allows {by_client:,.0f} calls a second; {cores} cores allow
 {by_cores:,.0f} for both.
 
 """
@@ -174,9 +174,9 @@ waits for all of the supervisor's, and the client takes its last step meanwhile.
 
 {table}
 
-What the first result takes beyond the supervisor's steps goes into the forks, the connections and the call.
-What memory there is at rest beyond both sums is mostly the pages that the node and the executors have copied:
-a forked process copies each one on which it counts a reference.
+Not in the table are the forks, the connections and the first call; nor the pages that the node and the
+executors copy, which are all on which they count a reference. Of libraries that the suite has loaded too,
+only a share of the pages counts.
 
 """
 
@@ -201,7 +201,8 @@ WHY = {
     "a function reads": "the put waits for the store, which tells the executor that holds the key before it "
     "answers: two processes are woken, and Python is at work in three",
     "first get": "the store is asked, as for another small key, and the memory is held and mapped",
-    "new memory": "the system gives out and clears each page as it is first written to",
+    "new memory": "it has the stages of a put, and a new segment of shared memory to make and to map",
+    "new to the executor": "it is the cold call, in which the executor maps each page as it first reads it",
     "another key": "the store is asked, and answers: a ping-pong, and Python at work at both ends",
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. Two executors mostly have a core each, and the next one "

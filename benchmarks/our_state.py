@@ -64,15 +64,10 @@ class State(Runtime):
 
     def counter(self) -> Probe:
         call = self.counting()
-        bumps = timed(lambda: call().get())
-
-        def block(count: int, seconds: float) -> list[float]:
-            before = self.cb.get("counter", 0)
-            samples = bumps(count, seconds)
-            check(self.cb.get("counter") - before, len(samples))
-            return samples
-
-        return block
+        before = self.cb.get("counter", 0)
+        call().get()
+        check(self.cb.get("counter"), before + 1)  # once: a counter that a client holds is slower to add to
+        return timed(lambda: call().get())
 
     def counting(self) -> Call:
         def bump(cloudburst: Any) -> None:

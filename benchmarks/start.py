@@ -36,10 +36,10 @@ def part(step: str, what: str) -> str:
 
 
 def steps_of(process: str, count: int, seconds: float) -> list[dict[str, float]]:
-    """One sample: that takes as long as a block may."""
-    collects = "" if process == "client" else "import gc; gc.disable()\n"
+    """A block of one sample, however many are asked for: a start takes longer than a block should."""
+    prelude = "" if process == "client" else "import gc; gc.disable()\n"
     wait = "print(flush=True); input()\n"
-    program = collects + wait + "".join(f"import {names}\n{wait}" for names in STEPS[process].values())
+    program = prelude + wait + "".join(f"import {names}\n{wait}" for names in STEPS[process].values())
     times, sizes, began = [], [0], time.perf_counter()
     with subprocess.Popen(
         [sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0

@@ -33,9 +33,9 @@ def arrays(effort: Effort) -> list[Case]:
 @cases_of
 def unmapped(effort: Effort) -> list[Case]:
     """The usual cold arrays take the place of others, whose memory the executor has mapped."""
-    size, own = SIZES[-1], {"only_for": "unmapped"}
+    size, own, rounds = SIZES[-1], {"only_for": "unmapped"}, effort.more_rounds
     limit = "in_process", (size, "cold")
-    return [Case(GROUP, UNMAPPED, "arrays_unmapped", (size,), limit, peers=False, options=own)]
+    return [Case(GROUP, UNMAPPED, "arrays_unmapped", (size,), limit, peers=False, options=own, rounds=rounds)]
 
 
 @cases_of

@@ -20,6 +20,7 @@ from benchmarks.processes import children_of
 from benchmarks.travelling import Define, Mapper
 
 NAMESPACE = "benchmarks"
+TRIES_MAX = 3
 FIRST_CALLS, FIRST_SECONDS_MAX = 20, 1.0
 """The first few calls of a compiled graph can take longer than a whole block, so they go by count."""
 
@@ -190,15 +191,16 @@ ray.shutdown()
     def compiled_further_hop(self, short: int, long: int) -> Probe:
         """A block of each length in turn, as the actors serve one graph at a time.
 
-        Now and then a graph takes many times as long for a whole block: of the short one, the best counts.
+        Now and then the short graph is the slower one for a whole block: then it is measured again.
         """
         less, more = self.compiled_chain(short), self.compiled_chain(long)
-        usual = math.inf
 
         def block(count: int, seconds: float) -> list[float]:
-            nonlocal usual
-            usual = min(usual, statistics.median(less(count, seconds)))
-            return [(took - usual) / (long - short) for took in more(count, seconds)]
+            longer = more(count, seconds)
+            for _ in range(TRIES_MAX):
+                if (usual := statistics.median(less(count, seconds))) < statistics.median(longer):
+                    break
+            return [(took - usual) / (long - short) for took in longer]
 
         return block
 
