@@ -72,7 +72,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
         shows as a picture.
     node_states : dict
         Function name → ``"waiting"``, ``"running"``, ``"done"`` or ``"failed"``; ``"cancelled"`` is what had
-        not ended when the call failed or was given up, and what a race has done without.
+        not ended when the call failed or was given up, and what a race has done without, raised or not.
 
     Examples
     --------
@@ -228,7 +228,7 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
         That call gets all of the value and picks the item, unless the function has returned `Parts`: then the
         item travels alone, which many parts of one value need. Where the value is nothing but numbers, texts,
-        lists, tuples and dicts, so do all but the first 16; for that it is decoded here, and stays so.
+        lists, tuples and dicts, so do small items once many were taken; it is decoded here for that.
         If there is no such item, that call fails with what ``value[index]`` raises.
 
         Parameters

@@ -110,12 +110,11 @@ def test_a_cancelled_call_says_so() -> None:
 
 def test_a_dag_has_a_row_for_each_function() -> None:
     nodes = ["load", "left", "merge"]
-    steps = [step(0), step(1, "e2", 1003.0, 0.5)]
+    steps = [step(0), step(2, "e2", 1003.0, 0.5)]  # a race has done without the second
     made = done([1], "pipe", steps, nodes=nodes)
     said = words(made)
     assert "● done load queued 1 ms, run 2 ms e1" in said
-    assert "● done left queued 1 ms, run 0.5 ms e2" in said
-    assert said.endswith("● cancelled merge")
+    assert said.endswith("● cancelled left ● done merge queued 1 ms, run 0.5 ms e2")
     assert len(pictures(made._repr_html_())) == 3
 
 

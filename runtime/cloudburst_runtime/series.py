@@ -60,31 +60,37 @@ class Series:
         self._seen: dict[tuple[object, ...], int] = {}
         """How many rows with this code had some of it apart from definitions."""
         self._last: tuple[object, ...] = ()
+        """The code of the row that is being encoded, if that was looked for."""
         self._preambles: dict[tuple[object, ...], _Preamble] = {}
         self._bytes = 0
         self._plain: dict[type, bool] = {}
 
     def pickler(self, value: object, file: File, buffers: list[memoryview]) -> ValuePickler:
         """The one that is to dump the next value; ``file`` and ``buffers`` get its preamble, if any."""
-        last, self._last, preamble = self._last, (), None
-        if self.has_code and not self.rebinds:
-            self._seen[last] = self._seen.get(last, 0) + 1
-            preamble = self._preamble(self._code_in(value))
-        if preamble is None:
+        code = self._code_in(value) if self.has_code and not self.rebinds else {}
+        self._last = (*code,)
+        if not code or (preamble := self._preamble(code)) is None:
             return ValuePickler(file, collector(buffers), checked=self.checked)
         file.begin_with(preamble.data, preamble.long)
         buffers += preamble.buffers
         return _RowPickler(file, buffers, preamble)
 
+    def note(self, pickler: ValuePickler) -> None:
+        """A row was dumped."""
+        self.has_code = not pickler.defines
+        self.rebinds |= pickler.rebinds
+        if self.has_code and self._last and not self._is_full():
+            self._seen[self._last] = self._seen.get(self._last, 0) + 1
+
+    def _is_full(self) -> bool:
+        return len(self._preambles) >= PREAMBLES_MAX or self._bytes >= PREAMBLES_BYTES_MAX
+
     def _preamble(self, code: Code) -> _Preamble | None:
-        key = self._last = (*code,)
+        key = (*code,)
         if (known := self._preambles.get(key)) is not None:
             return known
-        is_full = len(self._preambles) >= PREAMBLES_MAX or self._bytes >= PREAMBLES_BYTES_MAX
-        if is_full or not code:
-            return None
-        seen = self._seen.get(key, 0) + 1
-        if seen < (SEEN_MIN if FunctionType in map(type, code.values()) else CLASSES_SEEN_MIN):
+        needed = SEEN_MIN if FunctionType in map(type, code.values()) else CLASSES_SEEN_MIN
+        if self._is_full() or self._seen.get(key, 0) + 1 < needed:
             return None
         new = self._preambles[key] = _Preamble(code)
         self._bytes += new.nbytes

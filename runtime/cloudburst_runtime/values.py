@@ -313,8 +313,7 @@ def _encoded_by_value(value: object, series: Series | None = None) -> Value:
             pickler = ValuePickler(file := File(), collector(buffers), defines=False)
             pickler.dump(value)
     if series:
-        series.has_code = not pickler.defines
-        series.rebinds |= pickler.rebinds
+        series.note(pickler)
     return _written(file, buffers, pickler.kinds)
 
 

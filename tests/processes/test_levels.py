@@ -360,6 +360,7 @@ def test_a_callback_after_the_end_of_its_block_reads_anew():
     elsewhere(10)
     cb.put("levels/callback", 1)
     assert read.get(timeout=LIMIT) == (90, "atomic")
+    cb.delete("levels/callback")
 
 
 def test_a_block_whose_past_is_kept_no_more_is_to_begin_again():

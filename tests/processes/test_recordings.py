@@ -21,6 +21,7 @@ from cloudburst_nb.headless.replays import replay_of
 from cloudburst_nb.records.errors import RecordError
 from cloudburst_nb.records.record import read
 from cloudburst_nb.records.recorder import WatchedShell
+from cloudburst_nb.records.replaying import args_of
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.shell.client import ClientShell
 from cloudburst_runtime.shell.requests import Requests
@@ -38,6 +39,19 @@ def test_each_part_of_a_large_result_is_recorded_as_what_it_is(tmp_path: Path) -
         assert cb.gather([total(future.part(each)) for each in range(3)]) == [0, 50_000, 100_000]
     outcome = replay_of(read(tmp_path / "r"))
     assert (outcome.divergences, outcome.steps) == ([], 4)
+
+
+def test_a_part_is_recorded_alike_whether_it_has_gone_alone_or_with_the_whole(tmp_path: Path) -> None:
+    rows = cb.function(lambda: [[each] * 10 for each in range(40)], name="rows")
+    total = cb.function(sum, name="total")
+    for name, order in (("up", range(40)), ("down", range(39, -1, -1))):
+        with cb.record(tmp_path / name):
+            future = rows()
+            assert cb.gather([total(future.part(each)) for each in order]) == [10 * each for each in order]
+    up, down = (read(tmp_path / name) for name in ("up", "down"))
+    given = [[args_of(call, 0).inline[0][1].digest for call in each.calls[1:]] for each in (up, down)]  # type: ignore[union-attr]
+    assert given[0] == given[1][::-1]
+    assert replay_of(up).divergences == []
 
 
 def test_a_record_says_what_determined_the_run(tmp_path: Path) -> None:

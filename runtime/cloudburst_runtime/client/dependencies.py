@@ -118,7 +118,7 @@ class Dependencies:
         for call in waiting.values():
             if call.number not in self._calls:
                 continue
-            # what is recorded is not to depend on how many calls wait
+            # where a recorded value lies is not to depend on how many calls wait
             passed_on, is_sequel = as_it_is if call.record else self._passed_on, sequels.is_sequel(call)
             for args, slot in call.depends.pop(result.number):
                 if isinstance(slot, Pick):

@@ -20,7 +20,7 @@ PICKED_MAX = 16
 """So many different items are picked from the whole, before that is decoded here: this takes as long as one
 of those calls does for it."""
 SHARE_MAX = 1 / 8
-"""A larger item of the whole goes with that, which many calls share."""
+"""An item that is more of the whole does not go alone: many calls can share the memory of the whole."""
 
 
 def as_it_is(value: Value) -> Value:
@@ -51,7 +51,7 @@ class Apart:
     1
     """
 
-    __slots__ = ("_count", "_picked", "_plain", "_starts", "_value", "_whole")
+    __slots__ = ("_count", "_decoded", "_picked", "_starts", "_value", "_whole")
 
     def __init__(self, value: Value) -> None:
         self._value = value
@@ -62,7 +62,7 @@ class Apart:
         self._whole = in_buffers(value) if may_move else value
         self._picked: set[Index] = set()
         """Those that go with the whole."""
-        self._plain: Any = None
+        self._decoded: Any = None
 
     def has(self, index: Index) -> bool:
         """Whether that item is there by itself."""
@@ -87,16 +87,16 @@ class Apart:
         """The pickle of an item of what was no `Parts`, if it is worth making and can be made."""
         if index in self._picked:
             return None
-        data = parted.plain_item(self._plain, index) if self._plain is not None else None
+        data = parted.plain_item(self._decoded, index) if self._decoded is not None else None
         if data is not None and len(data) <= SHARE_MAX * self._value.nbytes:
             return data
         self._picked.add(index)
         if len(self._picked) == PICKED_MAX:
-            self._plain = _plain(self._value)
+            self._decoded = _decode_if_plain(self._value)
         return None
 
 
-def _plain(value: Value) -> Any:
+def _decode_if_plain(value: Value) -> Any:
     """As `parted.plain_value`."""
     buffers = value.buffers if value.shared is None else value.shared.views()
     if len(buffers) != streams.pieces_in(value.data):

@@ -65,5 +65,8 @@ def on_battery(supplies: str | os.PathLike[str] = "/sys/class/power_supply") -> 
 
 def _discharges(supply: str) -> bool:
     """Whether this supply is a battery that is being used, and not that of a mouse or the like."""
-    said = (cgroups.read(os.path.join(supply, name)).strip() for name in ("type", "scope", "status"))
-    return next(said) == "Battery" and next(said) != "Device" and next(said) == "Discharging"
+
+    def said(name: str) -> str:
+        return cgroups.read(os.path.join(supply, name)).strip()
+
+    return said("type") == "Battery" and said("scope") != "Device" and said("status") == "Discharging"
