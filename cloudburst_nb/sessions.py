@@ -7,7 +7,6 @@ of the same client around it have seen, and they see what is done in it.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -38,8 +37,8 @@ class Session:
     It may be entered again, also in several threads at once, and then goes on from what it had seen. Within
     another one, of whichever level, it goes on from what that has seen as well, and that one from what was
     read, written and called within. A thread is in no session but those that it enters, an asyncio task
-    in those in which it was made, and a future's callback enters those in which it was added. At
-    ``"atomic"``, whoever enters it while nobody is inside begins a new block, which reads anew.
+    in those in which it was made. At ``"atomic"``, whoever enters it while nobody is inside begins a new
+    block, which reads anew.
 
     Attributes
     ----------
@@ -72,7 +71,11 @@ class Session:
             raise RuntimeUnavailable(
                 f"this session has ended with its client: begin another, with cb.session({self.level!r})"
             )
-        self._join_block()
+        if self._seen.block is not None:
+            with self._client._shell.loop.lock:
+                if not self._inside:
+                    self._client._shell.core.begin_block(self._seen.block)
+                self._inside += 1
         around = current(self._client)
         seen = self._seen if around is None else self._seen.within(around)
         ENTERED.set(Entered(self, seen, ENTERED.get()))
@@ -81,20 +84,10 @@ class Session:
     def __exit__(self, *exc: object) -> None:
         with put_off():  # or the cells that follow would be in this session
             left = _without(ENTERED.get(), self)
-            self._leave_block()
+            if self._seen.block is not None:
+                with self._client._shell.loop.lock:
+                    self._inside -= 1
             ENTERED.set(left)
-
-    def _join_block(self) -> None:
-        if self._seen.block is not None:
-            with self._client._shell.loop.lock:
-                if not self._inside:
-                    self._client._shell.core.begin_block(self._seen.block)
-                self._inside += 1
-
-    def _leave_block(self) -> None:
-        if self._seen.block is not None:
-            with self._client._shell.loop.lock:
-                self._inside -= 1
 
     def __repr__(self) -> str:
         return f"<cloudburst session at {self.level}>"
@@ -110,21 +103,6 @@ def _without(entered: Entered | None, session: Session) -> Entered | None:
     if entered.session is session:
         return entered.before
     return entered._replace(before=_without(entered.before, session))
-
-
-def resuming(work: Callable[..., object], *args: object) -> None:
-    """Do what was put off with its context, as if it entered the sessions of that again."""
-    sessions, entered = [], ENTERED.get()
-    while entered is not None:
-        sessions.append(entered.session)
-        entered = entered.before
-    for session in sessions:
-        session._join_block()
-    try:
-        work(*args)
-    finally:
-        for session in sessions:
-            session._leave_block()
 
 
 def current(client: Any) -> ClientSession | None:

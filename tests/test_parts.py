@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime import values
+from cloudburst_runtime import parted, values
 from cloudburst_runtime.client.parts import PICKED_MAX, Apart
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.messages import Inline
@@ -130,6 +130,16 @@ def test_an_item_that_would_be_reordered_or_is_most_of_the_value_is_picked_where
     value = encode([*range(1_000), last])
     item = after_many_picks(value, range(1_000)).item(-1)
     assert (decode(item), item.nbytes >= value.nbytes) == (last, True)
+
+
+def test_what_items_have_in_common_is_not_copied_for_each_nor_looked_at_again_and_again(monkeypatch):
+    blobs, looks, plain_item = [bytes([each]) * 100_000 for each in range(10)], [], parted.plain_item
+    monkeypatch.setattr(parted, "plain_item", lambda *args: looks.append(1) or plain_item(*args))
+    apart = Apart(encode([(each, blobs[each % 10]) for each in range(200)]))
+    items = [apart.item(each) for each in range(200)]
+    assert max(len(item.data) for item in items) < 1_000
+    assert decode(items[-1]) == (199, blobs[9])
+    assert len(looks) == PICKED_MAX
 
 
 def test_one_part_that_is_taken_again_and_again_is_no_reason_to_decode_the_whole():

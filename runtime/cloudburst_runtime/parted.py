@@ -70,6 +70,17 @@ class _PlainPickler(pickle.Pickler):
         raise pickle.PicklingError
 
 
+def _short_file(written: list[bytes], bytes_max: int) -> Any:
+    """What a pickler writes whole pickles to, and which refuses a longer one."""
+
+    def write(data: bytes) -> None:
+        if type(data) is not bytes or len(data) >= bytes_max:  # a large buffer comes as it is
+            raise pickle.PicklingError
+        written.append(data)
+
+    return SimpleNamespace(write=write)
+
+
 def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
     """Those of the first items, as far as they are shorter than that and name nothing.
 
@@ -82,13 +93,7 @@ def plain_pickles(items: list[Any], bytes_max: int) -> list[bytes]:
     [1, {'a': [2]}]
     """
     written: list[bytes] = []
-
-    def write(data: bytes) -> None:
-        if type(data) is not bytes or len(data) >= bytes_max:  # a large buffer comes as it is
-            raise pickle.PicklingError
-        written.append(data)
-
-    pickler, count = _PlainPickler(SimpleNamespace(write=write), 5), 0
+    pickler, count = _PlainPickler(_short_file(written, bytes_max), 5), 0
     with contextlib.suppress(pickle.PicklingError, RecursionError):
         for item in items:
             pickler.dump(item)
@@ -123,17 +128,19 @@ class _OrderedPickler(pickle.Pickler):
             raise pickle.PicklingError
 
 
-def plain_item(whole: Any, index: Index) -> bytes | None:
-    """The pickle of an item of a `plain_value`; None if there is no such item, or it has a set.
+def plain_item(whole: Any, index: Index, bytes_max: int) -> bytes | None:
+    """The pickle of an item of a `plain_value`; None if there is no such item, or it has a set or is not
+    shorter than that, which is 64 KB at most.
 
     Examples
     --------
-    >>> pickle.loads(plain_item(["a"], 0)), plain_item(["a"], 1), plain_item([{"a"}], 0)
+    >>> pickle.loads(plain_item(["a"], 0, 99)), plain_item(["a"], 1, 99), plain_item([{"a"}], 0, 99)
     ('a', None, None)
     """
+    written: list[bytes] = []
     with contextlib.suppress(LookupError, TypeError, pickle.PicklingError, RecursionError, MemoryError):
-        _OrderedPickler(file := io.BytesIO(), 5).dump(whole[index])
-        return file.getvalue()
+        _OrderedPickler(_short_file(written, bytes_max), 5).dump(whole[index])
+        return written[0]
     return None
 
 

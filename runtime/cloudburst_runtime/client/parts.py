@@ -18,9 +18,10 @@ from cloudburst_runtime.values import NO_BUFFERS, Value, in_buffers
 
 PICKED_MAX = 16
 """So many different items are picked from the whole, before that is decoded here: this takes as long as one
-of those calls does for it."""
-SHARE_MAX = 1 / 8
-"""An item that is more of the whole does not go alone: many calls can share the memory of the whole."""
+of those calls does for it. After as many more that could not go alone, it is let go."""
+ALONE_BYTES_MAX, ALONE_SHARE_MAX = 1 << 14, 8
+"""An item goes alone if it is shorter than this, and than such a part of the whole. Each call has its own
+copy of it, also of what many items have in common; they share the memory of the whole."""
 
 
 def as_it_is(value: Value) -> Value:
@@ -87,12 +88,15 @@ class Apart:
         """The pickle of an item of what was no `Parts`, if it is worth making and can be made."""
         if index in self._picked:
             return None
-        data = parted.plain_item(self._decoded, index) if self._decoded is not None else None
-        if data is not None and len(data) <= SHARE_MAX * self._value.nbytes:
-            return data
+        if self._decoded is not None:
+            bytes_max = min(ALONE_BYTES_MAX, self._value.nbytes // ALONE_SHARE_MAX)
+            if (data := parted.plain_item(self._decoded, index, bytes_max)) is not None:
+                return data
         self._picked.add(index)
         if len(self._picked) == PICKED_MAX:
             self._decoded = _decode_if_plain(self._value)
+        elif len(self._picked) == 2 * PICKED_MAX:
+            self._decoded = None
         return None
 
 
