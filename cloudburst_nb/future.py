@@ -25,7 +25,7 @@ from cloudburst_nb.interrupting import refusing, shorten
 from cloudburst_nb.part import Part
 from cloudburst_nb.past import PastCall
 from cloudburst_nb.picture import Picture
-from cloudburst_nb.sessions import resuming
+from cloudburst_nb.sessions import resume
 from cloudburst_nb.typed import T_co
 from cloudburst_runtime.anna.results import result_key
 from cloudburst_runtime.client.parts import Apart
@@ -137,7 +137,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     def _call_back(self) -> None:
         callbacks, self._callbacks = self._callbacks, None
         for context, callback in callbacks or ():
-            context.run(resuming, self._tell, callback)
+            context.run(resume)
+            context.run(self._tell, callback)
 
     def _tell(self, callback: Callable[[CloudburstFuture], object]) -> None:
         """Call it back. Its context is that of the cell that asked for it, which is shown what it raises."""

@@ -37,8 +37,8 @@ class Session:
     It may be entered again, also in several threads at once, and then goes on from what it had seen. Within
     another one, of whichever level, it goes on from what that has seen as well, and that one from what was
     read, written and called within. A thread is in no session but those that it enters, an asyncio task
-    in those in which it was made. At ``"atomic"``, whoever enters it while nobody is inside begins a new
-    block, which reads anew.
+    in those in which it was made, a future's callback in those in which it was added. At ``"atomic"``,
+    whoever enters it while nobody is inside begins a new block, which reads anew; so does such a callback.
 
     Attributes
     ----------
@@ -73,13 +73,17 @@ class Session:
             )
         if self._seen.block is not None:
             with self._client._shell.loop.lock:
-                if not self._inside:
-                    self._client._shell.core.begin_block(self._seen.block)
+                self._begin_block()
                 self._inside += 1
         around = current(self._client)
         seen = self._seen if around is None else self._seen.within(around)
         ENTERED.set(Entered(self, seen, ENTERED.get()))
         return self
+
+    def _begin_block(self) -> None:
+        """Unless somebody is inside; the loop's lock is held."""
+        if not self._inside and self._seen.block is not None:
+            self._client._shell.core.begin_block(self._seen.block)
 
     def __exit__(self, *exc: object) -> None:
         with put_off():  # or the cells that follow would be in this session
@@ -103,6 +107,17 @@ def _without(entered: Entered | None, session: Session) -> Entered | None:
     if entered.session is session:
         return entered.before
     return entered._replace(before=_without(entered.before, session))
+
+
+def resume() -> None:
+    """What was put off with its context begins. Of blocks that have ended since, it is in new ones; but it
+    does not count as inside, or the next block would go on from what this has read."""
+    entered = ENTERED.get()
+    while entered is not None:
+        if entered.session._seen.block is not None:
+            with entered.session._client._shell.loop.lock:
+                entered.session._begin_block()
+        entered = entered.before
 
 
 def current(client: Any) -> ClientSession | None:

@@ -363,6 +363,23 @@ def test_a_callback_after_the_end_of_its_block_reads_anew():
     cb.delete("levels/callback")
 
 
+def test_a_callback_that_runs_does_not_keep_the_next_block_from_reading_anew():
+    cb.put("levels/left", "old")
+    runs, may_end = threading.Event(), threading.Event()
+    with cb.session("atomic") as session:
+        assert cb.get("levels/left") == "old"
+        later = cb.function(abs)(cb.ref("levels/callback"), consistency="lww")
+        later.add_done_callback(lambda _: (cb.get("levels/left"), runs.set(), may_end.wait(LIMIT)))
+    cb.put("levels/callback", 1)
+    assert runs.wait(LIMIT)
+    cb.put("levels/left", "new")
+    with session:
+        read = cb.get("levels/left")
+    may_end.set()
+    assert read == "new"
+    cb.delete("levels/callback")
+
+
 def test_a_block_whose_past_is_kept_no_more_is_to_begin_again():
     cb.put("levels/left", 100)
     cb.put("levels/right", 0)
