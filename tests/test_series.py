@@ -190,3 +190,31 @@ def test_a_class_keeps_its_definition_between_rows_that_have_functions(
     monkeypatch.setattr(series, "CLASSES_SEEN_MIN", 3)
     made = cell(f"{NOTEBOOK}\n    class Plain: ...")
     assert definitions.__name__.encode() in mapped("Plain() if n % 2 else closure(n)", made)[-1].data
+
+
+def test_a_late_row_with_a_function_that_assigns_to_what_its_class_reads_shares_that(tmp_path: Path) -> None:
+    made = cell("""
+        def make():
+            count = 0
+            def bump():
+                nonlocal count
+                count += 1
+            class Job:
+                def go(self):
+                    global unsteady
+                    unsteady = count
+                    return count
+            return Job, bump
+        Job, bump = make()
+        """)
+    last = mapped(f"(Job(), {{bump}} if n == {ROWS - 1} else None)", made)[-1]
+    assert told([last.data], "row := read(0), row[1].pop()(), row[0].go()", tmp_path) == 1
+
+
+def test_a_class_that_was_given_up_on_gets_another_try_before_a_preamble() -> None:
+    made = cell("TABLE = {}\nclass Looks:\n def get(self): return TABLE")
+    for turn in range(2 * definitions.TRIES_MAX):
+        made["TABLE"][turn] = turn
+        sent = encode(made["Looks"]())
+    assert definitions.__name__.encode() not in sent.data
+    assert definitions.__name__.encode() in mapped("Looks()", made)[-1].data

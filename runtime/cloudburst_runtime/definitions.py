@@ -147,6 +147,13 @@ def pause(cls: type) -> None:
     _paused[cls] = AGAIN_AFTER
 
 
+def try_again(cls: type) -> None:
+    """One that is left alone is looked through at the next time: many of its objects are about to be sent."""
+    _paused.pop(cls, None)
+    if _in_vain.get(cls, 0) >= TRIES_MAX:
+        _in_vain[cls] = AGAIN_AFTER - 1
+
+
 def forget() -> None:
     """Know no definition any more."""
     _sent.clear()

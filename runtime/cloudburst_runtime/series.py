@@ -19,8 +19,9 @@ from typing import Any
 
 from . import annotated, decorated, inplace, kinds, reads
 from .by_value import ValuePickler, place_of
-from .definitions import TRIES_MAX, Checked
+from .definitions import TRIES_MAX, Checked, try_again
 from .makeup import travels_by_name
+from .mutables import Unsteady
 from .spelling import collector
 from .streams import File
 
@@ -89,8 +90,11 @@ class Series:
         key = (*code,)
         if (known := self._preambles.get(key)) is not None:
             return known
-        needed = SEEN_MIN if FunctionType in map(type, code.values()) else CLASSES_SEEN_MIN
-        if self._is_full() or self._seen.get(key, 0) + 1 < needed:
+        seen, has_functions = self._seen.get(key, 0) + 1, FunctionType in map(type, code.values())
+        if seen == CLASSES_SEEN_MIN // 2 and not has_functions:
+            for cls in code.values():
+                try_again(cls)
+        if self._is_full() or seen < (SEEN_MIN if has_functions else CLASSES_SEEN_MIN):
             return None
         new = self._preambles[key] = _Preamble(code)
         self._bytes += new.nbytes
@@ -147,6 +151,11 @@ class _RowPickler(ValuePickler):
         super().__init__(file, collector(buffers), defines=False)
         self.go_on_from(preamble.pickler)
         self._moulds = preamble.moulds
+
+    def dump(self, obj: Any) -> None:
+        super().dump(obj)
+        if self.rebinds:  # it may be a variable of what is in the preamble
+            raise Unsteady
 
     def reducer_override(self, obj: Any) -> Any:
         mould = self._moulds.get(place_of(obj)) if type(obj) is FunctionType else None
