@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.cases import chains
+from benchmarks.cases.store import PUT_READ
 from benchmarks.chosen import ours, row
 from benchmarks.table import figure_text
 
@@ -47,6 +48,7 @@ LINES: tuple[tuple[str, tuple[str, ...], dict[str, str]], ...] = (
         {REDIS: ""},
     ),
     ("`put` to the same key again", ("put from the client, 8 B",), {REDIS: "", RAY: ""}),
+    ("`put` of a key that a function reads", (PUT_READ,), {"bare ping-pong": LIMIT}),
     ("`get` of 8 bytes, another key each time", ("get of 1,000 keys in turn, 8 B",), {REDIS: ""}),
     ("`get` of the same key again", ("get from the client, 8 B",), {REDIS: "", RAY: ""}),
     (

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks.cases.growth import GROUP as GROWTH
+from benchmarks.cases.stages import GROUP as STAGES
 from benchmarks.chosen import ours
 
 OURS_COLOUR, LIMIT_COLOUR = "#c1440e", "#555555"
@@ -89,9 +90,9 @@ def curves(
 
 
 def bars(result: dict[str, Any], name: str) -> tuple[str, list[tuple[str, float]]]:
-    """The first case whose name has a text: its name, and ``(label, p50)`` for each row."""
+    """The first case whose name has a text, but for stages: its name, and ``(label, p50)`` for each row."""
     for case in result["cases"]:
-        if name in case["name"]:
+        if name in case["name"] and case["group"] != STAGES:
             shown = [row for row in case["rows"] if row["role"] in ROLES_SHOWN]
             return case["name"], [(row["label"], row["p50"]) for row in shown]
     return name, []

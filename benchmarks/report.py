@@ -101,6 +101,9 @@ By default a chain stays on one executor.
 
 The largest points have few samples: where p95 and p99 are the same, that is the slowest one. Of the
 *executors*, all but one are idle, except in the curves of 2,000 no-ops and of 200 chains.
+
+A *set on disk* is written whole for as long as it is small enough to be kept as an earlier version; of a
+larger one only what is new is written. Hence the peak in the middle of that curve.
 """
 
 GROWTH_HEADINGS = ("size", "p50", "p95", "p99", "rounds", "× limit", "× first", "best peer", "× best peer")

@@ -12,6 +12,7 @@ import pytest
 
 from benchmarks import report, run, table
 from benchmarks.case import Case
+from benchmarks.cases.stages import GROUP as STAGES
 from benchmarks.picture import bars, colours_of, curves
 from tests.benchmarking import entry, result_of
 
@@ -121,5 +122,7 @@ def test_the_picture_takes_points_and_bars_from_the_cases() -> None:
     assert curves(result, "chain length", ("peer",)) == {"slow": [(1, 1e-3)], "fast": [(1, 80e-6)]}
     assert bars(result, "no-op")[1][0] == ("limit, two cores", 10e-6)
     assert bars(result, "of which there is none") == ("of which there is none", [])
+    staged = {**described(), "group": STAGES, "name": "a stage of a no-op"}
+    assert bars(result_of(staged, described()), "no-op") == bars(result, "no-op")
     colours = colours_of(result)
     assert len({colours["slow"], colours["fast"], colours["cloudburst-nb"]}) == 3
