@@ -46,7 +46,7 @@ def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]
     """A working directory that has nothing to do with the package."""
     monkeypatch.chdir(tmp_path)
     yield tmp_path
-    for name in [name for name in sys.modules if name.partition(".")[0] == "made"]:
+    for name in [name for name in sys.modules if name.partition(".")[0] in ("made", "made-1_2")]:
         del sys.modules[name]
 
 
