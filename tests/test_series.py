@@ -218,3 +218,14 @@ def test_a_class_that_was_given_up_on_gets_another_try_before_a_preamble() -> No
         sent = encode(made["Looks"]())
     assert definitions.__name__.encode() not in sent.data
     assert definitions.__name__.encode() in mapped("Looks()", made)[-1].data
+
+
+def test_a_full_series_does_not_try_a_class_again_for_each_row(monkeypatch: pytest.MonkeyPatch) -> None:
+    tried: list[type] = []
+    monkeypatch.setattr(series, "try_again", tried.append)
+    made, one = cell(f"{NOTEBOOK}\n    class Visit:\n        def go(self): count()"), Series()
+    for row in range(ROWS):
+        if row == CLASSES_SEEN_MIN // 2:  # the row at which it is due
+            monkeypatch.setattr(series, "PREAMBLES_MAX", 0)
+        encode(made["Visit"](), series=one)
+    assert tried == []

@@ -90,11 +90,13 @@ class Series:
         key = (*code,)
         if (known := self._preambles.get(key)) is not None:
             return known
+        if self._is_full():
+            return None
         seen, has_functions = self._seen.get(key, 0) + 1, FunctionType in map(type, code.values())
         if seen == CLASSES_SEEN_MIN // 2 and not has_functions:
             for cls in code.values():
                 try_again(cls)
-        if self._is_full() or seen < (SEEN_MIN if has_functions else CLASSES_SEEN_MIN):
+        if seen < (SEEN_MIN if has_functions else CLASSES_SEEN_MIN):
             return None
         new = self._preambles[key] = _Preamble(code)
         self._bytes += new.nbytes
