@@ -84,22 +84,26 @@ def test_who_asks_a_store_again_and_again_does_not_wait_for_nothing():
     assert usage.share() > 0.5
 
 
-def test_a_store_without_a_disk_computes_however_late_it_answers():
+def test_a_store_without_a_disk_computes_however_late_it_answers(monkeypatch):
+    now = 0.0
+    monkeypatch.setattr(usage_module, "now_ms", lambda: now)
     usage = Usage(in_memory=True)
     began = usage.asks_store()
-    time.sleep(0.3)
+    now += 1e7
     assert usage.share() > 0.5
-    time.sleep(0.3)
+    now += 1e7
     usage.asked_store(began)
     assert usage.share() > 0.5
-    time.sleep(0.5)
+    now += 1e7
     assert usage.share() < 0.5
 
 
-def test_a_disk_is_waited_for():
+def test_a_disk_is_waited_for(monkeypatch):
+    now = 0.0
+    monkeypatch.setattr(usage_module, "now_ms", lambda: now)
     usage = Usage()
-    began = now_ms()
-    time.sleep(0.5)
+    began = now
+    now += 1e7
     usage.asked_store(began)
     assert usage.share() < 0.5
 
