@@ -84,7 +84,7 @@ class World:
         self.net, self.work = Random(f"{seed}/net"), Random(f"{seed}/work")
         self.loss, self.twice = self.net.choice([(0.0, 0.0), (0.1, 0.1), (0.25, 0.25)])
         self.spread = self.net.choice([1.0, 20.0, 80.0])
-        self.config = self.configured(self.work.choice([600, 1500, 10**6]))
+        self.config = self.configured(self.work.choice([1_500, 3_750, 10**6]))
         self.now, self.ties, self.numbers = 0.0, count(), count(1)
         self.heap: list[tuple[float, int, str, Any]] = []
         self.timers: dict[tuple[str, str], float] = {}

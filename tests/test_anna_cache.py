@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tracemalloc
 from itertools import count, pairwise
 from typing import Any, TypeAlias
 
@@ -37,6 +38,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.unanswered import BACKOFF_MAX
 from cloudburst_runtime.values import encode
+from cloudburst_runtime.wire import pack, unpack
 
 
 def shown(answer: Answer) -> Answer:
@@ -550,6 +552,21 @@ def test_the_timer_rests_when_nothing_is_outstanding(cache: Driven) -> None:
 
 def entry_bytes(key: str) -> int:
     return ENTRY_OVERHEAD_BYTES + len(key) + 8
+
+
+def test_small_keys_take_no_more_memory_than_they_count_for() -> None:
+    """Else a cache full of them is several times as large as its bound."""
+    cache, keys = Driven(bytes_max=10**9), 5_000
+    tracemalloc.start()
+    try:
+        for number in range(1_000, 1_000 + keys):
+            get: Any = cache.read(number, f"key{number}")[0][-1]
+            entry = Entry(0, LWW(10**15 + number, "c12345678", encode(number)), {"node": number})
+            cache.tell(unpack(pack(GetReply(get.req, [entry], number, 0, 1))))
+        taken = tracemalloc.get_traced_memory()[0]
+    finally:
+        tracemalloc.stop()
+    assert 0.6 * cache.core.nbytes < taken <= cache.core.nbytes
 
 
 def test_the_least_recently_used_goes_first() -> None:

@@ -275,7 +275,7 @@ def unpack(place: bytes, data: memoryview | bytes, warm_bytes_max: int | None = 
         elif fields.kind:
             _check(body, total)
             lasting = body if type(data) is bytes else bytes(body)  # the value's buffers are views of it
-            lattice = compact(_lattice.decode(lasting), writer)
+            lattice = compact(_lattice.decode(lasting))
     except (struct.error, msgspec.MsgspecError, KeyError, UnicodeDecodeError) as error:
         raise Damaged(str(error)) from None
     generation, others, stamp = fields.generation, fields.others, fields.stamp

@@ -272,8 +272,8 @@ class Records:
                     beside = [] if full else self._met_by(theirs, said)
                     said = max(said, origin(before))
         others = {self.name: 0, **entry.version}
-        said = said if type(entry.lattice) is not LWW else past.said(entry.lattice, said)
-        lattice = None if entry.lattice is None else compact(entry.lattice, said[1])
+        lattice = None if entry.lattice is None else compact(entry.lattice)
+        said = said if type(lattice) is not LWW else past.said(lattice, said)
         change = self._replace(key, before, entry.generation, lattice, others, *said, entry.deps or None, met)
         return self._with(change, beside)
 

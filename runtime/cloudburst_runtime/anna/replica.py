@@ -315,7 +315,7 @@ class ReplicaCore:
                 part = brought(theirs, whole, merged)
             if record is not None and put.generation == known and record.writer != peer:
                 met = self._met(record, put, peer)
-            merged = compact(merged, peer)
+            merged = compact(merged)
             change = self.records.keep(key, put.generation, merged, put.stamp, peer, put.deps, met, put.left)
             effects = self._changed(change, put.sync, record is None, part)
             if self.deltas is not None:

@@ -13,7 +13,7 @@ import msgspec
 
 from cloudburst_runtime.effects import Persist
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import LWW, AnyLattice, Atomic, MapLattice
+from cloudburst_runtime.lattices import AnyLattice, Atomic, MapLattice
 from cloudburst_runtime.lattices.atomic import RESULT
 from cloudburst_runtime.lattices.compound import called
 from cloudburst_runtime.lattices.wrap import lighten
@@ -88,19 +88,18 @@ def changes_in(persists: Iterable[Persist]) -> list[Change]:
     return [each for persist in persists for each in persist.undo or () if type(each) is Change]
 
 
-def compact(lattice: AnyLattice, writer: PeerName) -> AnyLattice:
+def compact(lattice: AnyLattice) -> AnyLattice:
     """The same element, in less memory: what many elements have in common they share.
 
     Examples
     --------
+    >>> from cloudburst_runtime.lattices import LWW
     >>> from cloudburst_runtime.values import encode
-    >>> name = "c1"
-    >>> compact(LWW(7, "".join(["c", "1"]), encode(1)), name).writer is name
+    >>> one, other = (compact(LWW(7, "".join(["c", "1"]), encode(1))) for _ in range(2))
+    >>> one.writer is other.writer
     True
     """
     lighten(lattice)
-    if type(lattice) is LWW and lattice.writer == writer:
-        return LWW(lattice.stamp, writer, lattice.value)
     if type(lattice) is MapLattice and RESULT in lattice.entries:
         return _compact_record(lattice)
     return lattice

@@ -46,7 +46,7 @@ class Watches:
     def __init__(self) -> None:
         self.peers: dict[PeerName, Peer] = {}
         self.parked: dict[str, dict[tuple[PeerName, int], tuple[Get, int]]] = {}
-        self._readers: dict[str, dict[PeerName, None]] = {}
+        self._readers: dict[str, tuple[PeerName, ...]] = {}  # a dict for each would take four times as much
 
     def peer(self, name: PeerName) -> Peer:
         """What is known of a peer, from now on."""
@@ -72,8 +72,9 @@ class Watches:
         """A peer watches the keys that it reads."""
         watched = self.peer(name).watched
         for key in get.keys:
+            if key not in watched:
+                self._readers[key] = (*self._readers.get(key, ()), name)
             watched[key] = max(get.req, watched.get(key, 0))
-            self._readers.setdefault(key, {})[name] = None
 
     def publish(self, key: str, seq: int, entry: Entry, base: Vector) -> list[Send]:
         """Tell whoever watches the key of a change; with a ``base``, of what it brought."""
@@ -151,9 +152,10 @@ class Watches:
 
     def _drop_reader(self, key: str, name: PeerName) -> None:
         readers = self._readers[key]
-        del readers[name]
-        if not readers:
+        if len(readers) == 1:
             del self._readers[key]
+        else:
+            self._readers[key] = tuple(each for each in readers if each != name)
 
     def _forget_parked(self, name: PeerName, req: int, key: str) -> None:
         waiting = self.parked[key]

@@ -11,6 +11,7 @@ a set becomes a set, a lattice stays what it is, all else is last-writer-wins.
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, TypeAlias, cast
@@ -325,11 +326,12 @@ def shared_bytes(lattice: AnyLattice) -> int:
 
 
 def lighten(lattice: AnyLattice | None) -> None:
-    """What a plain put has made is to be kept: let its values share one empty list of buffers.
+    """What a plain put has made is to be kept: let it share its writer's name, and one empty list of buffers.
 
-    Each comes out of a message with its own, and the garbage collector would go through them all.
+    Each comes out of a message with its own, and the garbage collector would go through all those lists.
     """
     if type(lattice) is LWW or type(lattice) is Atomic:
+        msgspec.structs.force_setattr(lattice, "writer", sys.intern(lattice.writer))
         if not lattice.value.buffers:
             lattice.value.buffers = NO_BUFFERS
     elif type(lattice) is Causal:

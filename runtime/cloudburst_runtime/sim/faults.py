@@ -187,7 +187,7 @@ def config(seed: int, faults: Faults) -> Config:
         resend_ms=random.choice((300.0, 1_000.0)),
         batch_max=3,
         outputs_kept_max=random.choice((8, 512)) if faults.ordered else 512,
-        cache_bytes_max=random.choice((1_500, 1_000_000)),
+        cache_bytes_max=random.choice((3_750, 1_000_000)),
     )
 
 
