@@ -66,11 +66,15 @@ def test_to_wait_for_a_processor_is_neither_to_compute_nor_to_sleep(monkeypatch)
     assert surplus_ms() == pytest.approx(20 - 10)
 
 
-def test_what_was_before_does_not_count():
+def test_what_was_before_does_not_count(monkeypatch):
+    now = used = 0.0
+    monkeypatch.setattr(usage_module, "now_ms", lambda: now)
+    monkeypatch.setattr(usage_module, "_used_ms", lambda: used)
+    monkeypatch.setattr(usage_module, "_threads", lambda process: [("main", used)])
     usage = Usage()
-    compute(0.5)
+    now = used = 500.0
     usage.begin()
-    time.sleep(0.5)
+    now += 500.0
     assert usage.share() < 0.5
 
 
