@@ -6,11 +6,12 @@ client does once it is there is `client`'s business, the process-wide state that
 
 from __future__ import annotations
 
+import importlib
 import os
 import warnings
 from collections.abc import Iterable
 
-from cloudburst_nb import asking, overrides, runtimes
+from cloudburst_nb import asking, beside, overrides, reading, runtimes
 from cloudburst_nb.addresses import find
 from cloudburst_nb.client import Client
 from cloudburst_nb.interrupting import refusing, shorten
@@ -233,7 +234,7 @@ def up(
         _check_descriptors("no runtime can be started")
         from cloudburst_runtime.launch import local  # nobody pays for it before a runtime starts
 
-        runtime = local.start(config, detached=detach)
+        runtime = local.start(config, detach, _get_ready)
         try:
             from cloudburst_runtime.shell.client import ClientShell  # imported while it started
 
@@ -248,6 +249,13 @@ def up(
         if state:
             _warn_of_damage(client)
         return client
+
+
+def _get_ready() -> None:
+    """Do now what the first client and the first function would have to, once the runtime is there."""
+    importlib.import_module("cloudburst_runtime.shell.client")
+    reading.source_of(_get_ready)  # `tokenize` compiles its patterns
+    beside.beside_modules()  # it remembers which are not
 
 
 def _check_descriptors(otherwise: str) -> None:

@@ -1,6 +1,6 @@
 """The runtime's configuration: frozen, every limit in it, the unit last in each name."""
 
-from __future__ import annotations
+# Without `from __future__ import annotations`: msgspec would compile each field's, in every process.
 
 import sys
 

@@ -13,7 +13,8 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Mapping
-from typing import NamedTuple
+
+import msgspec
 
 from cloudburst_runtime.anna.past import Origin, origin
 from cloudburst_runtime.anna.records import Records
@@ -31,7 +32,7 @@ KEPT_BYTES_MAX = 32 << 20
 leave it, and a store that is behind would have all kept that was added meanwhile."""
 
 
-class _Part(NamedTuple):
+class _Part(msgspec.Struct, frozen=True):
     """What the change ``seq`` brought, which came after this store's change ``base`` of the key."""
 
     base: int

@@ -29,7 +29,9 @@ written survives its writer: it lies in memory that the store shares.
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import Any
+
+import msgspec
 
 from cloudburst_runtime.anna.marks import Marks
 from cloudburst_runtime.anna.own import KEYS_MAX, Addition, addition_of, may_begin
@@ -85,7 +87,7 @@ def _written_at(left: Received) -> Micros:
     return left.message.stamp
 
 
-class _Joint(NamedTuple):
+class _Joint(msgspec.Struct, frozen=True):
     """A key that is entrusted jointly: what may be added to it, in which generation, and by whom."""
 
     addition: Addition

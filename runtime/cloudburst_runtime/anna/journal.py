@@ -20,8 +20,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any
 
+import msgspec
 from msgspec.structs import replace
 
 from cloudburst_runtime.anna.durable import Damaged, key_of
@@ -67,7 +68,7 @@ class _Group(Record, frozen=True):
     persists: list[Persist]
 
 
-class _Verdict(NamedTuple):
+class _Verdict(msgspec.Struct, frozen=True):
     """What is left of a group whose batch could not be written, what the core is to hear, and its event if
     that is to be taken ``again``."""
 

@@ -12,7 +12,9 @@ no room, whoever writes is refused. Who reads is not: until the next change, onl
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
+
+import msgspec
 
 from cloudburst_runtime.anna import tiers
 from cloudburst_runtime.anna.deltas import stands_for
@@ -33,7 +35,7 @@ PAGE_BYTES = 4096
 """To write less takes as long."""
 
 
-class _Demotion(NamedTuple):
+class _Demotion(msgspec.Struct, frozen=True):
     """A version whose value has left memory, as it was."""
 
     key: str

@@ -19,7 +19,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
+
+import msgspec
 
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.ids import Micros, PeerName
@@ -57,7 +59,7 @@ class Dated(Protocol):
 AnyVersion = TypeVar("AnyVersion", bound=Dated)
 
 
-class Past(NamedTuple):
+class Past(msgspec.Struct, frozen=True):
     """Earlier versions, the oldest first, and the latest origin of what the bound on bytes has dropped."""
 
     versions: tuple[Stored, ...] = ()

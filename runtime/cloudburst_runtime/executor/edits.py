@@ -20,7 +20,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from itertools import accumulate
 from types import ModuleType
-from typing import Any, NamedTuple
+from typing import Any
+
+import msgspec
 
 from cloudburst_runtime.imported import variables_of
 from cloudburst_runtime.sources import Sources, import_path
@@ -28,7 +30,7 @@ from cloudburst_runtime.sources import Sources, import_path
 Stamp = tuple[int, int] | None
 
 
-class _Package(NamedTuple):
+class _Package(msgspec.Struct, frozen=True):
     """One that is taken out of ``sys.modules``: its modules, and what was noted of them."""
 
     modules: dict[str, ModuleType]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from math import inf
 from types import MappingProxyType
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, TypeAlias
 
 import msgspec
 
@@ -317,7 +317,7 @@ class Finished(Record, frozen=True):
     outputs: list[tuple[PeerName, Message]] | None
 
 
-class Away(NamedTuple):
+class Away(msgspec.Struct, frozen=True):
     """Where a task went (empty: nowhere that can be asked), how many handovers that made, and with what."""
 
     place: PeerName

@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
-import importlib
 import operator
 import os
 import select
@@ -20,7 +19,7 @@ import sys
 import time
 import uuid
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, BinaryIO, TextIO
 
 import msgspec
@@ -43,9 +42,6 @@ UNSAVED = (
     "a store was killed at the runtime's end, as it took too long to write to the state_dir: the latest puts "
     'with durability="memory" may be lost. Those with durability="disk" are safe'
 )
-
-NEXT = "cloudburst_runtime.shell.client"
-"""With all that whoever has started a runtime imports next: there is time for it while that starts."""
 
 IMPORTED_FIRST = ("datetime", "pickle", "signal", "socket")
 """Modules that throw classes away when they are imported: a third of a megabyte, for the others to have."""
@@ -128,7 +124,9 @@ def _kill_family(pid: int) -> None:
                 process.kill()
 
 
-def start(config: Config, detached: bool = False) -> LocalRuntime:
+def start(
+    config: Config, detached: bool = False, meanwhile: Callable[[], None] = lambda: None
+) -> LocalRuntime:
     """Start a runtime: its node listens when this returns, its executors are being forked.
 
     Parameters
@@ -137,6 +135,8 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         The runtime's configuration.
     detached
         False: it ends with this process, however this process ends. True: it runs until it is told to stop.
+    meanwhile
+        Called while the supervisor imports, which leaves this process nothing else to do.
 
     Raises
     ------
@@ -167,7 +167,7 @@ def start(config: Config, detached: bool = False) -> LocalRuntime:
         raise RuntimeUnavailable(f"the runtime did not start: {_unspawned(error)}") from None
     try:
         with answers:
-            importlib.import_module(NEXT)
+            meanwhile()
             if config.state_dir:
                 _await_state(process, answers, config.state_dir)
             _await_ready(process, answers, directory)

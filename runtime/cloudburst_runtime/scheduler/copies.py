@@ -10,7 +10,7 @@ kept from a function (`reserve`) does not get it in this way either: what it has
 
 from __future__ import annotations
 
-from typing import NamedTuple
+import msgspec
 
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.ids import Millis, PeerName
@@ -26,7 +26,7 @@ PAUSE_MS = 60_000.0
 """After one has failed, hung or ended its executor, none of that version is begun for so long."""
 
 
-class _Order(NamedTuple):
+class _Order(msgspec.Struct, frozen=True):
     asker: PeerName
     build: Build
     at: Millis

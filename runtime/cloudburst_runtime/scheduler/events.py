@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeAlias
+from typing import TypeAlias
 
-from cloudburst_runtime.effects import PeerLost, Persist, Received, Send, SetTimer, Timer, Unwritten
+from cloudburst_runtime.effects import PeerLost, Persist, Received, Record, Send, SetTimer, Timer, Unwritten
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.messages import Overdue, Peek, Peeked
 
 
-class Exited(NamedTuple):
+class Exited(Record, frozen=True):
     """The supervisor saw the process of executor ``name`` end, why, and what it was running, if known."""
 
     name: PeerName
@@ -17,7 +17,7 @@ class Exited(NamedTuple):
     running: tuple[TaskId, ...] | None = None
 
 
-class Spawn(NamedTuple):
+class Spawn(Record, frozen=True):
     """Start an executor or store process under this name; it says `Hello` when it is ready.
 
     A store takes over first what the stores in ``estates``, which have died, have left on disk.
@@ -27,7 +27,7 @@ class Spawn(NamedTuple):
     estates: tuple[PeerName, ...] = ()
 
 
-class Kill(NamedTuple):
+class Kill(Record, frozen=True):
     """End that executor's process, if it still runs; with ``amid``, only if it is still at just these."""
 
     name: PeerName
@@ -35,8 +35,8 @@ class Kill(NamedTuple):
     amid: tuple[TaskId, ...] = ()
 
 
-class Stop(NamedTuple):
-    """End the runtime, after what was sent before this has left. (As an empty tuple it is falsy.)"""
+class Stop(Record, frozen=True):
+    """End the runtime, after what was sent before this has left."""
 
 
 Event: TypeAlias = Received | PeerLost | Timer | Exited | Peeked | Overdue | Unwritten

@@ -15,8 +15,9 @@ its own has that executor in its schedule, and its gate has no deadline.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from dataclasses import dataclass, field
 from typing import TypeAlias
+
+import msgspec
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
@@ -31,16 +32,14 @@ REVOKES_MAX = 30
 Placement: TypeAlias = list[list[PeerName]]
 
 
-@dataclass(slots=True)
-class Grant:
+class Grant(msgspec.Struct):
     """The leases on one plan: the placement that they were cut from, and their holders."""
 
     basis: Placement
-    clients: dict[PeerName, None] = field(default_factory=dict)
+    clients: dict[PeerName, None] = {}
 
 
-@dataclass(slots=True)
-class Notice:
+class Notice(msgspec.Struct):
     """A revocation that one client has not acknowledged."""
 
     revoke: Revoke
@@ -49,8 +48,7 @@ class Notice:
     sent: int = 1
 
 
-@dataclass(slots=True)
-class Gate:
+class Gate(msgspec.Struct):
     """What is to be done once these (client, req) are acknowledged."""
 
     waits: dict[tuple[PeerName, int], None]

@@ -31,8 +31,8 @@ from __future__ import annotations
 import math
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
 
+import msgspec
 from msgspec.structs import replace
 
 from cloudburst_runtime.config import Config
@@ -62,8 +62,7 @@ SILENT_MS = 500.0
 GONE_MAX = 1_000
 
 
-@dataclass(slots=True)
-class Executor:
+class Executor(msgspec.Struct):
     """One executor as the scheduler sees it."""
 
     name: PeerName
@@ -100,7 +99,7 @@ class Executor:
     """If these could run nowhere: how many more calls of that function wait in it."""
     waited_at: Millis | None = None
     """When what it runs was last seen to do so, with or without a queue; None if it was seen not to since."""
-    called: list[str] = field(default_factory=list)
+    called: list[str] = []
     """The functions of the calls that it waits for."""
     asking: bool = False
     """What it runs computes, but may only ask again and again for what another function is to do."""
@@ -109,21 +108,21 @@ class Executor:
     running: str = ""
     doing: str = ""
     """The function that it runs for long, as far as it said."""
-    waiting: dict[str, int] = field(default_factory=dict)
+    waiting: dict[str, int] = {}
     """The functions of the tasks that wait in it, and about how many each has (`Load.counts`)."""
-    served: list[str] = field(default_factory=list)
+    served: list[str] = []
     """Those of them that have their turns there."""
-    along: list[str] = field(default_factory=list)
+    along: list[str] = []
     """The functions that follow the tasks wherever they go."""
-    functions: dict[str, None] = field(default_factory=dict)
+    functions: dict[str, None] = {}
     """What was brought to it under load, if it is not regular."""
-    needs: dict[str, list[str]] = field(default_factory=dict)
+    needs: dict[str, list[str]] = {}
     """As of `Load`, when tasks last waited in it."""
-    left: dict[str, int] = field(default_factory=dict)
+    left: dict[str, int] = {}
     """About how many of ``waiting`` it was not told to hand over since."""
-    equipped: set[str] = field(default_factory=set)
+    equipped: set[str] = set()
     """The needs of what was brought to it."""
-    given_rations: dict[str, Millis] = field(default_factory=dict)
+    given_rations: dict[str, Millis] = {}
     """When it was last given, or seen to run, those of its functions that were brought as `rations`."""
     avoided_until: Millis | None = None
     given_at: Millis | None = None
@@ -134,7 +133,7 @@ class Executor:
     """Whether it has yet to answer that."""
     share: int = 1
     """How many it is given at a time."""
-    takers: set[PeerName] = field(default_factory=set)
+    takers: set[PeerName] = set()
     """Those that it was told to hand tasks to, since it last said itself that none wait in it."""
     doubt: str = ""
     seen: bool = False
@@ -145,9 +144,9 @@ class Executor:
     """This scheduler started it."""
     retiring: bool = False
     """It is leaving, or was when its connection broke."""
-    pins: dict[str, int] = field(default_factory=dict)
+    pins: dict[str, int] = {}
     """Functions that were sent to it, with their versions."""
-    plans: OrderedDict[int, None] = field(default_factory=OrderedDict)
+    plans: OrderedDict[int, None] = msgspec.field(default_factory=OrderedDict)
     """Plans that were sent to it."""
 
     @property

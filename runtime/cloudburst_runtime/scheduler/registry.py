@@ -17,9 +17,8 @@ from __future__ import annotations
 import itertools
 from collections import OrderedDict
 from collections.abc import Iterable
-from dataclasses import dataclass
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -39,7 +38,7 @@ VERSIONS_KEPT_MIN = 2
 PLANS_KEPT_MAX = 10_000
 
 
-class Planned(NamedTuple):
+class Planned(msgspec.Struct, frozen=True):
     """A plan and what the scheduler wants to know of it.
 
     ``functions`` and ``dags`` are the names whose change makes it outdated, ``groups`` the nodes of each
@@ -53,8 +52,7 @@ class Planned(NamedTuple):
     groups: list[list[int]]
 
 
-@dataclass(slots=True)
-class _Part:
+class _Part(msgspec.Struct):
     """A function or DAG as a graph: a continuation is made of two."""
 
     nodes: list[DagNode]

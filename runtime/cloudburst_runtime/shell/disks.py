@@ -10,7 +10,7 @@ import functools
 import os
 import re
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -40,7 +40,7 @@ MEMORY_SHARE = 0.5
 """Of the memory there is, for the values of a store that was not told how much it may take."""
 
 
-class Disk(NamedTuple):
+class Disk(msgspec.Struct, frozen=True):
     """A store's disk, and what was found on it."""
 
     storage: Storage

@@ -11,7 +11,8 @@ from __future__ import annotations
 import mmap
 import os
 import resource
-from typing import NamedTuple
+
+import msgspec
 
 from cloudburst_runtime.shell import cgroups
 
@@ -29,7 +30,7 @@ OWN_COPIES = 2.5
 """And so often where it is sent: as it was then, and packed, in a buffer that grows by halves."""
 
 
-class _Names(NamedTuple):
+class _Names(msgspec.Struct, frozen=True):
     """What the files of a control group are called, which differs between the two versions."""
 
     limit: str

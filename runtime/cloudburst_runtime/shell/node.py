@@ -150,7 +150,7 @@ def run_node(
         hub,
         {
             Spawn: lambda effect: hub.send(SUPERVISOR, messages.Spawn(effect.name, list(effect.estates))),
-            Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(*effect)),
+            Kill: lambda effect: hub.send(SUPERVISOR, messages.Kill(effect.name, effect.reason, effect.amid)),
             messages.Peek: lambda effect: hub.send(SUPERVISOR, effect),
             Stop: lambda effect: hub.send(SUPERVISOR, messages.Stop()),
             Withdraw: lambda effect: _take(loop, hub.withdraw(effect.peer, effect.keys), effect.event),
