@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from benchmarks import large_put, runs, start
+from benchmarks import large_put, profiles, runs, start
 from benchmarks.cases import spins
 from benchmarks.cases.arrays import AROUND
 from benchmarks.cases.chains import HOP
@@ -80,7 +80,7 @@ Where to wake another core takes long, a client that makes such calls one by one
 its own ([`shell/handoff.py`](../runtime/cloudburst_runtime/shell/handoff.py)). It tries both ways, and keeps
 to the faster one; on one core, nothing that one process does is hidden behind another's work.
 
-{looking}{longer}{floors}{burst}{put}{start}## What tracing costs when it is off
+{noops}{looking}{longer}{floors}{burst}{operations}{put}{start}## What tracing costs when it is off
 
 Nothing. A runtime that is started with `trace=True` puts its stamps in front of the core, the socket's
 `wait` and the sandbox, once, when a process starts
@@ -192,18 +192,21 @@ some of them with executors that spun.
 """
 
 AWAKE = "What it takes with executors that stay awake is in the table on looking"
+ASKED = "see its column in the table on a get or put that asks the store"
 WHY = {
     "10-way": "the eleven functions run as one task, and each has its output looked for and its times noted "
     "(**between**). Where that outlasts the caller's look, the caller has to be woken (**reply**). The limit "
     "is ten messages of 64 bytes, in two pieces, that nobody looks at. " + AWAKE,
     "spread over": "each of the eleven functions is a step of its own then, with an executor's stages from "
     "**receive** to **end**; the limit's processes pass five messages on as one",
-    "a function reads": "the put waits for the store, which tells the executor that holds the key before it "
-    "answers: two processes are woken, and Python is at work in three",
-    "first get": "the store is asked, as for another small key, and the memory is held and mapped",
+    "a function reads": f"{ASKED}. The put waits for the store, which tells the executor that holds the key "
+    "before it answers (**tell**). A ping-pong has only **request** and **reply**",
+    "first get": f"{ASKED}. It has the stages of a get of another small key, and in them the memory is held "
+    "(**read**) and mapped (**open**)",
     "new memory": "it has the stages of a put, and a new segment of shared memory to make and to map",
     "new to the executor": "it is the cold call, in which the executor maps each page as it first reads it",
-    "another key": "the store is asked, and answers: a ping-pong, and Python at work at both ends",
+    "another key": f"{ASKED}. A ping-pong has only **request** and **reply**; the other stages are the "
+    "work of client and store",
     "further hop": "it is **hop**, and the executor's stages from **receive** to **pack**: the chain of 10 "
     "has nine of the first and ten of the others. Two executors mostly have a core each, and the next one "
     "has to be woken there, which takes what the table on the machine says; where that is long, they take "
@@ -225,9 +228,10 @@ WHY = {
     "stage stands out: each takes several times what it does of a no-op, and the client, which does not spin "
     "for milliseconds, has to be woken (in **pack**). Plain Python, with one message each way and no future, "
     "takes a part of the goal for that (the table on what the machine leaves)",
-    "its p99": "the slowest of a hundred calls is slow for what else the machine does meanwhile, and a call "
-    "has more time than a ping-pong to meet it",
-    "with `await`": "it is the call that `.get()` waits for, and a turn of the event loop",
+    "its p99": "it has the stages of a usual no-op, and more: the table on awaited and slow no-ops says in "
+    "which stages the calls beyond the p99 have their excess",
+    "with `await`": "it has the stages of a call that `.get()` waits for; the table on awaited and slow "
+    "no-ops has both side by side",
     "durable puts": "those that wait are synced together; the rest is what a put takes of the store's "
     "processor, and a sync of the disk",
     "no-op call, to": "the sum of the stages of a no-op that are not **request** and **reply**",
@@ -281,10 +285,12 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
         samples=min(found["samples"] for _, found in measured),
         stages="\n".join(_table([(case["name"], found) for case, found in measured], STAGES)),
         spin=SPIN_US,
+        noops=profiles.noops(result),
         looking=_looking(result),
         longer=_longer(result),
         floors=_floors(result),
         burst=_burst(result),
+        operations=profiles.operations(result),
         put=_put(result),
         start=_start(result),
         goals="\n".join(_goals(result)),
@@ -396,15 +402,9 @@ def _longer(result: dict[str, Any]) -> str:
     measured = {name: [found["p50"] for found in column] for name, column in columns.items() if all(column)}
     if not measured:
         return ""
-    lines = [f"| stage | {' | '.join(measured)} |", "|---|" + "---:|" * len(measured)]
-    for stage, *figures in zip(DAG_STAGES, *measured.values(), strict=True):
-        lines.append(
-            f"| **{stage}** | {' | '.join(seconds_text(took) if took else '' for took in figures)} |"
-        )
-    sums = " | ".join(seconds_text(sum(column)) for column in measured.values())
-    lines.append(f"| the sum of the medians | {sums} |")
+    table = profiles.side_by_side(DAG_STAGES, measured, "the sum of the medians")
     more = [f"- **{stage}**: {what}." for stage, what in DAG_STAGES.items() if stage not in STAGES]
-    return LONGER_TEXT.format(more="\n".join(more), table="\n".join(lines))
+    return LONGER_TEXT.format(more="\n".join(more), table=table)
 
 
 def _goals(result: dict[str, Any]) -> Iterator[str]:

@@ -132,6 +132,18 @@ def timed(
     return block
 
 
+class Operation(NamedTuple):
+    """What `timed` is given, of something that is both timed and taken apart."""
+
+    call: Callable[[], object]
+    expect: object = None
+    before: Callable[[], object] | None = None
+
+    def probe(self) -> Probe:
+        """What takes its time."""
+        return timed(self.call, expect=self.expect, before=self.before)
+
+
 def for_each_more(less: Probe, more: Probe, count_more: int) -> Probe:
     """What one probe takes longer than another, for each of so many things more; sample by sample in turn, as
     the machine drifts.

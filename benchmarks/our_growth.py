@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 from benchmarks import work
-from benchmarks.measure import Probe, check, rehearsed, timed
+from benchmarks.measure import Operation, Probe, check, rehearsed, timed
 from benchmarks.our_runtime import Runtime
 
 ASKING_SECONDS, ASKING_SECONDS_PER_KEY = 5e-3, 50e-6
@@ -34,10 +34,13 @@ class Growth(Runtime):
         return self.noop()
 
     def get_among_keys(self, count: int) -> Probe:
+        return self.getting_among_keys(count).probe()
+
+    def getting_among_keys(self, count: int) -> Operation:
         """A client holds what it reads again and again, but not that many keys."""
         self._fill(count)
         keys = itertools.cycle(work.keys_read(count))
-        return timed(lambda: self.cb.get(next(keys)))
+        return Operation(lambda: self.cb.get(next(keys)))
 
     def atomic_reads(self, count: int) -> Probe:
         """A call at ``atomic`` reads so many keys, which its executor holds; the time for one."""

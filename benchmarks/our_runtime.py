@@ -5,13 +5,14 @@ Law: what all probes of `benchmarks.ours` have in common, and none of them.
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import shutil
 import tempfile
 from collections.abc import Callable
 from typing import Any, ClassVar
 
-from benchmarks import stores, work
+from benchmarks import store_stages, stores, work
 from benchmarks.clients import close_all
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe
@@ -37,6 +38,8 @@ class Runtime(Contender):
         Whether with a ``state_dir``, which is removed at the end.
     far
         Whether the client comes over TCP, as from another host.
+    stamped
+        Whether client and store take the stamps of `benchmarks.store_stages`.
     only_for
         Which cases a runtime is kept for, where what one leaves behind would disturb others.
     """
@@ -69,7 +72,9 @@ cb.down()
         spin_us: int | None = None,
         grows: bool = False,
         far: bool = False,
+        stamped: bool = False,
     ) -> None:
+        self._stamped = stamped
         self._far = far
         self._owner: Any = None
         self._spin_us = spin_us
@@ -88,16 +93,19 @@ cb.down()
         import cloudburst_nb as cb
 
         self.cb = cb
-        self.client = cb.up(
-            executors=self._executors,
-            policy=self._policy,
-            name=self._only_for or "local",
-            trace=self._trace,
-            state_dir=self._state_dir,
-            stores=self._stores,
-            spin_us=self._spin_us,
-            listen="tcp://127.0.0.1:0" if self._far else None,
-        )
+        with store_stages.stamping_node() if self._stamped else contextlib.nullcontext():
+            self.client = cb.up(
+                executors=self._executors,
+                policy=self._policy,
+                name=self._only_for or "local",
+                trace=self._trace,
+                state_dir=self._state_dir,
+                stores=self._stores,
+                spin_us=self._spin_us,
+                listen="tcp://127.0.0.1:0" if self._far else None,
+            )
+        if self._stamped:
+            self._stamps = store_stages.stamp_client(self.client._shell)
         if self._far:
             self._owner, self.client = self.client, cb.connect(str(self.client.key_file))
         if self._stores > 1:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from benchmarks import dags, stores, work
-from benchmarks.measure import Probe, abreast, all_but, check, sparing, timed
+from benchmarks.measure import Operation, Probe, abreast, all_but, check, sparing, timed
 from benchmarks.our_runtime import Call, Runtime
 from benchmarks.writers import Writers
 
@@ -81,15 +81,21 @@ class State(Runtime):
         return timed(lambda: self.cb.put(f"value{size}", value))
 
     def put_read(self, size: int) -> Probe:
+        return self.putting_read(size).probe()
+
+    def putting_read(self, size: int) -> Operation:
         """Before each put a function reads the key, so that its executor holds it."""
         value, read = (
             work.value_of(size),
             self._function("read_one", lambda cloudburst: len(cloudburst.get("read"))),
         )
         self.cb.put("read", value)
-        return timed(lambda: self.cb.put("read", value), before=lambda: check(read().get(), size))
+        return Operation(lambda: self.cb.put("read", value), before=lambda: check(read().get(), size))
 
     def get_first(self, size: int) -> Probe:
+        return self.getting_first(size).probe()
+
+    def getting_first(self, size: int) -> Operation:
         """Of a key that a function has just put."""
         write = self._function(
             f"write{size}", lambda cloudburst, key: cloudburst.put(key, work.value_of(size))
@@ -103,7 +109,7 @@ class State(Runtime):
             key = f"first{next(self._names)}"
             write(key).get()
 
-        return timed(lambda: self.cb.get(key).nbytes, expect=size, before=anew)
+        return Operation(lambda: self.cb.get(key).nbytes, expect=size, before=anew)
 
     def put_and_get(self, kind: str, size: int) -> Probe:
         data = work.data_of(kind, size)

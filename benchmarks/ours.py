@@ -1,6 +1,6 @@
 """This project as a contender: two executors, as any user would use it.
 
-Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put` and `start` do.
+Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put`, `store_stages` and `start` do.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import time
 from functools import partial
 from typing import Any
 
-from benchmarks import large_put, pauses, start, work
+from benchmarks import large_put, noop_stages, pauses, start, store_stages, work
 from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
 from benchmarks.our_notebook import Notebook
@@ -105,6 +105,18 @@ class Cloudburst(Programs, State, Notebook):
     def stage(self, name: str, making: str, *args: Any) -> Probe:
         """What one stage takes of the calls that a method makes; the runtime must be traced."""
         return self._part(name, (making, args), lambda: partial(_stages_of, getattr(self, making)(*args)))
+
+    def noop_stage(self, part: str) -> Probe:
+        """What one stage takes of usual no-ops, of awaited or of slow ones; the runtime must be traced."""
+        return self._part(part, ("no-ops",), lambda: partial(noop_stages.stages_of, self.calling()))
+
+    def operation_stage(self, name: str, making: str, *args: Any) -> Probe:
+        """What one stage takes of the gets or puts that a method makes; the runtime must be stamped."""
+        return self._part(
+            name,
+            (making, args),
+            lambda: partial(store_stages.stages_of, getattr(self, making)(*args), self._stamps),
+        )
 
     def put_stage(self, name: str, size: int) -> Probe:
         """What one stage takes of the put of an array."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from benchmarks import large_put, start
+from benchmarks import large_put, noop_stages, start, store_stages
 from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
 
 GROUP = "Where the time of a call goes"
@@ -41,9 +41,27 @@ WHOLES = (
     ),
 )
 
+OPERATIONS = {
+    "get of another key each time, 8 B": ("getting_among_keys", 1_000),
+    "put of a key that a function reads, 8 B": ("putting_read", 8),
+    "first get of what a function has put, 8 MB": ("getting_first", 8_000_000),
+}
+"""Those of a client that ask the store: what makes each, and of what."""
+STAMPED = {"stamped": True, "only_for": "stages"}
+
 PUT_BYTES = 8_000_000
 BURST_CALLS = 2_000
 BURST_SHARES = ("client", "runtime")
+
+
+def noop_title(column: str, stage: str) -> str:
+    """What the case of a stage of usual, awaited or slow no-ops is called."""
+    return f"no-ops, {noop_stages.part(column, stage)}"
+
+
+def operation_title(operation: str, stage: str) -> str:
+    """What the case of a stage of one of the `OPERATIONS` is called."""
+    return f"{operation}: {stage}"
 
 
 def put_title(stage: str) -> str:
@@ -95,6 +113,26 @@ def _stage(whole: Whole, name: str, effort: Effort) -> Case:
 
 
 @cases_of
+def stages_of_other_noops(effort: Effort) -> list[Case]:
+    """Awaited no-ops and the slowest ones, and the usual ones of the same rounds to compare them with."""
+    from cloudburst_runtime.shell.tracing import STAGES
+
+    return [
+        Case(
+            GROUP,
+            noop_title(column, name),
+            "noop_stage",
+            (noop_stages.part(column, name),),
+            peers=False,
+            options=TRACED,
+            all_rounds=True,
+        )
+        for column in (() if effort.quick else noop_stages.COLUMNS)
+        for name in STAGES
+    ]
+
+
+@cases_of
 def stages_of_a_put(effort: Effort) -> list[Case]:
     """A case for each stage of a large put; the copy has its limit beside it."""
     return [
@@ -127,6 +165,23 @@ def steps_of_a_start(effort: Effort) -> list[Case]:
         for process, steps in ({} if effort.quick else start.STEPS).items()
         for step in (start.INTERPRETER, *steps)
         for what, unit in start.UNITS.items()
+    ]
+
+
+@cases_of
+def stages_of_operations(effort: Effort) -> list[Case]:
+    """A case for each stage of each get or put that asks the store."""
+    return [
+        Case(
+            GROUP,
+            operation_title(operation, name),
+            "operation_stage",
+            (name, *making),
+            peers=False,
+            options=STAMPED,
+        )
+        for operation, making in ({} if effort.quick else OPERATIONS).items()
+        for name in store_stages.STAGES
     ]
 
 
