@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import itertools
 import os
 import pickle
 import signal
@@ -231,6 +232,7 @@ def test_deleted_values_are_no_longer_there(client):
 
 
 # ---------------------------------------------------------------- stress
+# This one runs freely, and has room. That of `test_arena_stress` goes step by step, and has none.
 
 OVERWRITE = """
     {mutant}
@@ -251,9 +253,14 @@ MUTANT = """
 
 
 def hold_and_check(cloudburst, rounds):
-    """Read keys that others overwrite; how often an array that is held changed, and how many were seen."""
-    held, changed, seen = [], 0, set()
-    for number in range(rounds):
+    """Read keys that others overwrite; how often an array that is held changed, and how many were seen.
+
+    On a busy machine the writers may get no turn in so many rounds: it goes on until they have had some.
+    """
+    held, changed, seen, end = [], 0, set(), time.monotonic() + LIMIT
+    for number in itertools.count():
+        if number >= rounds and (len(seen) > 5 or time.monotonic() > end):
+            break
         array = cloudburst.get(f"stress/{number % 3}")
         cloudburst.get(f"stress/{number % 3}")  # a second hold, which ends while the first goes on
         held.append((int(array[-1]), array))
