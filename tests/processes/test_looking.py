@@ -78,7 +78,7 @@ class Noticed:
 def test_after_a_pause_an_executor_is_woken_before_the_arguments_are_encoded(
     alone, monkeypatch, has_room, dozes_ms, woken
 ):
-    monkeypatch.setattr("cloudburst_runtime.shell.client.DOZES_MS", dozes_ms)
+    monkeypatch.setattr("cloudburst_runtime.shell.loop.DOZES_MS", dozes_ms)
     with cb.up(executors=1) as client:
         same, other = cb.function(lambda x: x, name="same"), cb.function(lambda x: x, name="other")
         dag, hub, happened = cb.dag("both", same >> other), client._shell.hub, []
@@ -96,6 +96,22 @@ def test_after_a_pause_an_executor_is_woken_before_the_arguments_are_encoded(
             hub.spin.has_room = has_room
             assert call(Noticed(happened)).get(timeout=60) == 0
             assert happened == ["woken"] * woken + ["encoded"] + ["woken"] * (has_room and call is same)
+
+
+@pytest.mark.parametrize(
+    ("has_room", "dozes_ms", "woken"), [(True, 0, True), (False, 0, False), (True, 1e9, False)]
+)
+def test_after_a_pause_the_store_is_woken_before_it_is_asked(alone, monkeypatch, has_room, dozes_ms, woken):
+    monkeypatch.setattr("cloudburst_runtime.shell.loop.DOZES_MS", dozes_ms)
+    with cb.up(executors=1) as client:
+        hub, rung = client._shell.hub, []
+        announce = hub.announce
+        monkeypatch.setattr(hub, "announce", lambda peer: rung.append(peer) or announce(peer))
+        for operation, *arguments in ((cb.put, "key", 1), (cb.get, "key"), (cb.delete, "key")):
+            rung.clear()
+            hub.spin.has_room = has_room
+            operation(*arguments)
+            assert rung == ["node"] * woken
 
 
 @pytest.mark.parametrize(("brief", "misses"), [(True, 0), (False, 5)])

@@ -69,10 +69,6 @@ if TYPE_CHECKING:
 LOOK_MS = 5.0
 """How often a thread that submits call after call looks for results."""
 
-DOZES_MS = 0.1
-"""An executor that has answered no longer ago is up at once: rung before a call is encoded, it would find
-nothing, and be asleep again when that comes."""
-
 POLL_MS = 0.05
 """How often one does that asks again and again whether calls are done."""
 TURN_MS = 1.0
@@ -215,7 +211,7 @@ class ClientShell:
         number, spin = self.new_number(), self.hub.spin
         if spin is None or self._sinks:
             return number
-        if spin.has_room and now_ms() > self.loop.read_at + DOZES_MS:
+        if self.loop.rings_ahead():
             peer = self.core.to_wake(kind, target)
             if peer is not None and not (self.closed_because or self.loop.amid()):
                 self.loop.announce(peer)

@@ -39,6 +39,10 @@ from cloudburst_runtime.wire import UNENCODABLE
 REPORT_MS = 100.0
 """How often the background thread reports of user code that still runs."""
 
+DOZES_MS = 0.1
+"""A peer that has answered no longer ago is up at once: rung before a message is made, it would find nothing,
+and be asleep again when that comes."""
+
 AMID = (
     "a finalizer or signal handler that runs while this process is busy with a message cannot wait for the "
     "runtime: it may begin calls, put keys and delete them"
@@ -184,6 +188,12 @@ class Loop:
         What a wait has found may be old: until its thread had the interpreter again, more may have come.
         """
         return self._in_hand > 0 or self.hub.has_any_news()
+
+    def rings_ahead(self) -> bool:
+        """Whether it pays to `announce` a message that is yet to be made: after a pause, and if the peer is
+        not likely to wake on this processor."""
+        spin = self.hub.spin
+        return spin is not None and spin.has_room and now_ms() > self.read_at + DOZES_MS
 
     def announce(self, peer: PeerName) -> None:
         """Wake a peer that will have a message in a moment."""

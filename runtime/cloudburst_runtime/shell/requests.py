@@ -110,8 +110,7 @@ class Requests:
             if found is not None:
                 return found
         if kind != "write":
-            op = self._core.next_req()
-            return self._await(op, Store(op, kind, arguments, session), timeout)
+            return self._operate(kind, arguments, session, timeout)
         guards = self._interrupts.guard()  # what was left in vain is put, and what was left is known
         try:
             return self._write(*arguments, timeout=timeout, session=session)
@@ -132,8 +131,17 @@ class Requests:
         known = partial(self._core.requests.sights.of, key)
         if session is None and not any(waits) and self._leaving.write(key, moved, known):
             return
+        self._operate("write", (key, moved, *waits), session, timeout)
+
+    def _operate(
+        self, kind: str, arguments: tuple[Any, ...], session: ClientSession | None, timeout: float | None
+    ) -> Any:
+        """Ask the store, and wait. After a pause it wakes up while the core words the request."""
+        if self._loop.rings_ahead():
+            for key in arguments[0][:1] if kind == "read" else arguments[:1]:
+                self._loop.announce(self._core.requests.store.store_of(key))
         op = self._core.next_req()
-        self._await(op, Store(op, "write", (key, moved, *waits), session), timeout)
+        return self._await(op, Store(op, kind, arguments, session), timeout)
 
     def _store_amid(self, kind: str, arguments: tuple[Any, ...], session: ClientSession | None) -> None:
         """A finalizer writes or deletes amid a transition (see `loop`): that is sent, and not waited for."""
