@@ -11,7 +11,7 @@ import os
 import warnings
 from collections.abc import Iterable
 
-from cloudburst_nb import asking, beside, overrides, reading, runtimes
+from cloudburst_nb import asking, overrides, reading, runtimes
 from cloudburst_nb.addresses import find
 from cloudburst_nb.client import Client
 from cloudburst_nb.interrupting import refusing, shorten
@@ -255,7 +255,6 @@ def _get_ready() -> None:
     """Do now what the first client and the first function would have to, once the runtime is there."""
     importlib.import_module("cloudburst_runtime.shell.client")
     reading.source_of(_get_ready)  # `tokenize` compiles its patterns
-    beside.beside_modules()  # it remembers which are not
 
 
 def _check_descriptors(otherwise: str) -> None:

@@ -74,3 +74,11 @@ def test_what_an_import_prints_is_not_taken_for_a_refusal(tmp_path: Path) -> Non
     (tmp_path / "numpy.py").write_text("print('a word of advice', flush=True); raise ImportError")
     text = "import cloudburst_nb as cb; cb.up(executors=1, state_dir='state'); cb.put('k', 1)"
     subprocess.run([sys.executable, "-c", text], check=True, cwd=tmp_path)
+
+
+@pytest.mark.processes
+def test_a_start_does_not_look_at_the_modules_that_are_loaded() -> None:
+    """What it learned of them would be stale by the first function, and some cannot be looked at."""
+    odd = "import sys, json, weakref; sys.modules['odd'] = weakref.proxy(json)"
+    text = f"import cloudburst_nb as cb; {odd}; cb.put('k', 1)"
+    subprocess.run([sys.executable, "-c", text], check=True)

@@ -67,8 +67,8 @@ def test_its_files_are_not_looked_at_again_for_each_function(
 ) -> None:
     """A thousand functions took a million looks."""
     looks, found = [], beside.beside_modules
+    monkeypatch.setattr(beside, "beside_modules", lambda: looks.append(1) or found())
     with cb.up() as client:
-        monkeypatch.setattr(beside, "beside_modules", lambda: looks.append(1) or found())
         export.register(client, export.load(package))
     assert len(looks) == 1
 
