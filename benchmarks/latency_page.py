@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from benchmarks import large_put, profiles, runs, start
+from benchmarks import large_put, runs, stage_tables, start
 from benchmarks.cases import spins
 from benchmarks.cases.arrays import AROUND
 from benchmarks.cases.chains import HOP
@@ -285,12 +285,12 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
         samples=min(found["samples"] for _, found in measured),
         stages="\n".join(_table([(case["name"], found) for case, found in measured], STAGES)),
         spin=SPIN_US,
-        noops=profiles.noops(result),
+        noops=stage_tables.noops(result),
         looking=_looking(result),
         longer=_longer(result),
         floors=_floors(result),
         burst=_burst(result),
-        operations=profiles.operations(result),
+        operations=stage_tables.operations(result),
         put=_put(result),
         start=_start(result),
         goals="\n".join(_goals(result)),
@@ -402,7 +402,7 @@ def _longer(result: dict[str, Any]) -> str:
     measured = {name: [found["p50"] for found in column] for name, column in columns.items() if all(column)}
     if not measured:
         return ""
-    table = profiles.side_by_side(DAG_STAGES, measured, "the sum of the medians")
+    table = stage_tables.side_by_side(DAG_STAGES, measured, "the sum of the medians")
     more = [f"- **{stage}**: {what}." for stage, what in DAG_STAGES.items() if stage not in STAGES]
     return LONGER_TEXT.format(more="\n".join(more), table=table)
 

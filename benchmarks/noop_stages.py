@@ -16,9 +16,9 @@ from typing import Any
 from benchmarks.our_runtime import Call
 
 COLUMNS = USUAL, AWAITED, SLOWEST = "`.get()`", "`await`", "the slowest hundredth"
-BLOCKS = 10
+BLOCK_FACTOR = 10
 """A block is as long as so many others, or its hundredth would be a call or two."""
-STEP = 97
+KEPT_EVERY = 97
 """Each so many calls one is kept for the medians: a prime, so as not to be in step with anything."""
 
 
@@ -43,7 +43,7 @@ class Kept:
         """A call has taken so many seconds."""
         call = (took, self._made, future)
         heapq.heappushpop(self._slowest, call)
-        if self._made % STEP == 0:
+        if self._made % KEPT_EVERY == 0:
             self._spread.append(call)
         self._made += 1
 
@@ -70,8 +70,8 @@ def _stages(took: float, future: Any) -> dict[str, float]:
 
 def stages_of(call: Call, count: int, seconds: float) -> list[dict[str, float]]:
     """A block of one sample, which has all columns."""
-    got = _got(call, Kept(BLOCKS * count, BLOCKS * seconds))
-    awaited = asyncio.run(_awaited(call, BLOCKS * count, BLOCKS * seconds))
+    got = _got(call, Kept(BLOCK_FACTOR * count, BLOCK_FACTOR * seconds))
+    awaited = asyncio.run(_awaited(call, BLOCK_FACTOR * count, BLOCK_FACTOR * seconds))
     return [{**got.medians(USUAL), **awaited.medians(AWAITED), **got.slowest()}]
 
 

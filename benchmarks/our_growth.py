@@ -34,9 +34,9 @@ class Growth(Runtime):
         return self.noop()
 
     def get_among_keys(self, count: int) -> Probe:
-        return self.getting_among_keys(count).probe()
+        return self.get_among_keys_operation(count).probe()
 
-    def getting_among_keys(self, count: int) -> Operation:
+    def get_among_keys_operation(self, count: int) -> Operation:
         """A client holds what it reads again and again, but not that many keys."""
         self._fill(count)
         keys = itertools.cycle(work.keys_read(count))

@@ -75,6 +75,7 @@ cb.down()
         stamped: bool = False,
     ) -> None:
         self._stamped = stamped
+        self._stamps: Any = None
         self._far = far
         self._owner: Any = None
         self._spin_us = spin_us

@@ -81,9 +81,9 @@ class State(Runtime):
         return timed(lambda: self.cb.put(f"value{size}", value))
 
     def put_read(self, size: int) -> Probe:
-        return self.putting_read(size).probe()
+        return self.put_read_operation(size).probe()
 
-    def putting_read(self, size: int) -> Operation:
+    def put_read_operation(self, size: int) -> Operation:
         """Before each put a function reads the key, so that its executor holds it."""
         value, read = (
             work.value_of(size),
@@ -93,9 +93,9 @@ class State(Runtime):
         return Operation(lambda: self.cb.put("read", value), before=lambda: check(read().get(), size))
 
     def get_first(self, size: int) -> Probe:
-        return self.getting_first(size).probe()
+        return self.get_first_operation(size).probe()
 
-    def getting_first(self, size: int) -> Operation:
+    def get_first_operation(self, size: int) -> Operation:
         """Of a key that a function has just put."""
         write = self._function(
             f"write{size}", lambda cloudburst, key: cloudburst.put(key, work.value_of(size))

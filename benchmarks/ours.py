@@ -110,12 +110,11 @@ class Cloudburst(Programs, State, Notebook):
         """What one stage takes of usual no-ops, of awaited or of slow ones; the runtime must be traced."""
         return self._part(part, ("no-ops",), lambda: partial(noop_stages.stages_of, self.calling()))
 
-    def operation_stage(self, name: str, making: str, *args: Any) -> Probe:
-        """What one stage takes of the gets or puts that a method makes; the runtime must be stamped."""
+    def operation_stage(self, name: str, probe: str, *args: Any) -> Probe:
+        """What one stage takes of the gets or puts that a probe times; the runtime must be stamped."""
+        making = getattr(self, f"{probe}_operation")
         return self._part(
-            name,
-            (making, args),
-            lambda: partial(store_stages.stages_of, getattr(self, making)(*args), self._stamps),
+            name, (probe, args), lambda: partial(store_stages.stages_of, making(*args), self._stamps)
         )
 
     def put_stage(self, name: str, size: int) -> Probe:

@@ -13,6 +13,7 @@ import hashlib
 import json
 import os
 import platform
+import sysconfig
 import time
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -408,12 +409,18 @@ def about_machine() -> dict[str, Any]:
 
     return {
         "cloudburst-nb": cloudburst_nb.__version__,
-        "python": platform.python_version(),
+        "python": _python(),
         "system": f"{platform.system()} {platform.release()}",
         "processor": _processor(),
         "cores": os.cpu_count() or 1,
         "date": time.strftime("%Y-%m-%d"),
     }
+
+
+def _python() -> str:
+    """Its version, and how it was compiled: that counts for more than most of what we do for speed."""
+    is_optimised = "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
+    return f"{platform.python_version()} ({'an' if is_optimised else 'no'} optimised build)"
 
 
 def _processor() -> str:

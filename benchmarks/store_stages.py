@@ -34,6 +34,7 @@ STAGES = {
 ASK, REQUEST, RECEIVE, SERVE, TELL, REPLY, READ, RESOLVE, OPEN = range(len(STAGES))
 """Where it stands in the file when each was over."""
 BLOCKS_MAX = 100
+"""A short block may have no operation that asks the store; after so many, none ever does."""
 
 
 def stages(begun: float, ends: Sequence[float]) -> dict[str, float]:
@@ -78,8 +79,9 @@ def stamping_node() -> AbstractContextManager[object]:
 
     from cloudburst_runtime.launch import local
 
-    ours = f"{__name__}; {__name__}.in_supervisor()"  # these names end a statement that imports them
-    return mock.patch.object(local, "IMPORTED_FIRST", (*local.IMPORTED_FIRST, ours))
+    return mock.patch.object(
+        local, "PRELUDE", f"{local.PRELUDE}; import {__name__} as ours; ours.in_supervisor()"
+    )
 
 
 def in_supervisor() -> None:
@@ -111,6 +113,7 @@ def _stamp_node(hub: Hub) -> Hub:
 
 def stamp_client(shell: Any) -> Any:
     """Have the shell of a client stamp from now on; when each stage of its latest operation was over."""
+    from cloudburst_runtime.ids import NODE
     from cloudburst_runtime.messages import Get, GetReply, Put, PutReply
 
     ends, send, store = _mapped(shell.hub.directory), shell.hub.send, shell.store
@@ -121,12 +124,12 @@ def stamp_client(shell: Any) -> Any:
         send(peer, message)
 
     shell.hub.send, shell.store = sent, _stamped(store, ends, RESOLVE)
-    _stamp_arrivals(shell.hub, ends, REPLY, (GetReply, PutReply), bool)
+    _stamp_arrivals(shell.hub, ends, REPLY, (GetReply, PutReply), NODE.__eq__)
     return ends
 
 
 def _stamp_arrivals(
-    hub: Any, ends: Any, way: int, kinds: tuple[type, ...], of: Callable[[str], bool]
+    hub: Any, ends: Any, way: int, kinds: tuple[type, ...], is_sender: Callable[[str], bool]
 ) -> None:
     """The stage ``way`` is over when the hub wakes for such a message, the next one when it has read it."""
     from cloudburst_runtime.effects import Received
@@ -136,7 +139,7 @@ def _stamp_arrivals(
     def collected(ready: Any) -> Any:
         events = collect(ready)
         for event in events:
-            if type(event) is Received and type(event.message) in kinds and of(event.peer):
+            if type(event) is Received and type(event.message) in kinds and is_sender(event.peer):
                 ends[way], ends[way + 1] = woken[0], monotonic()
         return events
 

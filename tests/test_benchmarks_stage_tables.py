@@ -83,8 +83,7 @@ def test_the_published_figures_make_a_page() -> None:
 
 def test_the_operations_are_those_of_the_goals() -> None:
     timed = {(each.probe, *each.args) for each in chosen(FULL, "Store: ")}
-    probes = ("get_among_keys", "put_read", "get_first")
-    assert {(probe, *args) for probe, (_, *args) in zip(probes, OPERATIONS.values(), strict=True)} <= timed
+    assert set(OPERATIONS.values()) <= timed
 
 
 @pytest.mark.processes

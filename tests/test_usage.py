@@ -75,7 +75,7 @@ def test_what_was_before_does_not_count(monkeypatch):
     now = used = 500.0
     usage.begin()
     now += 500.0
-    assert usage.share() < 0.5
+    assert usage.share() == 0
 
 
 def test_who_asks_a_store_again_and_again_does_not_wait_for_nothing():

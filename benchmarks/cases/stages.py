@@ -42,11 +42,11 @@ WHOLES = (
 )
 
 OPERATIONS = {
-    "get of another key each time, 8 B": ("getting_among_keys", 1_000),
-    "put of a key that a function reads, 8 B": ("putting_read", 8),
-    "first get of what a function has put, 8 MB": ("getting_first", 8_000_000),
+    "get of another key each time, 8 B": ("get_among_keys", 1_000),
+    "put of a key that a function reads, 8 B": ("put_read", 8),
+    "first get of what a function has put, 8 MB": ("get_first", 8_000_000),
 }
-"""Those of a client that ask the store: what makes each, and of what."""
+"""Those of a client that ask the store: the probe that times each, and its argument."""
 STAMPED = {"stamped": True, "only_for": "stages"}
 
 PUT_BYTES = 8_000_000

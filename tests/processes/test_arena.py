@@ -234,6 +234,9 @@ def test_deleted_values_are_no_longer_there(client):
 # ---------------------------------------------------------------- stress
 # This one runs freely, and has room. That of `test_arena_stress` goes step by step, and has none.
 
+SEEN_FEW = 5
+"""A reader that has seen no more different arrays has hardly met a writer."""
+
 OVERWRITE = """
     {mutant}
     print("ready", flush=True)
@@ -259,7 +262,7 @@ def hold_and_check(cloudburst, rounds):
     """
     held, changed, seen, end = [], 0, set(), time.monotonic() + LIMIT
     for number in itertools.count():
-        if number >= rounds and (len(seen) > 5 or time.monotonic() > end):
+        if number >= rounds and (len(seen) > SEEN_FEW or time.monotonic() > end):
             break
         array = cloudburst.get(f"stress/{number % 3}")
         cloudburst.get(f"stress/{number % 3}")  # a second hold, which ends while the first goes on
@@ -290,7 +293,7 @@ def stress(client, mutant, rounds):
 def test_nobody_sees_an_array_change_that_others_overwrite(client):
     results = stress(client, "", 300)
     assert [changed for changed, _ in results] == [0] * 5
-    assert max(seen for _, seen in results) > 5
+    assert max(seen for _, seen in results) > SEEN_FEW
 
 
 def test_the_stress_would_catch_writers_that_do_not_look_who_holds_a_segment(client):

@@ -43,8 +43,9 @@ UNSAVED = (
     'with durability="memory" may be lost. Those with durability="disk" are safe'
 )
 
-IMPORTED_FIRST = ("datetime", "pickle", "signal", "socket")
-"""Modules that throw classes away when they are imported: a third of a megabyte, for the others to have."""
+PRELUDE = "import datetime, pickle, signal, socket; gc.collect()"
+"""What the supervisor runs first. These modules throw classes away when they are imported: a third of a
+megabyte, for the others to have."""
 
 LOGINS = "/run/user/"
 """What is below goes when its user logs out, while a notebook in `tmux` or behind `nohup` goes on."""
@@ -203,8 +204,7 @@ def _spawn(config: Config, directory: str, detached: bool) -> tuple[subprocess.P
         pipe = fcntl.fcntl(writing, fcntl.F_DUPFD_CLOEXEC, 3)  # our standard streams may be closed
         its.callback(os.close, pipe)
         code = (  # what imports make stays, and to look for garbage among it takes a tenth of the time
-            f"import gc, sys; gc.disable(); sys.path[:] = {path!a}; "
-            f"import {', '.join(IMPORTED_FIRST)}; gc.collect(); "
+            f"import gc, sys; gc.disable(); sys.path[:] = {path!a}; {PRELUDE}; "
             "from cloudburst_runtime.launch.zygote import main; main()"
         )
         process = subprocess.Popen(

@@ -137,9 +137,9 @@ class Requests:
         self, kind: str, arguments: tuple[Any, ...], session: ClientSession | None, timeout: float | None
     ) -> Any:
         """Ask the store, and wait. After a pause it wakes up while the core words the request."""
-        if self._loop.rings_ahead():
-            for key in arguments[0][:1] if kind == "read" else arguments[:1]:
-                self._loop.announce(self._core.requests.store.store_of(key))
+        keys = arguments[0] if kind == "read" else [arguments[0]]
+        if keys and self._loop.rings_ahead():
+            self._loop.announce(self._core.requests.store.store_of(keys[0]))
         op = self._core.next_req()
         return self._await(op, Store(op, kind, arguments, session), timeout)
 
