@@ -23,8 +23,8 @@ other stage has; should the event loop turn before the answer is read, that is i
 
 {table}
 
-Of what the slowest calls take more, most is in {most}. A stamp does not tell whether a process has worked
-meanwhile, or waited for a processor.
+Of what the slowest calls take more, most is in {most}.
+A stamp does not tell whether a process has worked meanwhile, or waited for a processor.
 
 """
 

@@ -76,9 +76,11 @@ def test_the_page_has_a_column_for_each_operation_whose_stages_were_all_measured
     assert "## The stages of a get" not in page()
 
 
-def test_the_published_figures_make_a_page() -> None:
+def test_the_published_figures_make_the_tables_that_the_reasons_point_to() -> None:
     figures = (Path(__file__).parents[1] / "docs" / "figures.json.gz").read_bytes()
-    assert "## The goals" in latency_page.page(json.loads(gzip.decompress(figures)))
+    made = latency_page.page(json.loads(gzip.decompress(figures)))
+    assert "## The stages of awaited and slow no-ops" in made
+    assert "## The stages of a get or put that asks the store" in made
 
 
 def test_the_operations_are_those_of_the_goals() -> None:
