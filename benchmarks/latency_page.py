@@ -399,7 +399,7 @@ def _longer(result: dict[str, Any]) -> str:
         for whole in WHOLES
         for label in ("", *(each.name for each in whole.beside))
     }
-    measured = {name: [found["p50"] for found in column] for name, column in columns.items() if all(column)}
+    measured = stage_tables.medians(columns)
     if not measured:
         return ""
     table = stage_tables.side_by_side(DAG_STAGES, measured, "the sum of the medians")

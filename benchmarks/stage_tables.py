@@ -6,6 +6,7 @@ Law: that of `benchmarks.latency_page`, of which this is a part. What was not me
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Any
 
 from benchmarks import store_stages
 from benchmarks.cases.stages import OPERATIONS, noop_title, operation_title
@@ -59,7 +60,7 @@ def noops(result: Result) -> str:
     """The section on awaited and slow no-ops."""
     from cloudburst_runtime.shell.tracing import STAGES
 
-    columns = _measured(result, {name: [noop_title(name, stage) for stage in STAGES] for name in COLUMNS})
+    columns = medians({name: [row(result, noop_title(name, stage)) for stage in STAGES] for name in COLUMNS})
     if len(columns) < len(COLUMNS):
         return ""
     excess = [slow - usual for slow, usual in zip(columns[SLOWEST], columns[USUAL], strict=True)]
@@ -73,8 +74,8 @@ def noops(result: Result) -> str:
 def operations(result: Result) -> str:
     """The section on gets and puts."""
     stages = store_stages.STAGES
-    titles = {name: [operation_title(name, stage) for stage in stages] for name in OPERATIONS}
-    if not (columns := _measured(result, titles)):
+    rows = {name: [row(result, operation_title(name, stage)) for stage in stages] for name in OPERATIONS}
+    if not (columns := medians(rows)):
         return ""
     return OPERATIONS_TEXT.format(
         what="\n".join(f"- **{stage}**: {what}." for stage, what in stages.items()),
@@ -82,7 +83,6 @@ def operations(result: Result) -> str:
     )
 
 
-def _measured(result: Result, titles: dict[str, list[str]]) -> dict[str, list[float]]:
-    """The medians of those columns all of whose cases were measured."""
-    columns = {name: [row(result, title) for title in column] for name, column in titles.items()}
+def medians(columns: dict[str, list[dict[str, Any] | None]]) -> dict[str, list[float]]:
+    """Those of the columns all of whose rows were measured."""
     return {name: [each["p50"] for each in column if each] for name, column in columns.items() if all(column)}
