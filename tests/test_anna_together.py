@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from cloudburst_runtime.anna.cache import CacheCore
-from cloudburst_runtime.anna.freshness import NOTHING, Freshness
+from cloudburst_runtime.anna.freshness import Freshness
 from cloudburst_runtime.anna.outbox import NO_TERMS, Effect, Writing
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.subscription import Subscription
@@ -18,7 +18,7 @@ from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.lattices.wrap import counts
 from cloudburst_runtime.messages import Delete, Entry, GetReply, Put, PutReply, Unwatch
-from cloudburst_runtime.vectors import Vector
+from cloudburst_runtime.vectors import NOTHING, Vector
 from tests.anna_world import World
 
 

@@ -17,6 +17,9 @@ from cloudburst_runtime.ids import PeerName
 
 Vector: TypeAlias = dict[PeerName, int]
 
+NOTHING: Vector = {}
+"""No change at all; one for everybody, as no vector is changed."""
+
 HEARD = "clock"
 """In a vector of what a writer may have known of, beside the stores: the latest stamp that it was told of."""
 

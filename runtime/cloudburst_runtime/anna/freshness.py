@@ -12,12 +12,10 @@ held. An epoch is *announced* when the replica was told of it, and *confirmed* b
 from __future__ import annotations
 
 from cloudburst_runtime.ids import NODE, Millis, PeerName
-from cloudburst_runtime.vectors import Vector, joined
+from cloudburst_runtime.vectors import NOTHING, Vector, joined
 
 EARLY_MAX = 10_000
 """Updates after a gap that are counted before the epoch is given up."""
-
-NOTHING: Vector = {}
 
 
 class Freshness:

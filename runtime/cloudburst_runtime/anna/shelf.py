@@ -16,7 +16,7 @@ from cloudburst_runtime.lattices import AnyLattice, lub
 from cloudburst_runtime.lattices.compound import ITEM_BYTES, count_items
 from cloudburst_runtime.lattices.wrap import lighten, private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
-from cloudburst_runtime.vectors import Vector, covers, joined
+from cloudburst_runtime.vectors import NOTHING, covers, joined
 
 ENTRY_OVERHEAD_BYTES = 640
 """What an entry costs besides its key and payload: the objects that it is made of, and its places here."""
@@ -38,8 +38,6 @@ be fetched again, is not worth holding: its writer waits for the store only beca
 
 GENERATIONS_MAX = 4096
 """Keys, deleted at some time, whose generation is kept while they are not held: saves a round trip."""
-
-_NO_DEPS: Vector = {}
 
 
 class Shelf:
@@ -104,7 +102,7 @@ class Shelf:
         elif key in self._absent:
             del self._absent[key]
         lighten(entry.lattice)
-        entry.deps = entry.deps or _NO_DEPS  # each comes out of a message with its own
+        entry.deps = entry.deps or NOTHING  # each comes out of a message with its own
         self.entries[key] = entry
         if self._derived:
             self._derived.pop(key, None)

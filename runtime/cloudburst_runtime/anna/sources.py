@@ -17,12 +17,10 @@ from cloudburst_runtime.anna.freshness import Freshness
 from cloudburst_runtime.ids import NODE, Millis, PeerName
 from cloudburst_runtime.lattices.atomic import RECORDS_PREFIX
 from cloudburst_runtime.messages import Ring
-from cloudburst_runtime.vectors import Vector, joined
+from cloudburst_runtime.vectors import NOTHING, Vector, joined
 
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.ring import Circle
-
-_NONE: Vector = {}
 
 
 class Sources:
@@ -57,7 +55,7 @@ class Sources:
         self.ring: Ring | None = None
         self.fresh: dict[PeerName, Freshness] = {NODE: Freshness(NODE)}
         self.are_one = True
-        self.covered = _NONE
+        self.covered = NOTHING
         self._turn = crc32(name.encode())
         self._circle: Circle | None = None
         self._gone: dict[PeerName, None] = {}
@@ -136,7 +134,7 @@ class Sources:
     def asked(self, floor: Vector) -> Vector:
         """The floor as a request names it: nothing while there is one store, which includes its changes."""
         if self.are_one and (not floor or (len(floor) == 1 and NODE in floor)):
-            return _NONE
+            return NOTHING
         self._become_several()
         return floor
 
@@ -153,7 +151,7 @@ class Sources:
             self.covered = floor
             return True
         home = self._homes.get(key, NODE)
-        fresh, asked = self.fresh[home], self._asked.get(key, _NONE)
+        fresh, asked = self.fresh[home], self._asked.get(key, NOTHING)
         for store, number in floor.items():
             known = fresh.synced if store == home else fresh.known.get(store, 0)
             if number > known and number > asked.get(store, 0):
@@ -176,7 +174,7 @@ class Sources:
     def include(self, key: str, floor: Vector) -> None:
         """What is held of the key includes the changes up to ``floor``: an answer did, that was merged."""
         if floor and not self.are_one:
-            self._asked[key] = joined(self._asked.get(key, _NONE), floor)
+            self._asked[key] = joined(self._asked.get(key, NOTHING), floor)
 
     def release(self, keys: Iterable[str]) -> dict[PeerName, list[str]]:
         """These keys are held no longer; they are returned by their homes."""
