@@ -13,7 +13,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from cloudburst_nb import overrides, runtimes
-from cloudburst_nb.future import CloudburstFuture, give_up
+from cloudburst_nb.cancelling import give_up
+from cloudburst_nb.future import CloudburstFuture
 from cloudburst_runtime.shell.interrupts import put_off
 
 FIGURE = "matplotlib.figure.Figure"

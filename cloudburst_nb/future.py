@@ -11,7 +11,7 @@ import contextlib
 import contextvars
 import sys
 import threading
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, SupportsIndex, cast
 
@@ -576,19 +576,9 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
     @property
     def node_states(self) -> dict[str, str]:
         """Function name → ``"waiting"``, ``"running"``, ``"done"``, ``"failed"`` or ``"cancelled"``."""
-        news = dict(self._news or {})
-        names = self._node_names()
-        states = dict.fromkeys(names, "waiting")
-        for node in news:
-            states[names[node]] = "running"
-        states.update((names[node], "done") for node in self._known_done(news))
-        if self._result is not None:
-            states = {name: state if state == "done" else "cancelled" for name, state in states.items()}
-            for step in self._steps():
-                states[names[step.node]] = "done"
-            if self._result.failure is not None and self._result.steps:
-                states[names[self._result.steps[-1].node]] = "failed"
-        return states
+        from cloudburst_nb.display.futures import node_states
+
+        return node_states(self)
 
     def _known_done(self, news: dict[int, Running]) -> list[int]:
         """The nodes that have run, as those say that follow them."""
@@ -677,21 +667,6 @@ def _awaits_many(loop: Loop) -> bool:
     from cloudburst_nb.awaiting import awaits_many  # as above
 
     return awaits_many(loop)
-
-
-def give_up(futures: Iterable[CloudburstFuture]) -> None:
-    """Whoever wanted them was interrupted: cancel those that are not detached."""
-    cancel_all(future for future in futures if not future._detached)
-
-
-def cancel_all(futures: Iterable[CloudburstFuture]) -> None:
-    """Cancel them in one piece for each client, so that none is begun for the place that another leaves."""
-    numbers: dict[Any, list[int]] = {}
-    for future in futures:
-        if not future._is_done():
-            numbers.setdefault(future._client._shell, []).append(future._number)
-    for shell, given_up in numbers.items():
-        shell.cancel_all(given_up)
 
 
 def _fill(box: list[Result], future: CloudburstFuture) -> None:

@@ -11,8 +11,9 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any, NamedTuple, overload
 
 from cloudburst_nb.calling import Caller
+from cloudburst_nb.cancelling import cancel_all, give_up
 from cloudburst_nb.errors import CallTimeout
-from cloudburst_nb.future import CloudburstFuture, cancel_all, give_up
+from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.part import Part
 from cloudburst_nb.typed import R
 from cloudburst_runtime import inplace

@@ -105,9 +105,26 @@ def _stage(stage: str, value: float) -> str:
     return f'<span style="white-space:nowrap;margin-left:8px">{mark} {stage} {duration(value)}</span>'
 
 
+def node_states(future: CloudburstFuture) -> dict[str, str]:
+    """How far each of its functions is; see `CloudburstFuture.node_states`."""
+    news = dict(future._news or {})
+    names = future._node_names()
+    states = dict.fromkeys(names, "waiting")
+    for node in news:
+        states[names[node]] = "running"
+    states.update((names[node], "done") for node in future._known_done(news))
+    if future._result is not None:
+        states = {name: state if state == "done" else "cancelled" for name, state in states.items()}
+        for step in future._steps():
+            states[names[step.node]] = "done"
+        if future._result.failure is not None and future._result.steps:
+            states[names[future._result.steps[-1].node]] = "failed"
+    return states
+
+
 def _nodes(future: CloudburstFuture) -> str:
     """One row for each function of a DAG, with its time on the call's own line of time."""
-    states = future.node_states
+    states = node_states(future)
     if len(states) < 2:
         return ""
     steps = _steps(future)

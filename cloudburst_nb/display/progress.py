@@ -14,6 +14,7 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TextIO
 
+from cloudburst_nb.cancelling import give_up
 from cloudburst_nb.display.tally import Tally
 from cloudburst_nb.errors import CallTimeout
 from cloudburst_nb.widgets.cards import TallyCard
@@ -161,8 +162,6 @@ def watch(
         while not watched.wait(start, timeout):
             where.show(watched.tally, monotonic() - start)
     except KeyboardInterrupt:
-        from cloudburst_nb.future import give_up
-
         give_up(futures)  # at once, for the last word counts them
         raise
     finally:

@@ -10,8 +10,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
+from cloudburst_nb.cancelling import cancel_all
 from cloudburst_nb.display.stores import Row, State, as_text, browser, found, pages, plain
-from cloudburst_nb.future import cancel_all
 
 if TYPE_CHECKING:
     from cloudburst_nb.browsing import Store
