@@ -22,7 +22,7 @@ import importlib.util
 import os
 import sys
 import types
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Iterator
 from itertools import compress
 from operator import is_not
 from typing import Any, NamedTuple
@@ -99,11 +99,12 @@ def beside_modules() -> list[types.ModuleType]:
     >>> json in beside_modules()
     False
     """
-    sources, others = Sources(folders := roots()), _not_beside(*folders)
-    for name in _asked_for:
-        others.pop(name, None)
+    sources, (others, specs) = Sources(folders := roots()), _not_beside(*folders)
     found, loaded = {}, sys.modules.copy()
     loaded.pop("__main__", None)
+    for name in [*_asked_for, *_reloaded(loaded, specs)]:
+        others.pop(name, None)
+        specs.pop(name, None)
     # Those that are not known to be others, picked without a step of Python for each of thousands.
     for name, module in compress(loaded.items(), map(is_not, map(others.get, loaded), loaded.values())):
         if type(module).__name__ == "_LazyModule":  # of `LazyLoader`: any look at it would execute it
@@ -112,14 +113,27 @@ def beside_modules() -> list[types.ModuleType]:
         if _fact(module, "__name__") == name and (name in _asked_for or sources.has(name, path)):
             found[name] = module
         elif path is not None:
-            others[name] = module
+            others[name], specs[name] = module, _fact(module, "__spec__")
     return [*_folders_of(found), *found.values()]
 
 
 @functools.lru_cache(maxsize=1)
-def _not_beside(*roots: str) -> dict[str, types.ModuleType]:
-    """Modules whose files were seen to be none of the user's under these roots: a notebook has thousands."""
-    return {}
+def _not_beside(*roots: str) -> tuple[dict[str, types.ModuleType], dict[str, object]]:
+    """Modules whose files were seen to be none of the user's under these roots, and their specs then."""
+    return {}, {}
+
+
+def _reloaded(loaded: dict[str, types.ModuleType], specs: dict[str, object]) -> Iterator[str]:
+    """The names of those that have another spec by now, and so perhaps another file.
+
+    To ask each of thousands would take as long as all the rest. But a reload puts its module last in
+    ``sys.modules``, so none is before one that is as it was.
+    """
+    for name in reversed(loaded):
+        if (spec := specs.get(name)) is not None:
+            if _fact(loaded[name], "__spec__") is spec:
+                return
+            yield name
 
 
 def would_import(name: str) -> bool:

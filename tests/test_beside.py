@@ -205,6 +205,23 @@ def test_a_module_that_registers_functions_can_be_reloaded(project: Any, tmp_pat
     assert elsewhere(helpers.packed.spec.payload, "f(1)", tmp_path_factory.mktemp("away")) == 500
 
 
+@pytest.mark.parametrize("later", ["", "import last", "importlib.reload(other)"])
+def test_a_library_that_is_reloaded_from_a_copy_beside_the_notebook_travels_by_value(
+    project: Any, tmp_path_factory: Any, monkeypatch: pytest.MonkeyPatch, later: str
+) -> None:
+    library = tmp_path_factory.mktemp("library")
+    for name in ("bought", "other", "last"):
+        (library / f"{name}.py").write_text("FACTOR = 2\ndef scale(x): return FACTOR * x\n")
+    monkeypatch.setattr(sys, "path", [*sys.path, str(library)])
+    names = cell("import importlib, bought, other\ndef f(x): return bought.scale(x)")
+    assert elsewhere(pack(names["f"]).spec.payload, "f(1)", library) == 2
+    project(bought="FACTOR = 3\ndef scale(x): return -FACTOR * x\n")
+    importlib.invalidate_caches()
+    importlib.reload(names["bought"]).FACTOR = 5
+    exec(later, names)
+    assert elsewhere(pack(names["f"]).spec.payload, "f(1)", library) == names["f"](1) == -5
+
+
 def test_modules_that_import_each_other_travel(project: Any, tmp_path_factory: Any) -> None:
     folder = project() / "pkg"
     folder.mkdir()
@@ -391,6 +408,14 @@ def test_installed_modules_are_not_looked_at_with_each_registration(monkeypatch:
     monkeypatch.setattr(beside.Sources, "has", lambda *given: asked.append(given[1]) or has(*given))
     beside.beside_modules()
     assert "numpy" not in asked
+
+
+def test_nor_is_each_of_them_asked_whether_it_was_reloaded(monkeypatch: pytest.MonkeyPatch) -> None:
+    beside.beside_modules()
+    asked, fact = [], beside._fact
+    monkeypatch.setattr(beside, "_fact", lambda module, name: asked.append(module) or fact(module, name))
+    beside.beside_modules()
+    assert all(module is not os for module in asked)
 
 
 def test_a_registration_pickles_a_module_once(project: Any) -> None:
