@@ -155,6 +155,25 @@ def test_wait_for_gives_up_in_time_and_the_call_is_cancelled():
     eventually(future.cancelled)
 
 
+def test_of_the_ways_to_wait_no_time_only_a_block_reaches_the_call():
+    """As docs/displays.md says: the task of `wait_for` is cancelled before it has touched the future."""
+    done, late = inc(1), inc(cb.ref("async-never"))
+    done.get(LIMIT)
+
+    async def in_a_block(future):
+        async with asyncio.timeout(0):
+            return await future
+
+    for future in (done, late):
+        with pytest.raises(TimeoutError):
+            asyncio.run(asyncio.wait_for(future, 0))
+    assert not late.done()
+    assert asyncio.run(in_a_block(done)) == 2
+    with pytest.raises(TimeoutError):
+        asyncio.run(in_a_block(late))
+    eventually(late.cancelled)
+
+
 def test_what_asyncio_shows_of_a_time_out_has_the_users_lines_alone():
     nap = cb.function(lambda: time.sleep(60), name="async-nap")
 
