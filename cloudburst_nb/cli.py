@@ -272,6 +272,8 @@ def _add_runtime(commands: Any) -> None:
         help="start a runtime with the functions of an exported package, and stay with it until Ctrl-C",
         description="Start a runtime, register the functions and DAGs that `export` wrote, print its "
         "address, and stay until SIGINT, SIGTERM or SIGHUP; if the runtime ends first, the status is 1.",
+        epilog="A --state-dir keeps functions and DAGs, also those that a later export no longer has: they "
+        "still answer, and are named on stderr.",
     )
     serve.add_argument("directory", metavar="DIR", type=Path)
     serve.set_defaults(command=_from_runtime("serve"))

@@ -52,6 +52,12 @@ def serve(arguments: argparse.Namespace) -> int:
     package = export.load(arguments.directory)
     with _started(arguments, detach=False) as client:
         names = export.register(client, package)
+        # They are not removed: any client of an earlier runtime may have registered them.
+        if others := ", ".join(sorted({*client.functions(), *client.dags()}.difference(names))):
+            print(
+                f"not in the package, but kept in the state directory and served too: {others}",
+                file=sys.stderr,
+            )
         print(f"serving {', '.join(names)}", flush=True)
         _stay(client)
     return 0

@@ -317,6 +317,29 @@ def test_a_function_that_is_served_replaces_a_dag_of_its_name(package: Path, els
         assert client.dags() == ["pipe"]
 
 
+def test_serve_names_what_a_state_dir_has_besides_the_package(package: Path, elsewhere: Path) -> None:
+    def said(state_dir: str) -> str:
+        with subprocess.Popen(
+            program("serve", package, "--executors", "1", "--state-dir", state_dir),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+            env=environment(XDG_RUNTIME_DIR=str(elsewhere)),
+        ) as serving:
+            try:
+                assert serving.stdout is not None
+                _, served = serving.stdout.readline(), serving.stdout.readline()
+                assert served == "serving Adder, negate, noted, scale, pipe\n"
+            finally:
+                serving.terminate()
+            return serving.communicate(timeout=60)[1]
+
+    assert "not in the package" not in said("new")
+    with cb.up(executors=1, state_dir="state"):
+        cb.dag("former", cb.function(abs, name="gone"))
+    assert re.search("not in the package, but kept in the state directory.*former.*gone", said("state"))
+
+
 def test_a_package_is_served_from_a_folder_of_any_name(package: Path, elsewhere: Path) -> None:
     shutil.copytree(package, elsewhere / "made-1.2")
     with cb.up(executors=1) as client:
