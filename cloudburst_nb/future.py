@@ -229,7 +229,8 @@ class CloudburstFuture(msgspec.Struct, Generic[T_co], eq=False, weakref=True):
 
         That call gets all of the value and picks the item, unless the function has returned `Parts`: then the
         item travels alone, which many parts of one value need. Where the value is nothing but numbers, texts,
-        lists, tuples and dicts, so do small items once many were taken; it is decoded here for that.
+        lists, tuples and dicts, so do small items once many were taken; it is decoded here for that. Else,
+        as of arrays, objects, sets and items of over 64 KB, twice as many parts take four times as long.
         If there is no such item, that call fails with what ``value[index]`` raises.
 
         Parameters

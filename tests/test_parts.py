@@ -132,6 +132,27 @@ def test_an_item_that_would_be_reordered_or_is_most_of_the_value_is_picked_where
     assert (decode(item), item.nbytes >= value.nbytes) == (last, True)
 
 
+@pytest.mark.parametrize("length", [20_000, 60_000])
+def test_longer_items_travel_alone_where_the_others_are_as_long(length):
+    whole = [f"{n:0{length}}" for n in range(100)]
+    value = encode(whole)
+    apart = after_many_picks(value, range(100))
+    items = [apart.item(index) for index in range(PICKED_MAX, 100)]
+    assert sum(item.nbytes for item in items) < value.nbytes
+    assert [*map(decode, items)] == whole[PICKED_MAX:]
+
+
+def test_a_longer_item_does_not_if_that_is_for_what_it_shares_with_the_others():
+    blobs = [bytes([each]) * 30_000 for each in range(10)]
+    apart = after_many_picks(encode([(each, blobs[each % 10]) for each in range(200)]), range(200))
+    assert len(apart.item(199).data) < 1_000
+
+
+def test_many_parts_of_what_has_no_length_are_missed_where_they_are_decoded():
+    with pytest.raises(TypeError, match="its value is a int"):
+        decode(after_many_picks(encode(7), range(99)).item(99))
+
+
 def test_what_items_have_in_common_is_not_copied_for_each_nor_looked_at_again_and_again(monkeypatch):
     blobs, looks, plain_item = [bytes([each]) * 100_000 for each in range(10)], [], parted.plain_item
     monkeypatch.setattr(parted, "plain_item", lambda *args: looks.append(1) or plain_item(*args))

@@ -6,6 +6,7 @@ Law: no code of the user's runs here, and no array is copied.
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import length_hint
 from typing import Any
 
 import msgspec
@@ -22,6 +23,9 @@ of those calls does for it. After as many more that could not go alone, it is le
 ALONE_BYTES_MAX, ALONE_SHARE_MAX = 1 << 14, 8
 """An item goes alone if it is shorter than this, and than such a part of the whole. Each call has its own
 copy of it, also of what many items have in common; they share the memory of the whole."""
+EVEN_BYTES_MAX = 1 << 16
+"""Up to this a longer one goes alone too, if it is under twice the mean: the copies of all such items are no
+more than twice the whole, whatever they have in common."""
 
 
 def as_it_is(value: Value) -> Value:
@@ -89,7 +93,9 @@ class Apart:
         if index in self._picked:
             return None
         if self._decoded is not None:
-            bytes_max = min(ALONE_BYTES_MAX, self._value.nbytes // ALONE_SHARE_MAX)
+            nbytes = self._value.nbytes
+            even = min(EVEN_BYTES_MAX, 2 * nbytes // (length_hint(self._decoded) or 1))
+            bytes_max = min(max(ALONE_BYTES_MAX, even), nbytes // ALONE_SHARE_MAX)
             if (data := parted.plain_item(self._decoded, index, bytes_max)) is not None:
                 return data
         self._picked.add(index)
