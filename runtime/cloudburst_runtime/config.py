@@ -205,6 +205,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """Versions of a key that are kept, the current one included."""
     history_bytes_max: int = 256 * 1024
     """How many bytes the earlier versions of one key may have together."""
+    pasts_unpacked_max: int = 4_096
+    """If more keys than these have earlier versions, small ones are kept as bytes (`anna.packed`)."""
 
     stores_min: int = 1
     """Storage processes, the node's own among them, that are there from the start."""

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
+from cloudburst_runtime.anna.packed import Packed
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice
@@ -152,7 +153,7 @@ class Pasts:
     Parameters
     ----------
     config
-        For ``history_max`` and ``history_bytes_max``.
+        For ``history_max`` and ``history_bytes_max``; ``pasts_unpacked_max`` and ``cold_bytes_min``.
     account
         Is told of each version that is kept from now on, and with -1 of each that is kept no more.
 
@@ -172,7 +173,8 @@ class Pasts:
     """
 
     def __init__(self, config: Config, account: Callable[[Stored, int], object]) -> None:
-        self.of: dict[str, list[Stored]] = {}
+        share = config.history_bytes_max // config.history_max  # smaller ones never reach that bound together
+        self.of = Packed(config.pasts_unpacked_max, min(config.cold_bytes_min, share))
         self.cuts: dict[str, Origin] = {}
         self._config = config
         self._versions_max, self._bytes_max = config.history_max, config.history_bytes_max
@@ -193,20 +195,43 @@ class Pasts:
         """Keep what was current; return what is kept no more."""
         if self._versions_max < 2:
             return [version]
-        kept = self.of.setdefault(key, [])
-        kept.append(version)
         self._account(version, 1)
+        dropped = self.of.add(key, version, self._versions_max - 1)
+        if dropped is None:
+            dropped = self._add_to_list(key, version)
+            self.of.pack(key)
+            return dropped
+        if dropped:
+            self._account(dropped[0], -1)
+        if self.cuts and self.of.count(key) == self._versions_max - 1:
+            self.cuts.pop(key, None)
+        return dropped
+
+    def _add_to_list(self, key: str, version: Stored) -> list[Stored]:
+        kept = self.of.unpacked(key)
+        kept.append(version)
         if len(kept) > 1 and kept[-2].stamp >= version.stamp:
             kept.sort(key=origin)
         elif len(kept) == self._versions_max and version.nbytes <= kept[0].nbytes:
             self._account(kept[0], -1)  # the past was within its bytes, and gets no larger
             self.cuts.pop(key, None)
             return [kept.pop(0)]
-        return self.trim(key)
+        return self._trim(key)
 
-    def trim(self, key: str) -> list[Stored]:
+    def recall(self, key: str, versions: list[Stored]) -> list[Stored]:
+        """Keep what was found on disk, in this order; return what the bounds have no room for."""
+        if not versions:
+            return []
+        self.of.unpacked(key).extend(versions)
+        for version in versions:
+            self._account(version, 1)
+        dropped = self._trim(key)
+        self.of.pack(key)
+        return dropped
+
+    def _trim(self, key: str) -> list[Stored]:
         """Drop the oldest versions beyond the bounds, as `bounded` does, and return them."""
-        kept, dropped, versions_max = self.of.get(key, []), [], self._versions_max
+        kept, dropped, versions_max = self.of.unpacked(key), [], self._versions_max
         size = sum(map(_nbytes, kept))
         while kept and (len(kept) >= versions_max or size > self._bytes_max):
             if len(kept) < versions_max:
@@ -216,7 +241,7 @@ class Pasts:
             self._account(oldest, -1)
             dropped.append(oldest)
         if not kept:
-            self.of.pop(key, None)
+            del self.of[key]
         if len(kept) == versions_max - 1:
             self.cuts.pop(key, None)
         return dropped
@@ -225,7 +250,8 @@ class Pasts:
         """Keep these versions, too, within the bounds; which of them are kept, and which others no more."""
         before = {version.seq: version for version in self.of.get(key, ())}
         both = merged(self.whole(key), Past(tuple(new)), self._config)
-        self.of[key] = list(both.versions)
+        self.of[key] = both.versions
+        self.of.pack(key)
         self.cuts[key] = both.cut
         if not both.versions:
             del self.of[key]
@@ -243,7 +269,7 @@ class Pasts:
     def end(self, key: str) -> list[Stored]:
         """Keep nothing of a key; return what there was."""
         self.cuts.pop(key, None)
-        ended = self.of.pop(key, [])
+        ended = [*self.of.pop(key)] if key in self.of else []
         for version in ended:
             self._account(version, -1)
         return ended
@@ -268,9 +294,8 @@ class Pasts:
 
     def take_out(self, key: str, seq: int) -> Stored | None:
         """Be as if a version had not come to lie here; return it if it had."""
-        kept = self.of.get(key, [])
-        for index, version in enumerate(kept):
+        for index, version in enumerate(self.of.get(key, ())):
             if version.seq == seq:
                 self._account(version, -1)
-                return kept.pop(index)
+                return self.of.unpacked(key).pop(index)
         return None

@@ -373,11 +373,10 @@ class Records:
         if self.live.get(key) is old:
             self.put(key, new)
             return new
-        kept = self.past.get(key, [])
-        for index, version in enumerate(kept):
+        for index, version in enumerate(self.past.get(key, ())):
             if version is old:
                 self._account(old, -1)
-                kept[index] = new
+                self.past.unpacked(key)[index] = new
                 self._account(new, 1)
         return new
 
@@ -388,14 +387,12 @@ class Records:
         *earlier, latest = versions
         self.seq = max(self.seq, *(version.seq % BESIDE for version in versions))
         self.put(key, latest)
-        dropped = []
+        dropped: list[Stored] = []
+        kept: list[Stored] = []
         for version in earlier:
-            if latest.lattice is None or version.generation != latest.generation:
-                dropped.append(version)
-            else:
-                self.past.setdefault(key, []).append(version)
-                self._account(version, 1)
-        return dropped + self.pasts.trim(key)
+            has_ended = latest.lattice is None or version.generation != latest.generation
+            (dropped if has_ended else kept).append(version)
+        return dropped + self.pasts.recall(key, kept)
 
     def succeed(self, former: PeerName) -> None:
         """The changes so far were counted under another name; deletions are known in their order."""
@@ -405,7 +402,7 @@ class Records:
     def fall_back(self, key: str, version: Stored) -> bool:
         """A version cannot be had: drop it. False if it is the only one of its key, which stays for its
         generation, and includes no change any more: so what any other store has of the key is news."""
-        kept = self.past.get(key, [])
+        kept = self.past.unpacked(key) if key in self.past else []
         if self.live.get(key) is not version:
             kept[:] = [other for other in kept if other is not version]
             self._account(version, -1)
@@ -469,8 +466,7 @@ class Records:
             return [*self.pasts.end(key), before]
         if before.stamp == record.stamp and before.writer == record.writer:  # it is the same one
             return [before]
-        kept = self.past.get(key)
-        if kept and kept[-1].stamp >= record.stamp:  # another store may have had it as an earlier one
+        if self.past.reaches(key, record.stamp):  # another store may have had it as an earlier one
             return [*self.pasts.take_twins(key, record), *self.pasts.add(key, before)]
         return self.pasts.add(key, before)
 

@@ -22,7 +22,7 @@ from cloudburst_runtime.vectors import Vector
 
 
 @final
-class Cold(msgspec.Struct, gc=False, frozen=True):
+class Cold(msgspec.Struct, gc=False, frozen=True, array_like=True, tag="cold"):
     """Stands for a lattice element that is on disk: its type.
 
     ``log``, as it is read there, of one that lies in pieces (`logs`): the change with which they began, and
@@ -44,7 +44,7 @@ def type_of(lattice: AnyLattice | Cold) -> str:
     return lattice.name if type(lattice) is Cold else called(lattice)
 
 
-class Stored(msgspec.Struct, gc=False):
+class Stored(msgspec.Struct, gc=False, array_like=True, tag=0):
     """A version of a key; ``lattice`` is None for a deletion.
 
     ``seq`` is the replica's count at the change that made it, ``others`` the changes of other stores
