@@ -66,6 +66,47 @@ def test_messages_go_both_ways_over_one_connection(hubs: Callable[[str], Hub]) -
     assert arrive(right, 1) == [Received("e1", Done(8))]
 
 
+def test_of_two_that_connect_to_each_other_at_once_no_message_overtakes(hubs: Callable[[str], Hub]) -> None:
+    """Else a store that has just joined drops the gossip that comes too early, and all wait a second."""
+    one, other = hubs("s2"), hubs("s3")
+    one.listen()
+    other.listen()
+    one.send("s3", Done(1))
+    other.send("s2", Done(0))
+    arrive(one, 2)
+    one.send("s3", Done(2))
+    assert [event.message for event in arrive(other, 3)[1:]] == [Done(1), Done(2)]
+    other.send("s2", Done(3))
+    assert arrive(one, 1) == [Received("s3", Done(3))]
+
+
+def test_the_end_of_a_peer_with_two_connections_is_noticed_once(
+    hubs: Callable[[str], Hub], tmp_path: Path
+) -> None:
+    hub, other = hubs("s2"), Hub(str(tmp_path), Hello("s3", "test"))
+    with contextlib.closing(other):
+        hub.listen()
+        other.listen()
+        hub.connect("s3")
+        other.connect("s2")
+        arrive(hub, 1)
+        arrive(other, 1)
+    events: list[Any] = []
+    while hub.connections:
+        events += hub.collect(hub.wait(PATIENCE_MS))
+    assert [(type(event), event.peer) for event in events] == [(PeerLost, "s3")]
+
+
+def test_who_connects_again_is_answered_on_the_new_connection(hubs: Callable[[str], Hub]) -> None:
+    hub, before, again = hubs("e1"), hubs("c1"), hubs("c1")
+    hub.listen()
+    for client in (before, again):
+        client.connect("e1")
+        arrive(hub, 1)
+    hub.send("c1", Done(1))
+    assert arrive(again, 1) == [Received("e1", Done(1))]
+
+
 def test_a_large_first_message_may_come_with_the_greeting(hubs: Callable[[str], Hub]) -> None:
     hub = hubs("e1")
     hub.listen()

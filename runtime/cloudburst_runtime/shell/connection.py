@@ -75,11 +75,15 @@ class Stream(Protocol):
 
 
 class Connection:
-    """One stream socket with its buffers; ``peer`` is empty until the other side said Hello."""
+    """One stream socket with its buffers; ``peer`` is empty until the other side said Hello.
+
+    ``is_accepted``: the other side has made it.
+    """
 
     __slots__ = (
         "filled",
         "handed",
+        "is_accepted",
         "large",
         "line",
         "out",
@@ -92,6 +96,7 @@ class Connection:
     def __init__(self, sock: Stream, peer: PeerName = "") -> None:
         self.sock = sock
         self.peer = peer
+        self.is_accepted = not peer
         self.rest = b""
         self.large: bytearray | mmap.mmap | None = None
         self.filled = 0

@@ -189,7 +189,10 @@ class Hub:
 
     def _named(self, connection: Connection) -> None:
         peer = connection.peer
-        self.peers[peer] = connection
+        former = self.peers.get(peer)
+        # Where both have connected at once, each keeps to its own: on the other, messages would overtake.
+        if former is None or former.is_accepted:
+            self.peers[peer] = connection
         if (line := connection.line) is not None:
             line.name_seat(self._seat)
             if not line.begins:
