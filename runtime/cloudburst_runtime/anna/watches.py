@@ -22,9 +22,10 @@ PARKED_MAX = 10_000
 class Peer:
     """What the replica knows of one peer; gone with its connection."""
 
-    __slots__ = ("deleted", "epoch", "parked", "pushed", "watched")
+    __slots__ = ("alone", "deleted", "epoch", "parked", "pushed", "watched")
 
-    def __init__(self) -> None:
+    def __init__(self, name: PeerName) -> None:
+        self.alone = (name,)  # the readers of most keys: one for all of them
         self.epoch = 0
         self.pushed = 0
         self.watched: dict[str, int] = {}  # key: the request that last asked to watch it
@@ -52,7 +53,7 @@ class Watches:
         """What is known of a peer, from now on."""
         state = self.peers.get(name)
         if state is None:
-            state = self.peers[name] = Peer()
+            state = self.peers[name] = Peer(name)
         return state
 
     def readers(self, key: str) -> list[PeerName]:
@@ -70,10 +71,11 @@ class Watches:
 
     def add(self, name: PeerName, get: Get) -> None:
         """A peer watches the keys that it reads."""
-        watched = self.peer(name).watched
+        state = self.peer(name)
+        watched = state.watched
         for key in get.keys:
             if key not in watched:
-                self._readers[key] = (*self._readers.get(key, ()), name)
+                self._readers[key] = self._readers.get(key, ()) + state.alone
             watched[key] = max(get.req, watched.get(key, 0))
 
     def publish(self, key: str, seq: int, entry: Entry, base: Vector) -> list[Send]:
