@@ -80,7 +80,7 @@ Where to wake another core takes long, a client that makes such calls one by one
 its own ([`shell/handoff.py`](../runtime/cloudburst_runtime/shell/handoff.py)). It tries both ways, and keeps
 to the faster one; on one core, nothing that one process does is hidden behind another's work.
 
-{noops}{looking}{longer}{floors}{burst}{operations}{put}{start}## What tracing costs when it is off
+{noops}{looking}{longer}{floors}{burst}{operations}{put}{start}{keys}## What tracing costs when it is off
 
 Nothing. A runtime that is started with `trace=True` puts its stamps in front of the core, the socket's
 `wait` and the sandbox, once, when a process starts
@@ -262,9 +262,9 @@ WHY = {
     "largest DAGs": "a trigger grows with the DAG by a byte and a bit for each node "
     "(`tests/test_trails.py`); the time differs with which processes share a core",
     "versions": "the store keeps the latest versions of a key, eight unless `cb.up(history=…)` says less; "
-    "each is a value, its stamp and its number",
-    "has read": "an executor holds what it has read, with its version, and the store notes whom to tell of a "
-    "change",
+    "see **past** in the table on a key. They are bytes, each with its stamp, its writer and its number",
+    "has read": "see the table on a key. An executor holds what it has read, with its version, and the store "
+    "notes whom to tell of a change",
     "small key": "it is the key, its value, its version and their entries in the store's tables",
     "get inside": "no message is sent: the key is looked up, its version noted, and its value unpickled",
 }
@@ -293,6 +293,7 @@ def page(result: dict[str, Any], known: list[dict[str, Any]] | None = None) -> s
         operations=stage_tables.operations(result),
         put=_put(result),
         start=_start(result),
+        keys=stage_tables.keys(result),
         goals="\n".join(_goals(result)),
         machines=MACHINES_TEXT.format(table="\n".join(runs.table(known))) if known else "",
         traced=_median(row(result, TOTAL)),

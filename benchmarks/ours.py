@@ -1,6 +1,7 @@
 """This project as a contender: two executors, as any user would use it.
 
-Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put`, `store_stages` and `start` do.
+Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put`, `store_stages`, `start` and
+`key_memory` do.
 """
 
 from __future__ import annotations
@@ -8,10 +9,10 @@ from __future__ import annotations
 import asyncio
 import itertools
 import time
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
-from benchmarks import large_put, noop_stages, pauses, start, store_stages, work
+from benchmarks import key_memory, large_put, noop_stages, pauses, start, store_stages, work
 from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
 from benchmarks.our_notebook import Notebook
@@ -128,6 +129,11 @@ class Cloudburst(Programs, State, Notebook):
     def start_step(self, process: str, part: str) -> Probe:
         """What one step of a start takes."""
         return self._part(part, ("start", process), lambda: partial(start.steps_of, process))
+
+    def key_part(self, part: str, *use: Any) -> Probe:
+        """The bytes of one part of a key; ``use`` as of `key_memory.parts_of`."""
+        parts = cache(partial(key_memory.parts_of, *use))  # they are the same each time
+        return self._part(part, ("key", *use), lambda: lambda *_: [parts()])
 
     def burst_share(self, who: str, calls: int) -> Probe:
         """The processor time that the client or the runtime takes for one of so many calls at once."""

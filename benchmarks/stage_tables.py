@@ -1,4 +1,4 @@
-"""Sections of ``docs/latency.md`` that have stages side by side: of no-ops, and of the store's operations.
+"""Sections of ``docs/latency.md`` that have stages side by side: of no-ops, the store's operations, a key.
 
 Law: that of `benchmarks.latency_page`, of which this is a part. What was not measured whole is left out.
 """
@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from benchmarks import store_stages
-from benchmarks.cases.stages import OPERATIONS, noop_title, operation_title
+from benchmarks import key_memory, store_stages
+from benchmarks.cases.stages import OPERATIONS, key_title, noop_title, operation_title
+from benchmarks.cases.store import USED, USES
 from benchmarks.chosen import Result, row
 from benchmarks.noop_stages import COLUMNS, SLOWEST, USUAL
-from benchmarks.table import seconds_text
+from benchmarks.table import figure_text
 
 NOOPS_TEXT = """\
 ## The stages of awaited and slow no-ops
@@ -41,18 +42,34 @@ Medians, from stamps that the suite puts around the connections of the client an
 
 """
 
+KEYS_TEXT = """\
+## What the memory of a key is made of
+
+Bytes for each of {keys:,} keys with values of 8 B: the objects that the cores of a store and of an executor's
+cache have then ([`benchmarks/key_memory.py`](../benchmarks/key_memory.py)). The processes grow by more, as
+the goals below show: the allocator rounds each object up, and keeps room that was used in between.
+
+{what}
+
+{table}
+
+"""
+
 NAMED = 3
 """So many stages are named as those with most of the excess."""
 
 
-def side_by_side(stages: Iterable[str], columns: dict[str, list[float]], total: str) -> str:
+def side_by_side(stages: Iterable[str], columns: dict[str, list[float]], total: str, unit: str = "s") -> str:
     """A table with a row for each stage, and one for the sums that is called ``total``."""
-    lines = [f"| stage | {' | '.join(columns)} |", "|---|" + "---:|" * len(columns)]
+    lines = [
+        f"| {'stage' if unit == 's' else 'part'} | {' | '.join(columns)} |",
+        "|---|" + "---:|" * len(columns),
+    ]
     for stage, *figures in zip(stages, *columns.values(), strict=True):
         lines.append(
-            f"| **{stage}** | {' | '.join(seconds_text(took) if took else '' for took in figures)} |"
+            f"| **{stage}** | {' | '.join(figure_text(took, unit) if took else '' for took in figures)} |"
         )
-    sums = " | ".join(seconds_text(sum(column)) for column in columns.values())
+    sums = " | ".join(figure_text(sum(column), unit) for column in columns.values())
     return "\n".join([*lines, f"| {total} | {sums} |"])
 
 
@@ -67,7 +84,7 @@ def noops(result: Result) -> str:
     most = sorted(zip(excess, STAGES, strict=True), reverse=True)[:NAMED]
     return NOOPS_TEXT.format(
         table=side_by_side(STAGES, {**columns, "its excess": excess}, "the sum"),
-        most=", ".join(f"**{stage}** ({seconds_text(more)})" for more, stage in most),
+        most=", ".join(f"**{stage}** ({figure_text(more, 's')})" for more, stage in most),
     )
 
 
@@ -80,6 +97,20 @@ def operations(result: Result) -> str:
     return OPERATIONS_TEXT.format(
         what="\n".join(f"- **{stage}**: {what}." for stage, what in stages.items()),
         table=side_by_side(stages, columns, "the sum of the medians"),
+    )
+
+
+def keys(result: Result) -> str:
+    """The section on the memory of keys."""
+    parts = key_memory.PARTS
+    if not (
+        columns := medians({name: [row(result, key_title(name, each)) for each in parts] for name in USES})
+    ):
+        return ""
+    return KEYS_TEXT.format(
+        keys=USED,
+        what="\n".join(f"- **{part}**: {what}." for part, what in parts.items()),
+        table=side_by_side(parts, columns, "the sum", "B"),
     )
 
 

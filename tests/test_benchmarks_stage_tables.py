@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import gzip
 import json
+import tracemalloc
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from benchmarks import latency_page, run, store_stages
+from benchmarks import key_memory, latency_page, run, store_stages
 from benchmarks.__main__ import chosen
 from benchmarks.case import FULL, Case
-from benchmarks.cases.stages import GROUP, OPERATIONS, noop_title, operation_title
+from benchmarks.cases.stages import GROUP, OPERATIONS, key_title, noop_title, operation_title
+from benchmarks.cases.store import HELD, USES
 from benchmarks.chosen import row
 from benchmarks.measure import Operation
 from benchmarks.noop_stages import AWAITED, SLOWEST, USUAL, Kept, part
@@ -74,6 +76,32 @@ def test_the_page_has_a_column_for_each_operation_whose_stages_were_all_measured
     assert f"| stage | {first} | {second} |\n" in made
     assert "| the sum of the medians | 90.0 µs | 90.0 µs |" in made
     assert "## The stages of a get" not in page()
+
+
+def test_the_page_has_the_parts_of_a_key_in_bytes() -> None:
+    measured = [case(key_title(use, name), 10e6) for use in USES for name in key_memory.PARTS]
+    made = page(*measured[1:])
+    assert f"| part | {HELD} |\n" in made
+    assert "| the sum | 80 B |" in made
+    assert "## What the memory of a key" not in page()
+
+
+def test_the_parts_of_a_key_are_what_the_allocator_has_given_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    keys, given, size = 1_000, [], key_memory._size
+
+    def noting(*args: Any) -> int:
+        given.append(tracemalloc.get_traced_memory()[0])
+        return size(*args)
+
+    key_memory.parts_of(1, 2, True)  # whatever is made once
+    monkeypatch.setattr(key_memory, "_size", noting)
+    tracemalloc.start()
+    try:
+        parts = key_memory.parts_of(keys, 2, True)
+    finally:
+        tracemalloc.stop()
+    assert all(parts.values())
+    assert 0.9 < sum(parts.values()) * keys / given[0] < 1.02
 
 
 def test_the_published_figures_make_the_tables_that_the_reasons_point_to() -> None:

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from benchmarks import large_put, noop_stages, start, store_stages
+from benchmarks import key_memory, large_put, noop_stages, start, store_stages
 from benchmarks.case import Case, Effort, Row, cases_of, messages_limit
+from benchmarks.cases.store import USED, USES
 
 GROUP = "Where the time of a call goes"
 TOTAL = "the whole call, traced"
@@ -72,6 +73,11 @@ def put_title(stage: str) -> str:
 def start_title(process: str, step: str, what: str) -> str:
     """What the case of the time or the memory of a step of a start is called."""
     return f"start of the {process}: {start.part(step, what)}"
+
+
+def key_title(use: str, part: str) -> str:
+    """What the case of a part of a key's memory is called; ``use`` is the case of the whole."""
+    return f"{use}: {part}"
 
 
 def burst_title(who: str) -> str:
@@ -182,6 +188,16 @@ def stages_of_operations(effort: Effort) -> list[Case]:
         )
         for operation, making in ({} if effort.quick else OPERATIONS).items()
         for name in store_stages.STAGES
+    ]
+
+
+@cases_of
+def parts_of_a_key(effort: Effort) -> list[Case]:
+    """A case for each part of the memory of a key that is more than written once."""
+    return [
+        Case(GROUP, key_title(name, part), "key_part", (part, USED, *use), peers=False, unit="B", rounds=1)
+        for name, use in ({} if effort.quick else USES).items()
+        for part in key_memory.PARTS
     ]
 
 

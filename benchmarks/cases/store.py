@@ -21,6 +21,8 @@ GET_FIRST = "first get of what a function has put, 8 MB"
 REWRITTEN = "memory of a small key that was written eight times"
 HELD = "memory of a small key that a function has read"
 USED, USED_QUICK = 50_000, 3_000
+USES = {REWRITTEN: (8, False), HELD: (1, True)}
+"""How often each key is written, and whether a function reads it."""
 WAYS = (
     ("put from the client", "put"),
     ("get from the client", "get"),
@@ -91,7 +93,7 @@ def used_keys(effort: Effort) -> list[Case]:
             options={"only_for": name},
             rounds=1,
         )
-        for name, use in {REWRITTEN: (8, False), HELD: (1, True)}.items()
+        for name, use in USES.items()
     ]
 
 
