@@ -340,7 +340,9 @@ class CacheCore:
         watched = self._subscription.end_read(request.message) if request.message.watch else ()
         to_hold = watched if latest and reply.epoch == fresh.epoch else ()
         self._take_entries(request, reply.entries, store, to_hold)
-        return effects + self._subscription.shrink() + self._answer_read(request, now)
+        if self._held:
+            effects += self._subscription.shrink()
+        return effects + self._answer_read(request, now)
 
     def _take_entries(
         self, request: Reading, entries: list[Entry | None], store: PeerName, to_hold: Container[str]
@@ -362,13 +364,13 @@ class CacheCore:
                 known = kept
             elif not may_watch and len(request.keys) == 1:
                 self._unwatched.note(key, known)
-            if key in to_hold and key not in self._held:
+            if key in self._held:
+                known = self._shelf.absorb(key, known)
+            elif key in to_hold:
                 self._shelf.put(key, known)
                 self._sources.hold(key, store)
-            else:
-                known = self._shelf.absorb(key, known)
             request.found[key] = known
-            if key in self._held:
+            if request.message.floor and key in self._held:
                 self._sources.include(key, request.message.floor)
 
     def _answer_read(self, request: Reading, now: Millis) -> list[Effect]:
@@ -376,7 +378,7 @@ class CacheCore:
             return []
         get = request.message
         if not self._caching and not (request.parts or get.wait or get.heads or request.lost):
-            return [Answer(request.op, [request.found[key] for key in request.keys])]
+            return [Answer(request.op, [*map(request.found.__getitem__, request.keys)])]
         if request.parts:
             request.parts.remove(request)
             for other in request.parts:

@@ -8,6 +8,7 @@ two reads, unless it is a large set or map: of those only what is added comes.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterable
 
 from cloudburst_runtime.lattices import AnyLattice
@@ -53,7 +54,7 @@ class Interest:
     """
 
     def __init__(self) -> None:
-        self._versions: dict[str, Vector] = {}
+        self._versions: OrderedDict[str, Vector] = OrderedDict()
         self._steady: dict[str, int] = {}  # keys that are worth holding: changes not read
         self._shy: dict[str, int] = {}  # by key, how many of `SHY_READS` are left
 
@@ -74,8 +75,7 @@ class Interest:
             self._steady.pop(key, None)
         self._versions[key] = version
         if len(self._versions) > KEYS_MAX:
-            oldest = next(iter(self._versions))
-            del self._versions[oldest]
+            oldest, _ = self._versions.popitem(last=False)
             self._steady.pop(oldest, None)
             self._shy.pop(oldest, None)
 

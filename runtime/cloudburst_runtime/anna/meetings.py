@@ -60,7 +60,7 @@ class Sights:
         self._of.pop(key, None)
         self._of[key] = version
         if len(self._of) > KEYS_MAX:
-            self.told = joined(self.told, self._of.pop(next(iter(self._of))))
+            self.told = joined(self.told, self._of.popitem(last=False)[1])
 
     def of(self, key: str) -> Vector:
         """The changes of the key that it may know of."""

@@ -93,7 +93,10 @@ class Reading(Request):
     def __init__(
         self, op: int, message: Get, keys: list[str], found: dict[str, Entry], epoch: int, confirmed: bool
     ) -> None:
-        super().__init__(op, message)
+        self.peer = NODE  # all of it here, as for a `Writing`
+        self.message = message
+        self.interval = self.due = 0.0
+        self.op = op
         self.keys = keys
         self.found = found
         self.epoch = epoch  # of the cache when the request was made, and whether it was confirmed

@@ -73,8 +73,10 @@ class Sources:
         turn = 0 if key.startswith(RECORDS_PREFIX) else self._turn
         return owners[turn % len(owners)] if owners else NODE
 
-    def group(self, keys: Iterable[str]) -> dict[PeerName, list[str]]:
-        """The keys by whom to ask about them."""
+    def group(self, keys: list[str]) -> dict[PeerName, list[str]]:
+        """The keys, of which there are some, by whom to ask about them."""
+        if self._circle is None:
+            return {NODE: keys}
         groups: dict[PeerName, list[str]] = {}
         for key in keys:
             groups.setdefault(self.store_of(key), []).append(key)
