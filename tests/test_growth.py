@@ -399,6 +399,7 @@ def test_a_step_of_values_that_leave_memory_costs_the_same_among_thousands_that_
 def test_to_encode_a_value_costs_the_same_beside_hundreds_of_modules(value: object, package: str) -> None:
     """Those of a package are looked for at once; none is, where the value names nothing."""
     costs = []
+    encode(value)  # the first of a process makes a pickler
     for modules in (0, 300):
         BY_VALUE.set(map(ModuleType, ["project", *(f"{package}m{number}" for number in range(modules))]))
         costs.append(bytecodes(lambda: encode(value)))
