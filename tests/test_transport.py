@@ -107,6 +107,18 @@ def test_who_connects_again_is_answered_on_the_new_connection(hubs: Callable[[st
     assert arrive(again, 1) == [Received("e1", Done(1))]
 
 
+def test_a_socket_that_is_adopted_takes_the_place_of_the_one_before(hubs: Callable[[str], Hub]) -> None:
+    """As that of a gateway which is forked again before the end of the first was read."""
+    hub = hubs("supervisor")
+    (first, ended), (second, living) = socket.socketpair(), socket.socketpair()
+    with living:
+        hub.adopt(first, "gateway")
+        ended.close()
+        hub.adopt(second, "gateway")
+        assert hub.collect(hub.wait(PATIENCE_MS)) == []
+        assert hub.peers["gateway"].sock is second
+
+
 def test_a_large_first_message_may_come_with_the_greeting(hubs: Callable[[str], Hub]) -> None:
     hub = hubs("e1")
     hub.listen()

@@ -191,7 +191,7 @@ class Hub:
         peer = connection.peer
         former = self.peers.get(peer)
         # Where both have connected at once, each keeps to its own: on the other, messages would overtake.
-        if former is None or former.is_accepted:
+        if former is None or former.is_accepted or not connection.is_accepted:
             self.peers[peer] = connection
         if (line := connection.line) is not None:
             line.name_seat(self._seat)
