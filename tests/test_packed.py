@@ -54,6 +54,7 @@ def test_a_version_of_any_lattice_comes_back(triple: tuple[AnyLattice, ...]) -> 
         {"deps": {"s2": 1}},
         {"met": [Met("over", 6, "c2", 8, Max(1))]},
         {"stamp": 8},
+        {"nbytes": 9},
         {"writer": "c2"},
         {"lattice": BUFFERED, "nbytes": BUFFERED.nbytes},
     ],
@@ -98,7 +99,7 @@ def step(records: Records, seed: str, now: int) -> object:
     if what < 0.02:
         change = records.keep(key, generation + 1, None, now, writer)
     elif what < 0.05 and key in records.live:
-        return records.fall_back(key, records.live[key]) if records.past.count(key) else None
+        return records.fall_back(key, records.live[key]) if records.past.length_of(key) else None
     elif what < 0.15:
         change = records.lay(key, [Earlier(generation, put, stamp, writer, {"s2": now})])
     elif what < 0.25:
@@ -120,8 +121,9 @@ def test_a_store_that_packs_does_as_one_that_does_not(versions_max: int) -> None
         assert (packing.warm_bytes, packing.pasts.cuts) == (other.warm_bytes, other.pasts.cuts)
         for key in "ab":
             assert fields(packing.versions(key)) == fields(other.versions(key))
-            assert packing.past.count(key) == len(other.past.get(key, ()))
-            were_packed += key in packing.past and packing.past[key] is not packing.past[key]
+            assert packing.past.length_of(key) == len(other.past.get(key, ()))
+            assert packing.pasts.floor(key) == other.pasts.floor(key)
+            were_packed += packing.past.is_packed(key)
     assert were_packed > 500
 
 

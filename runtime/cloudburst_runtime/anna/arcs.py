@@ -172,8 +172,8 @@ class Arcs:
             said = f"{key}\0{records.deleted[key].generation}"
         else:
             said = f"{key}\0{record.generation}\0{sorted(records.version(record).items())}"
-        if records.past.get(key):  # it is empty after a change was taken back
-            said += f"\0{[*map(origin, records.past[key])]}"
+        if earlier := records.past.get(key):  # it is empty after a change was taken back
+            said += f"\0{[*map(origin, earlier)]}"
         return int.from_bytes(blake2b(said.encode(), digest_size=8).digest()) >> 64 - HASH_BITS
 
     def effort(self, part: Part) -> int:

@@ -370,7 +370,7 @@ class CacheCore:
                 self._shelf.put(key, known)
                 self._sources.hold(key, store)
             request.found[key] = known
-            if request.message.floor and key in self._held:
+            if key in self._held:
                 self._sources.include(key, request.message.floor)
 
     def _answer_read(self, request: Reading, now: Millis) -> list[Effect]:

@@ -289,8 +289,8 @@ class Keeper:
         return version.nbytes >= self._cold_bytes_min and type(version.lattice) is not Cold
 
     def _weigh(self, key: str) -> None:
-        record = self._records.live.get(key)
-        if record is not None and any(map(self._is_heavy, self._records.past.get(key, ()))):
+        record, past = self._records.live.get(key), self._records.past
+        if record is not None and not past.is_packed(key) and any(map(self._is_heavy, past.get(key, ()))):
             self._heavy[key] = self._older[key] = None
             return
         self._older.pop(key, None)

@@ -79,7 +79,16 @@ class Packed(MutableMapping[str, Sequence[Stored]]):
         """As of a dict. What is inherited raises and catches for each key that is missing."""
         return _versions(self._all[key]) if key in self._all else default
 
-    def count(self, key: str) -> int:
+    def is_packed(self, key: str) -> bool:
+        """Whether a key's versions are bytes: then they are all small, and none is cold."""
+        return type(self._all.get(key)) is bytes
+
+    def oldest(self, key: str) -> Stored:
+        """The first version of a key that has some."""
+        kept = self._all[key]
+        return _version_at(kept, _head.size)[0] if isinstance(kept, bytes) else kept[0]
+
+    def length_of(self, key: str) -> int:
         """How many versions a key has."""
         kept = self._all.get(key, ())
         return _head.unpack_from(kept)[0] if type(kept) is bytes else len(kept)
@@ -150,15 +159,10 @@ def _decoder() -> msgspec.msgpack.Decoder[Stored | _Plain]:
 def _row(version: Stored) -> bytes:
     kept: Stored | _Plain = version
     put, stamp, writer = version.lattice, version.stamp, version.writer
-    is_alone = version.others is None and version.deps is None and not version.met
-    if (
-        is_alone
-        and type(put) is LWW
-        and put.stamp == stamp
-        and put.writer == writer
-        and not put.value.buffers
-    ):
-        kept = _Plain(version.seq, stamp, writer, put.value.data, version.generation, version.since)
+    if type(put) is LWW and version.others is None and version.deps is None and not version.met:
+        data = put.value.data
+        if (put.stamp, put.writer, len(data)) == (stamp, writer, version.nbytes) and not put.value.buffers:
+            kept = _Plain(version.seq, stamp, writer, data, version.generation, version.since)
     encoded = _encode(kept)
     return _length.pack(len(encoded)) + encoded
 

@@ -173,7 +173,7 @@ class Pasts:
     """
 
     def __init__(self, config: Config, account: Callable[[Stored, int], object]) -> None:
-        share = config.history_bytes_max // config.history_max  # smaller ones never reach that bound together
+        share = config.history_bytes_max // max(1, config.history_max)  # smaller ones never reach that bound
         self.of = Packed(config.pasts_unpacked_max, min(config.cold_bytes_min, share))
         self.cuts: dict[str, Origin] = {}
         self._config = config
@@ -188,8 +188,8 @@ class Pasts:
         """Nothing of a key is kept up to here, whoever has it."""
         if self._versions_max < 2:
             return EVER
-        kept, cut = self.of.get(key, []), self.cuts.get(key, NEVER)
-        return max(cut, origin(kept[0])) if len(kept) >= self._versions_max - 1 else cut
+        cut, is_full = self.cuts.get(key, NEVER), self.of.length_of(key) >= self._versions_max - 1
+        return max(cut, origin(self.of.oldest(key))) if is_full else cut
 
     def add(self, key: str, version: Stored) -> list[Stored]:
         """Keep what was current; return what is kept no more."""
@@ -203,7 +203,7 @@ class Pasts:
             return dropped
         if dropped:
             self._account(dropped[0], -1)
-        if self.cuts and self.of.count(key) == self._versions_max - 1:
+        if self.cuts and self.of.length_of(key) == self._versions_max - 1:
             self.cuts.pop(key, None)
         return dropped
 
@@ -248,8 +248,9 @@ class Pasts:
 
     def merge(self, key: str, new: list[Stored]) -> tuple[list[Stored], list[Stored]]:
         """Keep these versions, too, within the bounds; which of them are kept, and which others no more."""
-        before = {version.seq: version for version in self.of.get(key, ())}
-        both = merged(self.whole(key), Past(tuple(new)), self._config)
+        mine = self.whole(key)
+        before = {version.seq: version for version in mine.versions}
+        both = merged(mine, Past(tuple(new)), self._config)
         self.of[key] = both.versions
         self.of.pack(key)
         self.cuts[key] = both.cut

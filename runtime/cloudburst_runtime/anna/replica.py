@@ -550,7 +550,7 @@ class ReplicaCore:
         nobody: list[PeerName] = []  # one for all: else the garbage collector looks at as many
         readers = [self.holders(key) or nobody for key in names]
         sizes = [live[key].nbytes for key in names]
-        versions = [1 + self.records.past.count(key) for key in names]
+        versions = [1 + self.records.past.length_of(key) for key in names]
         return [Send(peer, KeysReply(keys.req, names, kinds, sizes, readers, versions, [1] * len(names)))]
 
     def _history(self, peer: PeerName, history: History) -> list[Effect]:
