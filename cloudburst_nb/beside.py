@@ -127,8 +127,9 @@ def _reloaded(loaded: dict[str, types.ModuleType], specs: dict[str, object]) -> 
     """The names of those that have another spec by now, and so perhaps another file.
 
     To ask each of thousands would take as long as all the rest. But a reload puts its module last in
-    ``sys.modules``, so none is before one that is as it was.
+    ``sys.modules``, so none is before one that is as it was; but only once that has been executed.
     """
+    yield from list(getattr(importlib, "_RELOADING", ()))
     for name in reversed(loaded):
         if (spec := specs.get(name)) is not None:
             if _fact(loaded[name], "__spec__") is spec:

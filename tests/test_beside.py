@@ -222,6 +222,22 @@ def test_a_library_that_is_reloaded_from_a_copy_beside_the_notebook_travels_by_v
     assert elsewhere(pack(names["f"]).spec.payload, "f(1)", library) == names["f"](1) == -5
 
 
+def test_so_does_one_that_registers_a_function_while_it_is_reloaded(
+    project: Any, tmp_path_factory: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    library = tmp_path_factory.mktemp("library")
+    for name in ("bought", "other"):
+        (library / f"{name}.py").write_text("def scale(x): return 2 * x\n")
+    monkeypatch.setattr(sys, "path", [*sys.path, str(library)])
+    names = cell("import bought, other\ndef f(x): return bought.scale(x)")
+    pack(names["f"])
+    registering = "from cloudburst_nb.packaging import pack\ndef f(x): return scale(x)\npacked = pack(f)\n"
+    project(bought=f"def scale(x): return -3 * x\n{registering}")
+    importlib.invalidate_caches()
+    importlib.reload(names["bought"])
+    assert elsewhere(names["bought"].packed.spec.payload, "f(1)", library) == -3
+
+
 def test_modules_that_import_each_other_travel(project: Any, tmp_path_factory: Any) -> None:
     folder = project() / "pkg"
     folder.mkdir()
