@@ -460,6 +460,20 @@ def test_all_keys_are_those_of_all_stores() -> None:
     assert isinstance(bench.tell("s2", Keys(6))[0].message, KeysReply)
 
 
+@pytest.mark.parametrize("replication", [1, 2])
+@pytest.mark.parametrize("of_all", [True, False], ids=["keys", "history"])
+def test_keys_and_versions_wait_for_an_heir_if_it_alone_may_have_some(of_all: bool, replication: int) -> None:
+    """Else they would be missing until it has read the file of the store that died."""
+    bench = Bench("s2", replication=replication)
+    question = Keys(5) if of_all else History(5, bench.key(*["s2", "node"][:replication]))
+    after_death = {"former": [["node", "s2"]], "heirs": {"s2": "s3"}}
+    bench.ring(["node"], **after_death, live=["node"], coming=["s3"])
+    answers = bench.tell("c1", question)
+    assert [each.peer for each in answers] == ([] if replication == 1 else ["c1"])
+    asked = sent(bench.ring(["node"], **after_death, live=["node", "s3"]), type(question))
+    assert [peer for peer, _ in asked] == (["s3"] if replication == 1 else [])
+
+
 def test_the_first_keys_are_the_first_of_all_stores() -> None:
     bench = Bench("s2")
     for key in ("e", "c", "a", "f"):

@@ -92,6 +92,16 @@ class Owners:
         """Who may have something of this key: stores that run, the current owners first, and heirs."""
         return self.sources(key if key in self.apart else partition_of(key))
 
+    def awaits_heir(self, key: str | None = None) -> bool:
+        """Whether something of this key, or of any, may be only with an heir that has yet to join."""
+        coming = set(self.ring.coming).intersection(self.ring.heirs.values())
+        if not coming:
+            return False
+        if key is not None:
+            return not coming.isdisjoint(self.holders(key))
+        kinds = dict.fromkeys([*self._arcs, *map(self._kept, self.apart)])
+        return any(not coming.isdisjoint(self._sources_of(kept)) for kept in kinds)
+
     def _heirs(self, owners: tuple[PeerName, ...]) -> list[PeerName]:
         """Who has, or will have, what the owners of a part had, if so many have died that some of it may be
         with none of the others: a change that was acknowledged is with two of them, or with the only one."""

@@ -4,7 +4,7 @@ Law: nothing is written here, and nothing that other stores answer is kept. A st
 what is here.
 
 The store that is asked asks the others (`pulls`), and makes one answer of theirs and its own. What a store
-that is away may have alone is waited for (`absent`).
+that is away may have alone is waited for (`absent`), and so is the heir of one that has died.
 """
 
 from __future__ import annotations
@@ -61,6 +61,8 @@ class Surveyor(Partner):
 
     def _on_keys(self, peer: PeerName, message: Keys, now: Millis) -> Effects:
         """A list of all keys: those of all stores, unless a store asks."""
+        if not self._is_store(peer) and self._ring().awaits_heir():
+            return self._wait_for_ring(Received(peer, message))
         others = [name for name in self._ring().ring.live if self._is_store(name)]
         if self._is_store(peer) or not others:
             return list(self.replica.handle(Received(peer, message), now))
@@ -84,6 +86,8 @@ class Surveyor(Partner):
         absent = self._ring().has_absent and not self._is_store(peer)
         if absent and self._is_absent(event, [message.key], now):
             return []
+        if not self._is_store(peer) and self._ring().awaits_heir(message.key):
+            return self._wait_for_ring(event)
         here = isinstance(message, GetVersion) and self.replica.records.asked(message)
         others = self._holders(message.key)
         if (here and message.key not in self.replica.keeper.unreadable) or not others or self._is_store(peer):
