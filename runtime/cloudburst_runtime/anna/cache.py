@@ -441,7 +441,8 @@ class CacheCore:
             return effects
         if message.ring.epoch < ring.epoch:  # the store has not heard: let it hear, and ask again
             return [*effects, Send(store, ring), Send(store, request.message)]
-        return effects
+        # All its owners are gone, and the node will hear of that in a moment. No ring may be sent here then.
+        return effects + self._outbox.hasten(request, now)
 
     def _lose(self, store: PeerName, now: Millis) -> list[Effect]:
         """A store is gone, or the runtime is."""

@@ -20,6 +20,9 @@ from cloudburst_runtime.vectors import Vector
 
 TIMER = "cache:resend"
 
+SOON_MS = 2.0
+"""About how long the node takes to learn of a death."""
+
 UNMARKED: Micros = -1
 """In place of a generation: the key had no mark (`marks`), so it had never been deleted."""
 
@@ -171,6 +174,12 @@ class Outbox(Unanswered[Request]):
             return []
         self._armed = due
         return [SetTimer(TIMER, due)]
+
+    def hasten(self, request: Request, now: Millis) -> list[Effect]:
+        """A request has come too early: send it again in a moment, and then twice as late each time."""
+        if request.interval >= self._resend_ms:
+            request.interval, request.due = SOON_MS, now + SOON_MS
+        return self.arm(request.due)
 
     def wake(self, now: Millis) -> list[Effect]:
         """The timer has gone off: send again what is overdue. It is to be armed once more."""

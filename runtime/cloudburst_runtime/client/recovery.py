@@ -189,8 +189,10 @@ class Recovery:
     # ------------------------------------------------------------ lost executors
 
     def on_disconnected(self, executor: PeerName, now: Millis) -> Effects:
-        """A connection ended: for a while the scheduler may say why."""
-        return [SetTimer(LOST_TIMER + executor, now + LOST_WAIT_MS)]
+        """A connection ended: for a while the scheduler may say why, unless it has said that it died."""
+        word = self._told.get(executor)
+        is_dead = word is not None and not word.retired  # a task was on its way there
+        return [SetTimer(LOST_TIMER + executor, now if is_dead else now + LOST_WAIT_MS)]
 
     def on_lost_timer(self, key: str, now: Millis) -> Effects:
         """The scheduler has had time to speak; a task may have been on its way to one that had left."""

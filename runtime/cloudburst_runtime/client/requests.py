@@ -174,7 +174,10 @@ class Requests:
             req = getattr(message, "req", None)
             if req in self.unanswered.open and self.take(req):
                 return self._told(req, message.failure if type(message) is Failed else message, now)
-        return self._answered(self.store.handle(event, now), now)
+        effects = self._answered(self.store.handle(event, now), now)
+        if type(event) is PeerLost:  # by now the keys have other stores
+            effects += [self.ask(each.message, now) for each in self.unanswered.sent_to(event.peer)]
+        return effects
 
     def on_unreached(self, event: Unreached, now: Millis) -> Effects:
         """What waits for this store fails. It is not lost, which would be for good."""
