@@ -1,4 +1,4 @@
-"""When a process dies, what waited for it goes on at once: not only when it is repeated, a second later."""
+"""When a process dies or a disk refuses, what waited goes on at once: not only after a second's patience."""
 
 from __future__ import annotations
 
@@ -9,12 +9,24 @@ import pytest
 
 from cloudburst_runtime.anna.cache import CacheCore
 from cloudburst_runtime.anna.outbox import TIMER
+from cloudburst_runtime.anna.replica import ReplicaCore
+from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.client.requests import Requests
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, SetTimer, Timer
 from cloudburst_runtime.ids import HybridClock
 from cloudburst_runtime.lattices import Max
-from cloudburst_runtime.messages import Elsewhere, ExecutorLost, Get, History, Members, Moved, Put, Ring
+from cloudburst_runtime.messages import (
+    Elsewhere,
+    ExecutorLost,
+    Get,
+    Heard,
+    History,
+    Members,
+    Moved,
+    Put,
+    Ring,
+)
 from tests.test_relief import Waits
 from tests.test_silence import Client, places
 
@@ -68,3 +80,19 @@ def test_a_task_that_was_handed_to_a_dead_executor_waits_for_no_second_word(reti
     [timer] = client.core.handle(PeerLost("e1", "it does not accept connections"), 7.0)
     assert (timer.due == 7.0) is not retired
     assert places(client.tell(Timer(timer.key))) == ["e2"]
+
+
+@pytest.mark.parametrize("is_heard_meanwhile", [False, True])
+def test_gossip_that_was_not_sent_is_sent_though_the_other_store_has_yet_to_read(
+    is_heard_meanwhile: bool,
+) -> None:
+    """Else all that follows waits behind the gap. What is only late is not sent again then."""
+    store = StoreCore(CONFIG, ReplicaCore(CONFIG), is_amid=lambda peer: True)
+    store.handle(Received("node", Ring(1, RING.current, 2, live=RING.live, born=2)), 0.0)
+    for req, key in enumerate("ab", 1):
+        store.handle(Received("c1", Put(req, key, Max(1))), 0.0)
+    store.exchange.hasten(1.0)
+    if is_heard_meanwhile:
+        store.handle(Received("s2", Heard(1, store.exchange.told("s2"))), 1.0)
+    assert [send.message.keys for send in store.exchange.overdue(1.0)][-1:] == [["b"]]
+    assert store.exchange.overdue(10_000.0) == []

@@ -131,12 +131,12 @@ class Exchange:
 
     def overdue(self, now: Millis) -> list[Send]:
         """Tell again what was not acknowledged."""
-        return [
-            self._send(store, batch, False)
-            for store, out in self._out.items()
-            for batch in out.overdue(now)
-            if not self._is_amid(store)
-        ]
+        sends: list[Send] = []
+        for store, out in self._out.items():
+            has_gap = out.has_gap
+            if (batches := out.overdue(now)) and (has_gap or not self._is_amid(store)):
+                sends += [self._send(store, batch, False) for batch in batches]
+        return sends
 
     def hasten(self, now: Millis) -> None:
         """Some of what is under way was not sent after all: it is overdue, and would hold up what follows."""

@@ -80,6 +80,8 @@ class Outgoing:
     def __init__(self, resend_ms: Millis) -> None:
         self.due: Millis | None = None
         """When batches are to be sent again; None: none is under way."""
+        self.has_gap = False
+        """Whether some of them were never sent."""
         self._resend_ms = resend_ms
         self._interval = resend_ms
         self._waiting: dict[str, _Waiting] = {}
@@ -150,8 +152,9 @@ class Outgoing:
             batch = self._under_way.popleft()
             had += batch.keys
             self._under_way_bytes -= batch.nbytes
-            self._interval = self._resend_ms
-            self.due = now + self._interval if self._under_way else None
+            if not (self.has_gap and self._under_way):
+                self.has_gap, self._interval = False, self._resend_ms
+                self.due = now + self._interval if self._under_way else None
         return had
 
     def is_overdue(self, now: Millis) -> bool:
@@ -164,6 +167,7 @@ class Outgoing:
 
     def again(self, now: Millis) -> list[Batch]:
         """Send all that is under way again, now."""
+        self.has_gap = False
         self._interval = min(2 * self._interval, BACKOFF_MAX * self._resend_ms)
         self.due = now + self._interval if self._under_way else None
         return list(self._under_way)
@@ -171,7 +175,7 @@ class Outgoing:
     def hasten(self, now: Millis) -> None:
         """What is under way is overdue, and the other store is not to blame: `again` will not wait longer."""
         if self._under_way:
-            self.due, self._interval = now, self._resend_ms / 2
+            self.has_gap, self.due, self._interval = True, now, self._resend_ms / 2
 
     def since(self, key: str) -> int | None:
         """The first change of the key that the other store may not have; None: it has them all."""
