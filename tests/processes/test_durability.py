@@ -379,6 +379,17 @@ def test_a_full_disk_is_an_error_to_the_writer(tmp_path: Path) -> None:
     eventually(lambda: nothing_left(directory), DEADLINE)
 
 
+def test_each_small_key_of_a_full_store_can_be_deleted(tmp_path: Path) -> None:
+    """Also one in a page that has no room for its value and its deletion at once."""
+    cb.up(executors=1, state_dir=tmp_path, disk_limit=100_000)
+    with pytest.raises(StorageFull):  # noqa: PT012
+        for number in range(10_000):
+            cb.put(f"k{number * 7919 % 1_000_003}", "x" * 10)
+    for key in cb.keys("k"):
+        cb.delete(key)
+    assert cb.keys() == []
+
+
 def test_a_limit_below_what_is_there_lets_keys_be_deleted(tmp_path: Path) -> None:
     cb.up(executors=1, state_dir=tmp_path)
     for number in range(10):

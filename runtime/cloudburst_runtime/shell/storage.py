@@ -165,10 +165,12 @@ class LmdbStorage:
     def _commit(self, changes: Packed, bytes_max: int | None) -> None:
         with self._env.begin(write=True) as transaction:
             before = 0 if bytes_max is None else self._used(transaction)
+            # Removals first: else a full page is split for a deletion's record, and the limit refuses that.
             for place, data in changes.items():
                 if data is None:
                     transaction.delete(place)
-                else:
+            for place, data in changes.items():
+                if data is not None:
                     transaction.put(place, data)
             if bytes_max is not None and self._used(transaction) > max(before, bytes_max):
                 raise lmdb.MapFullError("over the limit")
