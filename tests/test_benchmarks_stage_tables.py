@@ -109,6 +109,7 @@ def test_the_published_figures_make_the_tables_that_the_reasons_point_to() -> No
     made = latency_page.page(json.loads(gzip.decompress(figures)))
     assert "## The stages of awaited and slow no-ops" in made
     assert "## The stages of a get or put that asks the store" in made
+    assert "## What the memory of a key is made of" in made
 
 
 def test_the_operations_are_those_of_the_goals() -> None:
