@@ -139,10 +139,12 @@ def test_a_run_is_watched_node_by_node_with_its_values_and_times(page: Page) -> 
     assert ">10<" in details["value"]
     assert (details["stdout"], details["version"] > 0, details["executor"][0]) == ("adding\n", True, "e")
     assert ">2.0<" in page.do("details", node="mean")["value"]
+    page.until(lambda: page.seen["status"]["counted"] > 0)  # a run is shown as done before it is counted
     edges = {(source, target): figures for source, target, figures in page.seen["status"]["edges"]}
     assert set(edges) == set(EDGES)
     assert all(figures["nbytes"][0] > 0 and figures["transfer"][1] >= 0 for figures in edges.values())
     page.run(times=10)
+    page.until(lambda: page.seen["status"]["counted"] >= 11)
     assert page.seen["status"]["counted"] == 11
     assert len(page.seen["status"]["runs"]) == 11
 

@@ -374,8 +374,11 @@ def test_the_library_does_not_serve_a_forked_child():
     assert cb.gather([fork() for _ in range(4)], timeout=LIMIT) == [(said, None)] * 4
 
 
-@pytest.mark.usefixtures("client")
-def test_what_a_function_did_to_its_streams_is_undone_for_the_next():
+def test_what_a_function_did_to_its_streams_is_undone_for_the_next(alone):
+    """Nobody connects to the executor meanwhile: that could take the free descriptor (README, Limits)."""
+    cb.up(executors=(1, 1))
+    cb.function(abs)(1).get(LIMIT)
+
     @cb.function
     def break_streams():
         sys.stdout.close()
