@@ -245,6 +245,9 @@ def test_whoever_waits_for_a_state_is_told_so(monkeypatch: pytest.MonkeyPatch) -
 def test_a_start_that_is_interrupted_lets_go_of_the_state(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # A first start may be ended while its file is still empty, of which the next one warns.
+    cb.up(executors=1, state_dir=tmp_path)
+    cb.down()
     started: list[int] = []
 
     def interrupted(process: subprocess.Popen[bytes], *_: object) -> None:
