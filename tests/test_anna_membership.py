@@ -495,7 +495,7 @@ def test_the_node_tells_stores_elsewhere_from_clients_and_hears_of_their_end_as_
     [(_, status)] = sent(node.handle(Timer(COUNT_TIMER), count.due), StatusReply)  # s2 is silent
     assert (status.afar, status.keys) == ({"s2": "bee"}, 0)
     node.handle(Received("c1", Status(5)), 3_000.0)
-    stats = StoreStats("s2", 7, 70, 0, 0.0, {}, 5, first=4)
+    stats = StoreStats("s2", 7, 70, 0, 0.0, {}, 5, counts={3: 1, 9: 3})
     [(_, status)] = sent(node.handle(Received("s2", stats), 3_001.0), StatusReply)
     assert (status.keys, status.store_bytes) == (4, 40)
     node.handle(Exited(GATEWAY, "killed"), 4.0)

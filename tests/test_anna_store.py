@@ -35,8 +35,6 @@ from cloudburst_runtime.messages import (
     Heard,
     History,
     HistoryReply,
-    Keys,
-    KeysReply,
     Members,
     Pull,
     Pulled,
@@ -449,53 +447,6 @@ def test_a_raised_key_is_kept_by_more() -> None:
 # ---------------------------------------------------------------- the rest
 
 
-def test_all_keys_are_those_of_all_stores() -> None:
-    bench = Bench("s2")
-    bench.store.replica.absorb("a", Entry(0, Max(1), {"s2": 1}))
-    [ask] = bench.tell("c1", Keys(5))
-    assert ask.peer == "s2"
-    theirs = KeysReply(ask.message.req, ["a", "b"], ["max"] * 2, [8, 8], [[], ["e1"]], [2, 3], [1, 1])
-    [reply] = bench.tell("s2", theirs)
-    assert reply == Send("c1", KeysReply(5, ["a", "b"], ["max"] * 2, [8, 8], [[], ["e1"]], [2, 3], [2, 1]))
-    assert isinstance(bench.tell("s2", Keys(6))[0].message, KeysReply)
-
-
-@pytest.mark.parametrize("replication", [1, 2])
-@pytest.mark.parametrize("of_all", [True, False], ids=["keys", "history"])
-def test_keys_and_versions_wait_for_an_heir_if_it_alone_may_have_some(of_all: bool, replication: int) -> None:
-    """Else they would be missing until it has read the file of the store that died."""
-    bench = Bench("s2", replication=replication)
-    question = Keys(5) if of_all else History(5, bench.key(*["s2", "node"][:replication]))
-    after_death = {"former": [["node", "s2"]], "heirs": {"s2": "s3"}}
-    bench.ring(["node"], **after_death, live=["node"], coming=["s3"])
-    answers = bench.tell("c1", question)
-    assert [each.peer for each in answers] == ([] if replication == 1 else ["c1"])
-    asked = sent(bench.ring(["node"], **after_death, live=["node", "s3"]), type(question))
-    assert [peer for peer, _ in asked] == (["s3"] if replication == 1 else [])
-
-
-def test_the_first_keys_are_the_first_of_all_stores() -> None:
-    bench = Bench("s2")
-    for key in ("e", "c", "a", "f"):
-        bench.store.replica.absorb(key, Entry(0, Max(1), {"s2": 1}))
-    assert bench.tell("s2", Keys(4, limit=3))[0].message.keys == ["a", "c", "e"]
-    [ask] = bench.tell("c1", Keys(5, limit=3))
-    assert ask.message.limit == 3
-    theirs = KeysReply(ask.message.req, ["b", "c", "d"], ["max"] * 3, [8] * 3, [[]] * 3, [1] * 3, [1] * 3)
-    [reply] = bench.tell("s2", theirs)
-    assert (reply.message.keys, reply.message.replicas) == (["a", "b", "c"], [1, 1, 2])
-
-
-def test_who_wants_only_the_names_of_keys_gets_nothing_else_and_no_store_sorts_them() -> None:
-    bench = Bench("s2")
-    for key in ("c", "a"):
-        bench.store.replica.absorb(key, Entry(0, Max(1), {"s2": 1}))
-    [ask] = bench.tell("c1", Keys(5, bare=True))
-    assert ask.message.bare
-    [reply] = bench.tell("s2", KeysReply(ask.message.req, ["b", "c"], [], [], [], [], []))
-    assert reply == Send("c1", KeysReply(5, ["c", "a", "b"], [], [], [], [], []))
-
-
 def test_other_stores_are_told_nothing_again_while_it_is_on_its_way() -> None:
     bench, busy = Bench(), {"s2"}
     bench.store = StoreCore(CONFIG, ReplicaCore(CONFIG), busy.__contains__)
@@ -678,7 +629,7 @@ def test_deleted_keys_that_others_keep_now_are_dropped_little_by_little(refused:
     if refused:
         bench.store.reconciler.taken_back()
         bench.store.reconciler.begin_again(bench.now)
-        bench.store.first_count()
+        bench.store.counts()
     left = [len(others), *_left_after_each_pause(bench, others)]
     assert all(before - after < 2 * SWEPT_MAX for before, after in pairwise(left))
     assert left[-1] == 0

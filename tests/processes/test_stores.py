@@ -200,6 +200,21 @@ def test_the_versions_of_a_key_go_along_when_it_is_handed_over() -> None:
     assert versions("k0")[1:] == shown["k0"]
 
 
+def test_lists_and_counts_are_right_while_keys_change_hands() -> None:
+    client = cb.up(executors=1, stores=2, replication=1)
+    left = [f"k{number:04}" for number in range(3000)]
+    for key in left:
+        client.put(key, 1)
+    adding = threading.Thread(target=client.add_store)
+    adding.start()
+    while left and (adding.is_alive() or not settled(client, 3)):
+        client.delete(left.pop())
+        assert client.keys() == left
+        assert client.status().keys >= len(left)
+    adding.join()
+    assert client.status().keys == len(left)
+
+
 def test_idle_stores_sleep() -> None:
     settings = {"stores_min": 3, "stores_max": 3, "replication": 2, "stats_ms": 50.0}
     with runtime(executors_min=1, anti_entropy_ms=100.0, **settings) as client:

@@ -76,7 +76,9 @@ class Census:
         return [effect for asker in list(self._found) for effect in self._report(asker, now)]
 
     def ask_again(self) -> Effects:
-        """There may be further stores."""
+        """The ring may be another: there may be further stores, and keys are counted where they are now."""
+        for asker in self._counting:
+            self._found[asker].clear()
         return [effect for asker in self._found for effect in self._inquire(asker)]
 
     def on_timer(self, now: Millis) -> Effects:
@@ -101,7 +103,7 @@ class Census:
             return []
         del self._found[asker]
         store = self._store
-        mine = StoreStats(NODE, store.key_count, store.nbytes, 0, 0.0, first=store.first_count())
+        mine = StoreStats(NODE, store.key_count, store.nbytes, 0, 0.0, counts=store.counts())
         stores = [mine, *(found[name] for name in sorted(others, key=lambda name: int(name[1:])))]
         if asker not in self._counting:
             return [Send(asker[0], self._reply(asker[1], stores))]
@@ -113,6 +115,7 @@ class Census:
         membership, ring = self._membership, self._membership.ring
         rates = {stats.name: stats for stats in membership.stats(0.0)}
         for stats in stores:
+            stats.counts = {}
             last = rates.get(stats.name)
             if last is not None:
                 stats.operations, stats.span_ms = last.operations, last.span_ms
@@ -126,8 +129,9 @@ class Census:
         )
 
     def _add_up(self, stores: list[StoreStats]) -> None:
-        """Each key once: where its first owner is."""
+        """Each key once: of each arc as many as the store has that has most."""
         copies = sum(stats.keys for stats in stores)
-        self.keys = sum(stats.first for stats in stores)
+        arcs = {arc for stats in stores for arc in stats.counts}
+        self.keys = sum(max(stats.counts.get(arc, 0) for stats in stores) for arc in arcs)
         share = self.keys / copies if copies else 0.0
         self.nbytes = round(share * sum(stats.nbytes for stats in stores))

@@ -22,6 +22,8 @@ from cloudburst_runtime.messages import (
     Compared,
     Delete,
     Failure,
+    Fates,
+    FatesReply,
     Get,
     GetReply,
     GetVersion,
@@ -42,11 +44,12 @@ from cloudburst_runtime.messages import (
     Wanted,
 )
 
-REPEATABLE = (Delete, Get, Keys, History, GetVersion, Gossip, Pull, Compare, Want)
+REPEATABLE = (Delete, Get, Keys, History, GetVersion, Gossip, Pull, Fates, Compare, Want)
 """Messages that a store may take once more, to answer them as it would have. A put is refused with what it
 came upon; a deletion is not, for that is how room is made."""
 
-_TELLING = (GetReply, KeysReply, HistoryReply, VersionReply, Gossip, Heard, Pulled, Compared, Wanted, Settled)
+_TO_STORES = (Gossip, Heard, Pulled, FatesReply, Compared, Wanted, Settled)
+_TELLING = (GetReply, KeysReply, HistoryReply, VersionReply, *_TO_STORES)
 """Messages that may say something of any key."""
 
 

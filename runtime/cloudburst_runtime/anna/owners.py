@@ -92,6 +92,12 @@ class Owners:
         """Who may have something of this key: stores that run, the current owners first, and heirs."""
         return self.sources(key if key in self.apart else partition_of(key))
 
+    def beyond_two(self, keys: list[str]) -> list[str]:
+        """Those of some keys that a store may have which is not one of the two that acknowledge a write."""
+        if not self.is_settled or min(self.ring.replication, len(self._live)) > 2:
+            return keys
+        return [*filter(self.apart.__contains__, keys)] if self.apart else []
+
     def awaits_heir(self, key: str | None = None) -> bool:
         """Whether something of this key, or of any, may be only with an heir that has yet to join."""
         coming = set(self.ring.coming).intersection(self.ring.heirs.values())

@@ -35,6 +35,8 @@ from cloudburst_runtime.messages import (
     Compared,
     Earlier,
     Entry,
+    Fates,
+    FatesReply,
     GetReply,
     Gossip,
     Heard,
@@ -58,7 +60,7 @@ NO_VECTORS: Mapping[str, Vector] = {}
 EARLY_MAX = 100_000
 """Messages that may wait until the ring is known."""
 
-BETWEEN_STORES = (Gossip, Heard, Pull, Pulled, Compare, Compared, Want, Wanted)
+BETWEEN_STORES = (Gossip, Heard, Pull, Pulled, Fates, FatesReply, Compare, Compared, Want, Wanted)
 
 
 class Partner:

@@ -6,9 +6,7 @@ answered, or when the ring has changed and it must be looked at anew.
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 import msgspec
@@ -16,7 +14,7 @@ import msgspec
 from cloudburst_runtime.anna.doubts import Answers
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.ids import Millis, PeerName
-from cloudburst_runtime.messages import Entry, Failed, HistoryReply, KeysReply, Pull, VersionReply
+from cloudburst_runtime.messages import Entry, Failed, HistoryReply, Pull, VersionReply
 from cloudburst_runtime.unanswered import Question, Unanswered, at_rest
 
 
@@ -25,10 +23,10 @@ class _Waiting:
 
     __slots__ = ("event", "left", "replies")
 
-    def __init__(self, event: Received, left: int) -> None:
+    def __init__(self, event: Received, left: int, replies: list[Any]) -> None:
         self.event = event
         self.left = left
-        self.replies: list[Any] = []
+        self.replies = replies
 
 
 class _Asked(Question):
@@ -98,13 +96,19 @@ class Pulls:
 
     def ask_all(self, event: Received, stores: list[PeerName], now: Millis) -> list[Send]:
         """Ask these stores what a client has asked, which waits for all their answers."""
-        return self._begin(event, {store: msgspec.structs.replace(event.message) for store in stores}, now)
+        return self.ask_on(event, event.message, stores, now)
 
-    def _begin(self, event: Received, asks: dict[PeerName, Any], now: Millis) -> list[Send]:
+    def ask_on(
+        self, event: Received, question: Any, stores: list[PeerName], now: Millis, *found: Any
+    ) -> list[Send]:
+        """Ask them something for a request; what was ``found`` so far comes before their answers."""
+        return self._begin(event, {store: msgspec.structs.replace(question) for store in stores}, now, *found)
+
+    def _begin(self, event: Received, asks: dict[PeerName, Any], now: Millis, *found: Any) -> list[Send]:
         name = (event.peer, event.message.req)  # type: ignore[union-attr]
         if name in self._waiting:
             return []
-        waiting = self._waiting[name] = _Waiting(event, len(asks))
+        waiting = self._waiting[name] = _Waiting(event, len(asks), [*found])
         sends: list[Send] = []
         for store, message in asks.items():
             self._req += 1
@@ -220,66 +224,3 @@ def _newest(replies: list[Said]) -> list[Said]:
     """What those say who know of the key's last deletion."""
     generation = max((reply.generation for reply in replies), default=0)
     return [reply for reply in replies if reply.generation == generation]
-
-
-@dataclass
-class _Known:
-    """What several stores say of a key."""
-
-    lattice: str = ""
-    size: int = 0
-    readers: dict[PeerName, None] = field(default_factory=dict)
-    versions: int = 0
-    replicas: int = 0
-
-
-def merged_keys(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply:
-    """One list of the keys of several stores; ``limit`` as of `Keys`.
-
-    Examples
-    --------
-    >>> here = KeysReply(1, ["a"], ["lww"], [3], [["e1"]], [2], [1])
-    >>> there = KeysReply(2, ["a"], ["lww"], [3], [["e2"]], [1], [1])
-    >>> merged_keys(7, [here, there])
-    KeysReply(req=7, keys=['a'], lattices=['lww'], sizes=[3], readers=[['e1', 'e2']], versions=[2], ...)
-    """
-    keys = _in_order(replies, limit)
-    found = {key: _Known() for key in keys}
-    for reply in replies:
-        for index, key in enumerate(reply.keys):
-            known = found.get(key)
-            if known is None:  # beyond the limit, as all that follow
-                break
-            known.lattice, known.size = reply.lattices[index], reply.sizes[index]
-            known.readers.update(dict.fromkeys(reply.readers[index]))
-            known.versions = max(known.versions, reply.versions[index])
-            known.replicas += reply.replicas[index]
-    each = found.values()
-    return KeysReply(
-        req,
-        keys,
-        [known.lattice for known in each],
-        [known.size for known in each],
-        [list(known.readers) for known in each],
-        [known.versions for known in each],
-        [known.replicas for known in each],
-    )
-
-
-def merged_names(req: int, replies: list[KeysReply], limit: int = 0) -> KeysReply:
-    """The keys of several stores and nothing else of them; in order only if there is a ``limit``.
-
-    Examples
-    --------
-    >>> here, there = (KeysReply(1, keys, [], [], [], [], []) for keys in (["a", "c"], ["b", "c"]))
-    >>> merged_names(7, [here, there]).keys
-    ['a', 'c', 'b']
-    """
-    together = itertools.chain.from_iterable(reply.keys for reply in replies)
-    keys = _in_order(replies, limit) if limit else list(dict.fromkeys(together))
-    return KeysReply(req, keys, [], [], [], [], [])
-
-
-def _in_order(replies: list[KeysReply], limit: int) -> list[str]:
-    together = sorted(itertools.chain.from_iterable(reply.keys for reply in replies))
-    return list(dict.fromkeys(together))[: limit or None]

@@ -109,10 +109,13 @@ class Reconciler:
         """Whether something that is ours to keep may not have reached us."""
         return self._repair.handover
 
-    def first_count(self) -> int:
-        """Of how many keys this store is the first owner, which a factor of their own does not change."""
-        keep = self._ring().keep
-        return sum(self._arcs.count(arc) for arc in range(PARTITIONS) if keep(arc)[0] == self._name)
+    def counts(self) -> dict[int, int]:
+        """How many keys there are in the arcs of which this store is the first owner, which has those with
+        a factor of their own, too; while they are handed over, in all arcs."""
+        owners = self._ring()
+        every, name = not owners.is_settled, self._name
+        arcs = (arc for arc in range(PARTITIONS) if every or owners.keep(arc)[0] == name)
+        return {arc: count for arc in arcs if (count := self._arcs.count(arc))}
 
     def unready(self, key: str) -> list[PeerName]:
         """Whom to ask about a key of ours before it is served."""

@@ -100,8 +100,8 @@ class StoreCore(Surveyor):
     ) -> None:
         super().__init__(config, replica, is_amid)
         self._elastic = config.stores_max > 1
-        self._counted = ((0, 0, 0), 0)
-        """Ring, changes and keys when the first owner's keys were counted last, and how many those were."""
+        self._counted: tuple[tuple[int, int, int], dict[int, int]] = ((0, 0, 0), {})
+        """Ring, changes and keys when the arcs' keys were counted last, and how many those were."""
         self._armed: Millis | None = None
         self._soonest_ms = min(config.resend_ms, config.away_ms, config.anti_entropy_ms, config.stats_ms)
         """The shortest interval of all that `_first_due` asks."""
@@ -128,13 +128,13 @@ class StoreCore(Surveyor):
         """About how many bytes they take."""
         return self.replica.nbytes
 
-    def first_count(self) -> int:
-        """Of how many keys this store is the first owner: over all stores, each key counts once."""
+    def counts(self) -> dict[int, int]:
+        """How many keys there are by arc, as of `Reconciler.counts`; without a ring, all as if in one."""
         if self.owners is None:
-            return self.key_count
+            return {0: self.key_count}
         state = (self.owners.epoch, self.replica.seq, self.key_count)
         if state != self._counted[0]:
-            self._counted = state, self.reconciler.first_count()
+            self._counted = state, self.reconciler.counts()
         return self._counted[1]
 
     def holders(self, key: str) -> list[PeerName]:
@@ -367,7 +367,7 @@ class StoreCore(Surveyor):
 
     def _on_inquire(self, peer: PeerName, message: Inquire, now: Millis) -> Effects:
         stats = StoreStats(self.name, self.key_count, self.nbytes, 0, 0.0, {}, message.req)
-        stats.first = self.first_count()
+        stats.counts = self.counts()
         return [Send(peer, stats)]
 
     def _on_pulled(self, peer: PeerName, message: Pulled, now: Millis) -> Effects:

@@ -5,6 +5,9 @@ what is here.
 
 The store that is asked asks the others (`pulls`), and makes one answer of theirs and its own. What a store
 that is away may have alone is waited for (`absent`), and so is the heir of one that has died.
+
+A deletion is acknowledged once two stores have it. Where a third may have the key, or one that is handing
+it over, all are asked a second time: which of the keys that were listed they know to be deleted (`listings`).
 """
 
 from __future__ import annotations
@@ -13,14 +16,17 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.absent import Absent, reason
+from cloudburst_runtime.anna.listings import ended, fates, merged_keys, merged_names, without
 from cloudburst_runtime.anna.partner import Effects, Partner
-from cloudburst_runtime.anna.pulls import merged_history, merged_keys, merged_names, merged_version
+from cloudburst_runtime.anna.pulls import merged_history, merged_version
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import (
     Failed,
+    Fates,
+    FatesReply,
     GetVersion,
     History,
     HistoryReply,
@@ -40,6 +46,8 @@ class Surveyor(Partner):
         self._handlers |= {
             Keys: self._on_keys,
             KeysReply: self._on_keys_reply,
+            Fates: self._on_fates,
+            FatesReply: self._on_fates_reply,
             History: self._on_past,
             GetVersion: self._on_past,
             HistoryReply: self._on_asked,
@@ -59,11 +67,14 @@ class Surveyor(Partner):
 
     # ------------------------------------------------------------ all keys
 
+    def _others(self) -> list[PeerName]:
+        return [name for name in self._ring().ring.live if self._is_store(name)]
+
     def _on_keys(self, peer: PeerName, message: Keys, now: Millis) -> Effects:
         """A list of all keys: those of all stores, unless a store asks."""
         if not self._is_store(peer) and self._ring().awaits_heir():
             return self._wait_for_ring(Received(peer, message))
-        others = [name for name in self._ring().ring.live if self._is_store(name)]
+        others = self._others()
         if self._is_store(peer) or not others:
             return list(self.replica.handle(Received(peer, message), now))
         return self.pulls.ask_all(Received(peer, message), others, now)
@@ -76,7 +87,22 @@ class Surveyor(Partner):
         mine, *more = self.replica.handle(event, now)
         replies = [mine.message, *replies]  # type: ignore[union-attr]
         merge = merged_names if asked.bare else merged_keys
-        return [Send(event.peer, merge(asked.req, replies, asked.limit)), *more]
+        listed = merge(asked.req, replies, asked.limit)
+        if doubtful := self._ring().beyond_two(listed.keys):
+            return [*self.pulls.ask_on(event, Fates(0, doubtful), self._others(), now, listed), *more]
+        return [Send(event.peer, listed), *more]
+
+    def _on_fates(self, peer: PeerName, message: Fates, now: Millis) -> Effects:
+        return [Send(peer, fates(self.replica.records, message))]
+
+    def _on_fates_reply(self, peer: PeerName, message: FatesReply, now: Millis) -> Effects:
+        event, replies = self.pulls.take_reply(message)
+        if event is None:
+            return []
+        listed, *theirs = replies
+        mine = fates(self.replica.records, Fates(0, self._ring().beyond_two(listed.keys)))
+        gone = ended([mine, *theirs])
+        return [Send(event.peer, without(listed, gone) if gone else listed)]
 
     # ------------------------------------------------------------ the versions of one
 

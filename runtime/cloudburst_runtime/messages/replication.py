@@ -167,6 +167,21 @@ class Pulled(Wire, tag=125):
     doubted: list[str] = []
 
 
+class Fates(Wire, tag=130):
+    """Store → store: some store lists these keys; which of them were ever deleted, as far as you know?"""
+
+    req: int
+    keys: list[str]
+
+
+class FatesReply(Wire, tag=131):
+    """The answer, each key with its generation: those that are ``deleted``, and those that were put again."""
+
+    req: int
+    deleted: dict[str, Micros]
+    revived: dict[str, Micros]
+
+
 class Compare(Wire, tag=126):
     """Store → store: in which of these parts do you have something else?
 
@@ -229,7 +244,7 @@ class StoreStats(Wire, tag=129):
     """Store → node: what it has, and what was asked of it in the last ``span_ms``.
 
     ``hot``: the keys that most was asked of, with how many reads and writes. ``req``: of the `Inquire` that
-    this answers, if it does; then ``first`` is how many of the keys have no other owner before this store.
+    this answers, if it does; then ``counts`` has how many keys there are in the arcs that it answers for.
     ``host``: where it is, if on another host than the node; the node adds that, and whether it is ``away``.
     """
 
@@ -241,7 +256,7 @@ class StoreStats(Wire, tag=129):
     hot: dict[str, int] = {}
     req: int = 0
     host: str = ""
-    first: int = 0
+    counts: dict[int, int] = {}
     away: bool = False
 
 
@@ -324,6 +339,8 @@ OfReplication: TypeAlias = (
     | Heard
     | Pull
     | Pulled
+    | Fates
+    | FatesReply
     | Compare
     | Compared
     | Want
