@@ -441,7 +441,7 @@ class CacheCore:
             return effects
         if message.ring.epoch < ring.epoch:  # the store has not heard: let it hear, and ask again
             return [*effects, Send(store, ring), Send(store, request.message)]
-        # All its owners are gone, and the node will hear of that in a moment. No ring may be sent here then.
+        # We know of no other owner to ask, as when all have died. The next ring may not be sent here.
         return effects + self._outbox.hasten(request, now)
 
     def _lose(self, store: PeerName, now: Millis) -> list[Effect]:

@@ -26,7 +26,7 @@ class Cold(msgspec.Struct, gc=False, frozen=True, array_like=True, tag="cold"):
     """Stands for a lattice element that is on disk: its type.
 
     ``log``, as it is read there, of one that lies in pieces (`logs`): the change with which they began, and
-    how many there are.
+    how many there are. It is never encoded; the tag lets `packed` decode a `Stored`, which may have either.
     """
 
     name: str

@@ -77,7 +77,7 @@ class Subscription:
     def observe(self, key: str, entry: Entry) -> None:
         """An entry was seen, here or on another way: what is written from now on is later."""
         self._clock.observe(max(entry.generation, newest(entry.lattice)))
-        if entry.generation:
+        if entry.generation:  # few have one: saves a call in each read
             self._shelf.note_generation(key, entry.generation)
         self._sources.see(entry.version)
 
