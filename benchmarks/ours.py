@@ -15,6 +15,7 @@ from typing import Any
 from benchmarks import key_memory, large_put, noop_stages, pauses, start, store_stages, work
 from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
+from benchmarks.our_deaths import Deaths
 from benchmarks.our_notebook import Notebook
 from benchmarks.our_programs import Programs
 from benchmarks.our_runtime import Call
@@ -23,7 +24,7 @@ from benchmarks.processes import children_of, cpu_seconds
 from benchmarks.travelling import Define, Mapper
 
 
-class Cloudburst(Programs, State, Notebook):
+class Cloudburst(Programs, State, Deaths, Notebook):
     """This project: its probes of calls, and all others."""
 
     def noop(self) -> Probe:

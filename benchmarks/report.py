@@ -17,6 +17,7 @@ from benchmarks import digest, latency_page, runs
 from benchmarks.cases.arrays import GROUP as ARRAYS
 from benchmarks.cases.chains import GROUP as COMPOSITIONS
 from benchmarks.cases.code import GROUP as CODE
+from benchmarks.cases.deaths import GROUP as DEATHS
 from benchmarks.cases.growth import GROUP as GROWTH
 from benchmarks.cases.growth import PEERS_FLIGHT_MAX
 from benchmarks.cases.levels import GROUP as LEVELS
@@ -172,7 +173,12 @@ front end takes what is published and says that the displays are watched, but dr
 takes is not in the figures. Processor time is that of the kernel, ipykernel's own included, and of the
 runtime."""
 
+DEATHS_NOTE = """\
+One client makes one operation after the other, while a process is killed and another takes its place.
+A sample is the longest operation of one such death, so p99 is that of the worst. Each result is checked."""
+
 NOTES = {
+    DEATHS: DEATHS_NOTE,
     NOTEBOOK: NOTEBOOK_NOTE,
     CODE: CODE_NOTE,
     COMPOSITIONS: COMPOSITIONS_NOTE,

@@ -350,6 +350,14 @@ def test_cases_with_probes_of_their_own_run_against_a_real_runtime() -> None:
 
 
 @pytest.mark.processes
+def test_the_cases_that_kill_have_a_sample_for_a_death() -> None:
+    wanted = [dataclasses.replace(case, rounds=1) for case in chosen(QUICK, "longest wait")]
+    result = run.Bench(TINY, [], lambda line: None).run(wanted)
+    assert [case["notes"] for case in result["cases"]] == [{}] * 2
+    assert all(ours(case)["p50"] > 0 for case in result["cases"])
+
+
+@pytest.mark.processes
 def test_so_do_the_harder_cases_of_the_goals_and_the_steps_of_a_start() -> None:
     wanted = [
         case for text in ("that a function", "what a function", "not mapped") for case in chosen(QUICK, text)

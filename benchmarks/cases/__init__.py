@@ -9,6 +9,7 @@ from benchmarks.cases import many as many
 from benchmarks.cases import arrays as arrays
 from benchmarks.cases import store as store
 from benchmarks.cases import stores as stores
+from benchmarks.cases import deaths as deaths
 from benchmarks.cases import levels as levels
 from benchmarks.cases import growth as growth
 from benchmarks.cases import code as code
