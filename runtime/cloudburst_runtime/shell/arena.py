@@ -2,7 +2,8 @@
 
 Law: a segment is written only under its exclusive lock, and named to others only when it is complete. What
 does not fit (the arenas' limit, a full ``/dev/shm``, more segments than the table has lines) stays in the
-message: it is slower, and takes more memory; if there is none for that either, it is an error.
+message, unless it is an argument that may `spill`: it is slower, and takes more memory; if there is none for
+that either, it is an error.
 
 What lies here already need not be written again (`repeats`).
 
@@ -55,15 +56,19 @@ class _File:
         self.backing = Backing(fd)
         self._map: mmap.mmap | None = None
 
+    def reach(self, segment: Segment) -> int:
+        """Be long enough for the segment; returns how long that is."""
+        length = os.fstat(self.fd).st_size
+        while length < segment.offset + segment.size:
+            length *= 2
+        os.ftruncate(self.fd, length)
+        return length
+
     def memory(self, segment: Segment) -> mmap.mmap:
         """A mapping that has the segment."""
         end = segment.offset + segment.size
         if self._map is None or len(self._map) < end:
-            length = os.fstat(self.fd).st_size
-            while length < end:
-                length *= 2
-            os.ftruncate(self.fd, length)
-            self._map = mapped(self.fd, to_map(length, end))
+            self._map = mapped(self.fd, to_map(self.reach(segment), end))
         return self._map
 
     def close(self) -> None:

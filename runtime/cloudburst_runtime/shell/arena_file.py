@@ -4,6 +4,7 @@ Law: all that processes must agree on about arenas stands here. ::
 
     /dev/shm/cloudburst-nb-UID-RUNTIME/   mode 0700, made and removed by the runtime's supervisor
         runtime -> the runtime's directory
+            c1f9…+spilled                 an arena that lies there, and so as a rule on a disk
         c1f9…, e3, …                      one arena per process that writes large values
             0        the table: a line per segment (generation, offset, size); line 0 tells what the file is
             TABLE_BYTES …                 the segments
@@ -36,6 +37,7 @@ from cloudburst_runtime.shell.brief import CALLS
 ROOT = "/dev/shm"
 LINK = "runtime"
 FURTHER = "+"
+SPILLED = FURTHER + "spilled"
 MAGIC = 0x43425F4152454E41
 TABLE_BYTES = 1 << 20
 FILE_BYTES_MIN = 1 << 30
@@ -196,7 +198,7 @@ def _path(arena: str) -> str:
     directory, _, name = arena.partition("/")
     if not directory.startswith(_prefix()) or "/" in name or name in ("", ".", "..", LINK):
         raise PermissionError(errno.EPERM, "not the name of an arena", arena)
-    return os.path.join(ROOT, directory, name)
+    return os.path.join(ROOT, directory, LINK if SPILLED in name else "", name)
 
 
 @contextlib.contextmanager
@@ -229,10 +231,11 @@ def unlink(arena: str) -> None:
 def others(arena: str) -> list[str]:
     """The arenas beside this one."""
     directory, _, own = arena.partition("/")
+    names = []
     with contextlib.suppress(OSError):
-        names = sorted(os.listdir(os.path.join(ROOT, directory)))
-        return [f"{directory}/{name}" for name in names if name not in (own, LINK)]
-    return []
+        names += os.listdir(os.path.join(ROOT, directory))
+        names += [name for name in os.listdir(os.path.join(ROOT, directory, LINK)) if SPILLED in name]
+    return [f"{directory}/{name}" for name in sorted(names) if name not in (own, LINK)]
 
 
 def with_further(arena: str) -> list[str]:
@@ -240,9 +243,17 @@ def with_further(arena: str) -> list[str]:
     return [arena, *(other for other in others(arena) if other.startswith(arena + FURTHER))]
 
 
+def taken() -> int:
+    """Bytes of all that is in shared memory, whosever it is; 0 if the system does not say."""
+    with contextlib.suppress(OSError):
+        system = os.statvfs(ROOT)
+        return (system.f_blocks - system.f_bfree) * system.f_frsize
+    return 0
+
+
 def usage(arena: str) -> tuple[int, int]:
     """Bytes that all arenas beside and including this one take, and bytes that are free."""
-    directory = os.path.join(ROOT, arena.partition("/")[0])
+    directory = os.path.dirname(_path(arena))
     used = 0
     with os.scandir(directory) as entries:
         for entry in entries:
@@ -253,8 +264,8 @@ def usage(arena: str) -> tuple[int, int]:
 
 
 def usage_at_most(arena: str) -> tuple[int, int]:
-    """As `usage`, but with all else that is in shared memory: that takes no look at each file."""
-    system = os.statvfs(os.path.join(ROOT, arena.partition("/")[0]))
+    """As `usage`, but with all else that is in that file system: that takes no look at each file."""
+    system = os.statvfs(os.path.dirname(_path(arena)))
     taken = (system.f_blocks - system.f_bfree) * system.f_frsize
     if not taken:  # though an arena has its table: this system does not count
         return usage(arena)

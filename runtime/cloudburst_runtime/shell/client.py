@@ -45,7 +45,7 @@ from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
-from cloudburst_runtime.shell.arena import Arena, copied
+from cloudburst_runtime.shell.arena import copied
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
@@ -57,6 +57,7 @@ from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.reaching import for_arguments, reach
 from cloudburst_runtime.shell.repeats import CROWD_MIN
 from cloudburst_runtime.shell.requests import Requests
+from cloudburst_runtime.shell.spill import Spilling
 from cloudburst_runtime.shell.threads import NoThread
 from cloudburst_runtime.shell.ticket import Ticket
 from cloudburst_runtime.values import Value
@@ -169,8 +170,10 @@ class ClientShell:
         self._alarm: Alarm | None = None
         near = where if isinstance(where, str) else ""
         shares = bool(near) and arena_file.is_reachable(near)
-        self.arena = Arena(near, self.name, config.arena_bytes_max if shares else 0, lambda: self.loop.lock)
-        self._for_calls = for_arguments(self.hub, lambda: self.loop.lock) or self.arena
+        bytes_max = config.arena_bytes_max if shares else 0
+        self._spilling = Spilling(near, self.name, bytes_max, lambda: self.loop.lock)
+        self.arena = self._spilling.arena
+        self._for_calls = for_arguments(self.hub, lambda: self.loop.lock) or self._spilling
         self.core.requests.store.plain = not shares
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
@@ -506,7 +509,7 @@ class ClientShell:
         """In a forked child: the connections are the parent's."""
         self.forked = True
         self.loop.disown()
-        self.arena.disown()
+        self._spilling.disown()
         self.hub.disown()
         self.closed_because = self.closed_because or (
             f"this process was forked from the one that is connected to {self.address}: "
@@ -536,7 +539,7 @@ class ClientShell:
         self.loop.close()
         if self._alarm is not None:
             self._alarm.close()
-        self.arena.close()
+        self._spilling.close()
         self._for_calls.close()
         self._clock.close()
         failure = Failure("RuntimeUnavailable", because)

@@ -12,6 +12,7 @@ another process the processor of the one that helps. Who is held up so goes on a
 from __future__ import annotations
 
 import mmap
+import os
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -79,6 +80,13 @@ class Copy:
             _patience.found()
         if self._error is not None:
             raise self._error
+
+    def into_file(self, fd: int, offset: int) -> None:
+        """The same by the system, which says so if there is no room: with an OSError."""
+        for start, stretch in self._left:
+            done = 0
+            while done < stretch.nbytes:
+                done += os.pwrite(fd, stretch[done:], offset + start + done)
 
     def end(self) -> None:
         """Leave out what has not been begun, and wait for what has."""

@@ -14,10 +14,10 @@ import msgspec
 from cloudburst_runtime.messages import Call, Calls
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.shell import arena_file, holding
-from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.connection import frame
 from cloudburst_runtime.shell.deposits import Private, deposited_in
 from cloudburst_runtime.shell.memory import check
+from cloudburst_runtime.shell.spill import Spilling
 from cloudburst_runtime.values import Value
 
 KEPT_BYTES_MAX = 1 << 28
@@ -50,7 +50,7 @@ class Depot:
 
     def __init__(self, runtime: str, name: str, bytes_max: int | None) -> None:
         holding.install()
-        self._arena = Arena(runtime, name, bytes_max, contextlib.nullcontext)
+        self._arena = Spilling(runtime, name, bytes_max, contextlib.nullcontext)
         self._deposits: dict[int, Shared] = {}
 
     def keep(self, number: int, pieces: list[bytes]) -> None:

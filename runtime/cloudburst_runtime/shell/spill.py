@@ -1,0 +1,77 @@
+"""Where the large arguments of calls go: to shared memory, and if that is short, to disk.
+
+Law: a spilled value is a `Shared` as any other, in an arena whose file lies in the runtime's directory. To
+its readers nothing is different, and the system keeps as much of it in memory as there is room for.
+
+In a message each waiting call would have two copies of its own, also of what all of them get.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cloudburst_runtime.segments import Segment
+from cloudburst_runtime.shell import arena_file, backing
+from cloudburst_runtime.shell.arena import SPARE_SECONDS, Arena
+from cloudburst_runtime.shell.copying import Copy
+from cloudburst_runtime.shell.memory import spare
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, Once, Section
+from cloudburst_runtime.steady import monotonic
+from cloudburst_runtime.values import Value
+
+FILL_MAX = 1 / 3
+"""Of what arenas may take: so a quarter of the disk's room, which a ``state_dir`` may need."""
+
+
+class _OnDisk(Arena):
+    """It is not written through a mapping: a disk that fills up would end the process."""
+
+    def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
+        file = self._files[segment.file]
+        file.reach(segment)
+        copy.into_file(file.fd, segment.offset)
+        segment.resident = max(segment.resident, size)
+
+    def discard(self, segment: Segment) -> None:
+        """As of `Arena`; a file system may be unable to."""
+        backing.punch(self._files[segment.file].fd, segment.offset, segment.size)
+        segment.resident = 0
+
+
+class Spilling(Once):
+    """The place for the arguments of one client; its parameters are those of an `Arena`.
+
+    Attributes
+    ----------
+    arena
+        That in shared memory. What is put goes there alone: the store would keep it on disk for good.
+    """
+
+    def __init__(self, runtime: str, name: str, bytes_max: int | None, section: Section) -> None:
+        super().__init__(section, usable=bytes_max != 0)
+        self.arena = Arena(runtime, name, bytes_max, section)
+        self._disk = _OnDisk(runtime, name + arena_file.SPILLED, bytes_max, section, FILL_MAX)
+        self._is_short, self._looks_at = False, 0.0
+
+    def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
+        """As of `Once`."""
+        first, second = self.arena, self._disk
+        if value.nbytes >= APART_BYTES_MIN and self._is_memory_short():
+            first, second = second, first
+        return first.written(value, soon, bytes_min) or second.written(value, soon, bytes_min)
+
+    def _is_memory_short(self) -> bool:
+        """Whether more is in shared memory than the system has left: functions need some, too."""
+        if (now := monotonic()) >= self._looks_at:
+            self._is_short, self._looks_at = arena_file.taken() > spare(), now + SPARE_SECONDS
+        return self._is_short
+
+    def close(self) -> None:
+        """As of `Arena`, of both."""
+        self.arena.close()
+        self._disk.close()
+
+    def disown(self) -> None:
+        """As of `Arena`, of both."""
+        self.arena.disown()
+        self._disk.disown()

@@ -1,0 +1,117 @@
+"""Large arguments that find no room in shared memory: they lie on disk, once, and go when their calls do."""
+
+import errno
+import os
+import signal
+import time
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from cloudburst_runtime.shell import arena_file, spill
+from cloudburst_runtime.shell.copying import Copy
+from cloudburst_runtime.shell.repeats import CROWD_MIN
+from tests.processes.test_arena import WRITER
+from tests.processes.test_arena import pytestmark as needs_arenas
+from tests.processes.test_repeats import copies
+from tests.processes.watching import PATIENCE, Script, directory_of, eventually, runtime
+
+pytestmark = needs_arenas
+
+MB = 1 << 20
+ROOM = 48 * MB
+"""In shared memory; a third of that on disk."""
+COUNT = 3 * MB // 8
+
+
+@pytest.fixture
+def full():
+    """A runtime whose store has taken all of its shared memory."""
+    with runtime(executors_min=1, executors_max=1, arena_bytes_max=ROOM) as client:
+        for number in range(ROOM // MB):
+            client.put(f"ballast/{number}", np.full(MB, number, np.uint8))
+        yield client
+
+
+@pytest.fixture
+def gate(tmp_path):
+    yield tmp_path / "open"
+    (tmp_path / "open").touch()
+
+
+def total(gate, array):
+    while not os.path.exists(gate):
+        time.sleep(0.005)
+    array += 1
+    return float(array.sum())
+
+
+def on_disk(client, name=""):
+    """Bytes that a client has spilled."""
+    files = Path(directory_of(client)).glob((name or client.name) + arena_file.SPILLED + "*")
+    return sum(file.stat().st_blocks * 512 for file in files)
+
+
+def test_what_many_calls_get_is_there_once_and_goes_with_them(full, gate):
+    function, array = full.function(total), np.zeros(COUNT)
+    futures = [function(gate, array) for _ in range(40)]
+    assert copies(full) == 1
+    assert array.nbytes <= on_disk(full) < 2 * array.nbytes
+    gate.touch()
+    assert full.gather(futures, timeout=PATIENCE) == [COUNT] * 40
+    eventually(lambda: on_disk(full) < MB, PATIENCE, "the disk has its room back")
+
+
+def test_so_is_a_result_that_many_calls_get(full, gate):
+    function, made = full.function(total), full.function(np.zeros, name="zeros")(COUNT)
+    made.get(PATIENCE)
+    futures = [function(gate, made) for _ in range(40)]
+    assert copies(full) <= CROWD_MIN + 1
+    gate.touch()
+    assert full.gather(futures, timeout=PATIENCE) == [COUNT] * 40
+
+
+def test_each_call_gets_its_own_array_also_beyond_what_the_disk_may_have(full, gate):
+    function, array, futures = full.function(total), np.zeros(COUNT), []
+    for number in range(12):
+        array[1] = number
+        futures.append(function(gate, array))
+    assert array.nbytes < on_disk(full) <= ROOM * spill.FILL_MAX
+    gate.touch()
+    assert full.gather(futures, timeout=PATIENCE) == [COUNT + number for number in range(12)]
+
+
+def test_a_disk_that_is_full_costs_no_call(full, gate, monkeypatch):
+    tries = []
+
+    def refuse(self, fd, offset):
+        tries.append(fd)
+        raise OSError(errno.ENOSPC, "no room")
+
+    monkeypatch.setattr(Copy, "into_file", refuse)
+    gate.touch()
+    assert full.function(total)(gate, np.ones(COUNT)).get(PATIENCE) == 2 * COUNT
+    assert tries
+
+
+def test_what_a_killed_client_has_spilled_is_removed(full, gate):
+    text = f"""
+    wait = client.function(lambda array: time.sleep(600), name="wait")
+    kept = wait(np.ones({COUNT}))
+    print(client.name, flush=True)
+    time.sleep(600)
+    """
+    with Script(WRITER.format(address=full.address) + text) as other:
+        name = other.line()
+        assert on_disk(full, name) >= 8 * COUNT
+        other.end(signal.SIGKILL)
+    eventually(lambda: not [*Path(directory_of(full)).glob(f"{name}+*")], PATIENCE, "the file is removed")
+
+
+@pytest.mark.parametrize("is_short", [False, True])
+def test_they_go_to_disk_first_once_shared_memory_has_more_than_is_left(tmp_path, monkeypatch, is_short):
+    monkeypatch.setattr(arena_file, "taken", lambda: 1 << 62 if is_short else 0)
+    with runtime(executors_min=1, executors_max=1) as client:
+        assert client.function(total)(tmp_path, np.ones(COUNT)).get(PATIENCE) == 2 * COUNT
+        assert bool([*Path(directory_of(client)).glob("*" + arena_file.SPILLED)]) == is_short
