@@ -1,5 +1,7 @@
 """Many calls of one DAG: few are under way unless what its steps hand on is small, and none is forgotten."""
 
+import itertools
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,6 +11,7 @@ from cloudburst_runtime.client.calls import CancelCall
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, SetTimer, Timer
+from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.messages import (
     Arrival,
     Call,
@@ -182,3 +185,64 @@ def test_whatever_happens_each_call_ends_once(happenings):
         finish(0)
     assert sorted(ended) == list(range(1, WIDTH + 9))
     assert not bench.core.windows.open
+
+
+# ---------------------------------------------------------------- executors that are lost again and again
+
+
+def crash(bench, executor, heir):
+    """An executor dies of another client's call; what is sent to the next one."""
+    effects = bench.tell("node", ExecutorLost(executor, "it crashed", running=(TaskId("c2", 1, 0, 0),)))
+    if SetTimer(windows.TIMER, bench.now) in effects:
+        effects += bench.take(Timer(windows.TIMER))
+    return [call.header for _, call in messages(bench.place(effects, places=(heir,)), Call)]
+
+
+def lost_twice(count=20 * WIDTH, **options):
+    """Calls of a function, and the headers of those that are under way after the second loss."""
+    bench = Bench(row_max=1)
+    bench.running(1, retries=1, **options)
+    for number in range(2, count + 1):
+        bench.submit(number, retries=1, **options)
+    assert len(crash(bench, "e1", "e2")) == count
+    return bench, crash(bench, "e2", "e3")
+
+
+def finished(bench, header):
+    """A call ends; the headers of those that begin then."""
+    return [call.header for _, call in messages(end(bench, header.number, 8, header.attempt), Call)]
+
+
+def test_calls_that_have_waited_at_two_lost_executors_wait_here_and_keep_their_order():
+    bench, sent = lost_twice()
+    assert len(sent) <= WIDTH + 1
+    for header in sent:  # it grows meanwhile
+        sent += finished(bench, header)
+    assert [header.number for header in sent] == list(range(1, 20 * WIDTH + 1))
+    assert not bench.core.calls
+    assert not bench.core.windows.open
+
+
+def test_however_many_executors_are_lost_each_call_is_sent_a_few_times():
+    bench, under_way = lost_twice(count := 100 * WIDTH)
+    sends, names = 0, (f"e{number}" for number in itertools.count(3))
+    executor = next(names)
+    for ended in range(1, count + 1):
+        under_way += finished(bench, under_way.pop(0))
+        if ended % WIDTH == 0 and under_way:
+            under_way = crash(bench, executor, executor := next(names))
+            sends += len(under_way)
+    assert not bench.core.calls
+    assert sends < 3 * count
+
+
+def test_those_that_wait_here_can_be_cancelled_and_begin_if_nothing_ends():
+    """The first ones may wait for what a later one puts."""
+    bench, sent = lost_twice(3 * WIDTH)
+    assert outcomes(bench.take(CancelCall(3 * WIDTH))) == [(3 * WIDTH, "CallCancelled")]
+    later = [number for _ in range(3) for number in begun(bench.tick(10))]
+    assert [header.number for header in sent] + later == list(range(1, 3 * WIDTH))
+
+
+def test_urgent_ones_do_not_wait_here():
+    assert len(lost_twice(2 * WIDTH, urgent=True)[1]) == 2 * WIDTH

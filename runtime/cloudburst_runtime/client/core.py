@@ -154,7 +154,7 @@ class ClientCore:
         self.windows = Windows(config)
         self.dispatcher = Dispatcher(config, name, clock, uniform, has_read)
         self.recovery = Recovery(
-            name, config, self.calls, self.leases, self.dispatcher, self._place, self._resolve
+            name, config, self.calls, self.leases, self.dispatcher, self.windows, self._place, self._resolve
         )
         self.relief = Relief(
             name, self.calls, self.leases, self.dispatcher, self.recovery.begin_again, self._place

@@ -19,6 +19,7 @@ from cloudburst_runtime.client.dispatch import Dispatcher
 from cloudburst_runtime.client.leases import Leases, among
 from cloudburst_runtime.client.sequels import is_sequel
 from cloudburst_runtime.client.starts import again, aim, starts
+from cloudburst_runtime.client.windows import Windows
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Send, SetTimer, Unreached
 from cloudburst_runtime.ids import Millis, PeerName
@@ -91,6 +92,13 @@ def may_be_spared(call: OwnedCall) -> bool:
     return bool(call.retries or call.retried) and call.spared < SPARED_MAX
 
 
+def _may_be_set_back(call: OwnedCall) -> bool:
+    """Not the call of an instance, which later ones would pass."""
+    assert call.held is not None
+    is_free = bool(call.attempt and (call.retries or call.retried))
+    return is_free and not (call.urgent or call.held.lease.plan.stateful)
+
+
 def may_have_begun(had: list[OwnedCall], row_max: int) -> dict[int, None]:
     """Which of the calls that a lost or silent executor had it may have begun, by number.
 
@@ -160,6 +168,8 @@ class Recovery:
         The client's calls, by number.
     leases, dispatcher
         Where a lost executor is to be forgotten.
+    windows
+        Where calls wait that were lost again.
     place, resolve
         Run a call, and end it with a failure.
     """
@@ -171,6 +181,7 @@ class Recovery:
         calls: dict[int, OwnedCall],
         leases: Leases,
         dispatcher: Dispatcher,
+        windows: Windows,
         place: Callable[[OwnedCall, Millis], Effects],
         resolve: Callable[[OwnedCall, Failure, Millis], Effects],
     ) -> None:
@@ -180,6 +191,7 @@ class Recovery:
         self._calls = calls
         self._leases = leases
         self._dispatcher = dispatcher
+        self._windows = windows
         self._place = place
         self._resolve = resolve
         self._told: dict[PeerName, ExecutorLost] = {}
@@ -218,15 +230,16 @@ class Recovery:
         name = word.name
         self._dispatcher.silence.forget(name)
         self._leases.lose_executor(name)
-        effects: Effects = []
         for call in self._calls.values():
             if call.senders:
                 call.senders = {node: sender for node, sender in call.senders.items() if sender != name}
-        lost = [call for call in self._calls.values() if call.needs(name)]
+        lost = [call for call in self._calls.values() if call.header is not None and call.needs(name)]
         had = [call for call in lost if call.header is not None and name in call.header.schedule]
         suspects, doubtful = self._blame(had, word)  # of others, it only sent inputs on
+        blamed = suspects | doubtful
+        effects = self._set_back([call for call in lost if call.number not in blamed], now)
         for call in lost:
-            if call.number not in self._calls:
+            if call.number not in self._calls or call.header is None:
                 continue
             if call.number in doubtful:
                 spared = may_be_spared(call)
@@ -235,6 +248,15 @@ class Recovery:
                 spared = call.number not in suspects and bool(call.retries or call.retried)
             why = f"executor {name} was lost ({word.reason})"
             effects += self._try_again(call, why, word.retired or spared, now)
+        return effects + [effect for call in self._windows.due() for effect in self._place(call, now)]
+
+    def _set_back(self, innocent: list[OwnedCall], now: Millis) -> Effects:
+        """If many calls have only waited there, and not for the first time, they wait here now."""
+        calls = [call for call in innocent if _may_be_set_back(call)]
+        if len(calls) <= self._windows.width_min:
+            return []
+        effects = [effect for call in calls for effect in self._end_attempt(call, now)]
+        self._windows.set_back(calls, now)
         return effects
 
     def _blame(self, had: list[OwnedCall], word: ExecutorLost) -> tuple[dict[int, None], dict[int, None]]:
@@ -265,6 +287,9 @@ class Recovery:
 
     def begin_again(self, call: OwnedCall, now: Millis, begun: bool = True) -> Effects:
         """Run the call as another attempt; ``begun``: as in `Dispatcher.give_up`."""
+        return self._end_attempt(call, now, begun) + self._place(call, now)
+
+    def _end_attempt(self, call: OwnedCall, now: Millis, begun: bool = True) -> Effects:
         effects = self._dispatcher.give_up(call, now, begun)
         call.attempt += 1
         call.moved, call.relays, call.legs = {}, (), None
@@ -272,7 +297,7 @@ class Recovery:
         if call.plan is None:
             assert call.held is not None
             call.plan = call.held.lease.plan
-        return effects + self._place(call, now)
+        return effects
 
     # ------------------------------------------------------------ executors that cannot be connected to
 

@@ -11,6 +11,10 @@ A call waits for the keys that it refers to without occupying anybody, and perha
 with the same references share a window: none is held back by another that waits for something else. And as
 the keys of a later step may be put only when the first steps of all calls have run, such a window widens
 while nothing ends.
+
+Calls of any kind come here that have waited at two executors which were lost (`Windows.set_back`). Where one
+input in some hundreds crashes its executor, each crash would send all the rest again. So their window is
+narrow after a loss, and only one wider with each result: no more are lost than have ended since the last.
 """
 
 from __future__ import annotations
@@ -36,14 +40,15 @@ _Key: TypeAlias = tuple[int, tuple[str, ...]]
 
 class _Window:
     """How many calls may be under way, how many are, those that wait, by number, and from when on those under
-    way may be waiting for keys."""
+    way may be waiting for keys. ``was_lost``: whether calls were set back into it."""
 
-    __slots__ = ("stalls_at", "under_way", "waiting", "width")
+    __slots__ = ("stalls_at", "under_way", "waiting", "was_lost", "width")
 
     def __init__(self, width: int, stalls_at: Millis) -> None:
         self.width = width
         self.stalls_at = stalls_at
         self.under_way = 0
+        self.was_lost = False
         self.waiting: OrderedDict[int, OwnedCall] = OrderedDict()
 
 
@@ -57,12 +62,14 @@ class Windows:
 
     Attributes
     ----------
+    width_min
+        So many calls may be under way in each.
     open
         The windows that calls are under way in, or wait for.
     """
 
     def __init__(self, config: Config) -> None:
-        self._width_min = max(config.window_min, 2 * config.executors_max)
+        self.width_min = max(config.window_min, 2 * config.executors_max)
         self._bytes_max = config.window_bytes_max
         self._stall_ms = config.resend_ms
         self.open: dict[_Key, _Window] = {}
@@ -75,15 +82,28 @@ class Windows:
         """
         if call.urgent:
             return True
-        window = self.open.get(key := _key_of(call))
-        if window is None:
-            window = self.open[key] = _Window(self._width_min, now + self._stall_ms)
+        window = self._of(_key_of(call), now)
         call.windowed = True
         if window.under_way >= window.width:
             window.waiting[call.number] = call
             return False
         window.under_way += 1
         return True
+
+    def _of(self, key: _Key, now: Millis) -> _Window:
+        if key not in self.open:
+            self.open[key] = _Window(self.width_min, now + self._stall_ms)
+        return self.open[key]
+
+    def set_back(self, calls: list[OwnedCall], now: Millis) -> None:
+        """These were under way, in a window or not, and are `due` again before those that have not been."""
+        for call in reversed(calls):
+            window = self._of(key := _key_of(call), now)
+            window.under_way -= call.windowed
+            window.width, window.was_lost = self.width_min, True
+            call.windowed, window.waiting[call.number] = True, call
+            window.waiting.move_to_end(call.number, last=False)
+            self._roomy[key] = None
 
     def ended(self, call: OwnedCall, steps: list[Step], now: Millis) -> bool:
         """A call that was to `admit` is over, with these steps if it succeeded; whether others are `due`."""
@@ -98,14 +118,15 @@ class Windows:
             return False
         if steps:
             fit = self._bytes_max // max(1, _handed_on(steps))
-            window.width = max(self._width_min, min(2 * window.width, fit))
+            wider = window.width + 1 if window.was_lost else 2 * window.width
+            window.width = max(self.width_min, min(wider, fit))
         self._roomy[key] = None
         return True
 
     def widen(self, now: Millis) -> None:
         """Now and then: double the windows whose calls may be waiting for keys."""
         for key, window in self.open.items():
-            if window.waiting and key[1] and now >= window.stalls_at:
+            if window.waiting and (key[1] or window.was_lost) and now >= window.stalls_at:
                 window.width = 2 * max(window.width, window.under_way)
                 self._roomy[key] = None
 
@@ -125,7 +146,8 @@ class Windows:
             key, _ = self._roomy.popitem()
             while (window := self.open.get(key)) and window.waiting and window.under_way < window.width:
                 _, call = window.waiting.popitem(last=False)
-                call.windowed = False
+                call.windowed = call.attempt > 0  # only a first attempt is to `admit` again
+                window.under_way += call.windowed
                 if not (window.waiting or window.under_way):
                     del self.open[key]
                 yield call
