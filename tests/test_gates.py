@@ -122,6 +122,20 @@ def test_of_two_totals_the_slower_one_holds_the_inputs_back(scene):
     assert scene.is_over
 
 
+def test_steps_that_run_beside_a_link_are_not_taken_for_feeders_that_it_waits_for(scene):
+    """Rounds of two steps, each with an input, and their mean."""
+    mean = None
+    for _ in range(100):
+        mean = scene.call(*[scene.total([feeder], mean) for feeder in scene.calls(2)])
+        scene.links.add(mean)
+    while scene.sent:
+        scene.run(but=scene.links)
+        scene.end(min(scene.sent))
+        scene.tick(0.1)
+    assert scene.peak <= 2 * FIT
+    assert scene.is_over
+
+
 def test_what_branches_off_each_link_is_not_taken_for_the_chain(scene):
     link = None
     for feeder in scene.calls():

@@ -55,6 +55,7 @@ class _Chain:
     """Its links that wait, in their order, each with the feeders whose gate it is.
 
     ``ahead``: how many are fed ahead of their turn. ``current``: the link before the first of them.
+    ``targets``: what they call.
     """
 
     ahead: int
@@ -64,6 +65,13 @@ class _Chain:
     has_moved: bool = False
     forced: int = 0
     links: dict[int, list[int]] = field(default_factory=dict)
+    targets: set[str] = field(default_factory=set)
+
+    def has_beside(self, call: OwnedCall) -> bool:
+        """Whether a call is like a link that has its arguments: of ``w = mean(*[step(load(i), w) …])``, one
+        ``step`` in each round is the link, and the others are no feeders."""
+        has_results = not call.depends and any(args.inline for args in call.args.values())
+        return has_results and call.target in self.targets
 
     def to_force(self, is_starved: bool, now: Millis) -> int:
         """How many gates to open out of turn: twice as many each time, until its links run again."""
@@ -177,12 +185,18 @@ class Gates:
     def force(self, now: Millis) -> Effects:
         """`WATCH_TIMER`: open gates of the chains that stand still."""
         for chain in self._chains:
-            link = self._calls.get(chain.current)
-            count = chain.to_force(link is None or bool(link.depends), now)
+            count = chain.to_force(self._is_starved(chain), now)
             for gate in islice(filter(chain.links.get, chain.links), count):
                 self._open(gate, chain.links[gate])
         self._watches = False
         return self.go_on(now)
+
+    def _is_starved(self, chain: _Chain) -> bool:
+        """Whether it waits for a feeder."""
+        if (link := self._calls.get(chain.current)) is not None:
+            return bool(link.depends)
+        awaited = map(self._calls.get, self._calls[next(iter(chain.links))].depends)
+        return not all(call is not None and chain.has_beside(call) for call in awaited)
 
     def let_pass(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """These are needed at once, whatever gates they are behind."""
@@ -284,6 +298,7 @@ class Gates:
             self._take_off(link.number)
             self._chain_of[link.number] = chain
             chain.links.setdefault(link.number, [])
+            chain.targets.add(link.target)
         new, stride = [], chain.ahead // AHEAD_MIN  # small feeders go many at a time
         for at, link in enumerate(links[chain.ahead :]):
             gate = links[at - at % stride]
