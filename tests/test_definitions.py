@@ -92,6 +92,35 @@ def test_a_class_is_not_pickled_again_with_each_object(notebook: dict[str, Any],
     assert type(decode(encode(value))) is type(value)
 
 
+@pytest.mark.parametrize("text", ["Item(1.5), loss", "loss, Item(1.5)", "functools.partial(build, Pair(1))"])
+def test_nor_beside_a_function_that_it_has_nothing_to_do_with(notebook: dict[str, Any], text: str) -> None:
+    exec("def loss(x): return 0 if x is None else math.fabs(x)\ndef build(x): return Item(x)", notebook)
+    value = eval(text, notebook)
+    usual(value)
+    whole = bytecodes(lambda: pickle.loads(dumps_by_value(value)))
+    assert bytecodes(lambda: decode(encode(value))) < whole / 2
+
+
+@pytest.mark.parametrize("order", ["A(), f", "f, A()"])
+@pytest.mark.parametrize(
+    ("text", "question"),
+    [
+        ("def f(): pass\nclass A:\n def get(self): return f", "a.get() == f"),
+        ("def g(): pass\ndef f(): return g\nclass A: get = staticmethod(g)", "a.get == f()"),
+        ("n = 0\ndef f():\n global n; n = 1\nclass A:\n def get(self): return n", "f() or a.get()"),
+        ("t = []\ndef f(): t.append(1)\nclass A:\n def get(self): return t", "f() or a.get()"),
+        ("t = ('a',)\ndef f(x): return x is t\nclass A: get = t", "f(a.get)"),
+        ("class A: pass\ndef f(): return A", "f() is type(a)"),
+    ],
+)
+def test_what_a_function_shares_with_a_class_stays_one(
+    tmp_path: Path, text: str, question: str, order: str
+) -> None:
+    sent = usual(eval(order, cell(text)))
+    both = "v := sorted(read(0), key=callable), a := v[0], f := v[1]"
+    assert told([sent], f"{both}, {question}", tmp_path)
+
+
 @pytest.mark.parametrize("texts", [VALUES, ["Settings()"]])
 def test_who_has_never_seen_the_classes_reads_them_and_sends_them_on_as_they_came(
     notebook: dict[str, Any], tmp_path: Path, texts: list[str]

@@ -46,7 +46,7 @@ from . import (
 )
 from .by_name import Collect
 from .config import PYTHON
-from .makeup import travels_by_name
+from .makeup import stands_alone, travels_by_name
 from .models import MAKERS_LOCALS
 from .mutables import Unsteady, clear_memo
 from .reducers import reducer
@@ -313,7 +313,8 @@ class ValuePickler(SlicingPickler):
 
     Other code may share functions and variables with those classes. So once there was some, classes go along
     with it; and where it comes after a definition, or those are too long, `Unsteady` is raised. So it is if
-    one of their `mutables` would arrive twice.
+    one of their `mutables` would arrive twice. A function that `stands_alone` and that none of them reaches,
+    such as the loss in a configuration, is no such code.
 
     Parameters
     ----------
@@ -339,6 +340,12 @@ class ValuePickler(SlicingPickler):
         self.defines = defines
         self._ordinary: set[type] = set()
         self._defined: list[definitions.Definition] = []
+        self._beside: list[types.FunctionType] = []
+
+    @property
+    def has_code(self) -> bool:
+        """Whether it has met any apart from definitions."""
+        return not self.defines or bool(self._beside)
 
     @classmethod
     def dumps(cls, value: object, own: definitions.Classes = ()) -> bytes:
@@ -378,6 +385,8 @@ class ValuePickler(SlicingPickler):
         if kind in self._ordinary:
             return NotImplemented
         if not issubclass(kind, (type, types.FunctionType)) and kind is not types.ModuleType:
+            if kind is slices.Slice and self.defines:
+                self._meet_code(obj)
             reduced = super().reducer_override(obj)
             if reduced is NotImplemented:
                 self._ordinary.add(kind)
@@ -391,8 +400,15 @@ class ValuePickler(SlicingPickler):
             is_apart = isinstance(obj, type) and not self._modules  # else its methods share their imports
             if is_apart and (reduced := self._as_defined(obj)):
                 return reduced
-            self._meet_code(obj)
+            if kind is types.FunctionType and self._may_go_beside(obj):
+                self._beside.append(obj)
+            else:
+                self._meet_code(obj)
         return super().reducer_override(obj)
+
+    def _may_go_beside(self, function: types.FunctionType) -> bool:
+        is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)
+        return not is_theirs and stands_alone(function)
 
     def _as_defined(self, cls: type) -> Any:
         """None if it has no definition."""
@@ -400,6 +416,8 @@ class ValuePickler(SlicingPickler):
             if cls in each.classes:
                 return each.reduced(cls)
         if (known := definitions.definition(cls, self.dumps, self._checked.get(cls))) is None:
+            return None
+        if any(map(known.makeup.reaches, self._beside)):
             return None
         if known.is_sure:
             self._checked[cls] = known
@@ -410,7 +428,7 @@ class ValuePickler(SlicingPickler):
         return known.reduced(cls)
 
     def _meet_code(self, code: Any) -> None:
-        """A function, class or whole module goes by value here and now."""
+        """A function, class or module goes by value here and now."""
         if self._own and not isinstance(code, type):
             return  # it is a part of this definition
         if self._own or self._defined:

@@ -16,7 +16,7 @@ import sys
 import types
 import typing
 from collections.abc import Iterable
-from functools import cached_property
+from functools import cached_property, lru_cache
 from itertools import chain, pairwise, repeat
 from operator import attrgetter, is_
 from typing import Any
@@ -30,6 +30,8 @@ from .mutables import CONTAINERS, ITEMS_MAX, Mutables, Unsteady
 
 PARTS_MAX = 5_000
 """To look at more takes about as long as to pickle them."""
+ASKING_MAX = 64
+"""Of so many functions that ask with ``is`` the instructions are kept: one may come with each value."""
 
 _FROZEN_DICT = getattr(builtins, "frozendict", None)
 """Since Python 3.15; each field of a dataclass has one."""
@@ -145,6 +147,10 @@ class Makeup:
             self.mutables.all.keys().isdisjoint(other.mutables.all.keys())
             and self._listed.isdisjoint(other._owners)
         )
+
+    def reaches(self, function: types.FunctionType) -> bool:
+        """Whether the function is in their pickle."""
+        return function in self._owners
 
     def _look(self) -> list[Any]:
         parts = gc.get_referents(*self._holders)
@@ -268,8 +274,7 @@ class Makeup:
         if self._owners.setdefault(function, self._within[-1]) is not self._within[-1]:
             self.is_family = True
             return
-        has_state = not all(map(is_special, vars(function))) or slices.searches(code)
-        if has_state or _tells_copies(function):
+        if not stands_alone(function):
             raise Unsteady
         self._holders.append(function)
         self._variables(space, dict.fromkeys(_extract_code_globals(code)) | slices.globals_of(function))
@@ -282,6 +287,23 @@ class Makeup:
             take(gc.get_referents(cell))
 
 
+def stands_alone(function: types.FunctionType) -> bool:
+    """Whether it does the same in a pickle of its own as in one with other code.
+
+    Examples
+    --------
+    >>> stands_alone(lambda x: x + 1), stands_alone(lambda: globals())
+    (True, False)
+    """
+    has_state = not all(map(is_special, vars(function))) or slices.searches(function.__code__)
+    return not (has_state or _tells_copies(function))
+
+
+@lru_cache(maxsize=ASKING_MAX)
+def _steps_of(code: types.CodeType) -> list[dis.Instruction]:
+    return [*dis.get_instructions(code)]
+
+
 def _tells_copies(function: types.FunctionType) -> bool:
     """Whether it could notice that other parts of a value have copies of what it uses: it assigns to a
     variable outside of itself, or asks whether two things are one that may be texts, tuples or functions."""
@@ -290,7 +312,7 @@ def _tells_copies(function: types.FunctionType) -> bool:
         if operations & _SETS_GLOBAL or (function.__closure__ and operations & _SETS_CELL):
             return True
         if dis.opmap["IS_OP"] in operations and not is_generated(code):
-            steps = [*dis.get_instructions(code)]
+            steps = _steps_of(code)
             asking = (at for at, step in enumerate(steps) if step.opname == "IS_OP")
             if not all(_gives_no_copy(steps[: at + 1], function.__globals__) for at in asking):
                 return True

@@ -78,7 +78,7 @@ class Series:
 
     def note(self, pickler: ValuePickler) -> None:
         """A row was dumped."""
-        self.has_code = not pickler.defines
+        self.has_code = pickler.has_code
         self.rebinds |= pickler.rebinds
         if self.has_code and self._last and not self._is_full():
             self._seen[self._last] = self._seen.get(self._last, 0) + 1
