@@ -308,6 +308,9 @@ def connect(
     -----
     On another host, functions run with the runtime's directories and environment, not with yours.
 
+    For the address of the runtime in use, the client in use is returned. If this process has started that
+    runtime, the end of a ``with`` block ends it, as `down` does.
+
     Examples
     --------
     >>> address = cb.up(executors=2, detach=True).address
