@@ -115,3 +115,20 @@ def test_they_go_to_disk_first_once_shared_memory_has_more_than_is_left(tmp_path
     with runtime(executors_min=1, executors_max=1) as client:
         assert client.function(total)(tmp_path, np.ones(COUNT)).get(PATIENCE) == 2 * COUNT
         assert bool([*Path(directory_of(client)).glob("*" + arena_file.SPILLED)]) == is_short
+
+
+def test_a_file_that_is_opened_amid_a_write_gets_nothing_of_it(full, tmp_path, monkeypatch):
+    """Another thread closes the client, and the system gives the number of its descriptor out again."""
+    disk, write = full._shell._spilling._disk, Copy.into_file
+
+    def amid(self, fd, offset):
+        number = disk._files[0].fd
+        with open(tmp_path / "mine", "wb") as mine:
+            disk.close()
+            os.dup2(mine.fileno(), number)
+        write(self, fd, offset)
+        os.close(number)
+
+    monkeypatch.setattr(Copy, "into_file", amid)
+    assert full.function(total)(tmp_path, np.ones(COUNT)).get(PATIENCE) == 2 * COUNT
+    assert (tmp_path / "mine").stat().st_size == 0

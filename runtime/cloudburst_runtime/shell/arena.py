@@ -2,8 +2,8 @@
 
 Law: a segment is written only under its exclusive lock, and named to others only when it is complete. What
 does not fit (the arenas' limit, a full ``/dev/shm``, more segments than the table has lines) stays in the
-message, unless it is an argument that may `spill`: it is slower, and takes more memory; if there is none for
-that either, it is an error.
+message: it is slower, and takes more memory; if there is none for that either, it is an error. The arguments
+of calls `spill` to disk first.
 
 What lies here already need not be written again (`repeats`).
 
@@ -58,10 +58,11 @@ class _File:
 
     def reach(self, segment: Segment) -> int:
         """Be long enough for the segment; returns how long that is."""
-        length = os.fstat(self.fd).st_size
+        length = before = os.fstat(self.fd).st_size
         while length < segment.offset + segment.size:
             length *= 2
-        os.ftruncate(self.fd, length)
+        if length > before:
+            os.ftruncate(self.fd, length)
         return length
 
     def memory(self, segment: Segment) -> mmap.mmap:
@@ -200,7 +201,8 @@ class Arena(Once):
 
     def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
         file = self._files[segment.file]
-        memory = file.memory(segment)
+        with self._section():  # another thread may lengthen the file, too
+            memory = file.memory(segment)
         if segment.resident < size:
             segment.resident = file.backing.populate(memory, segment.offset, size)
         copy.into(memory, segment.offset, soon)
@@ -255,7 +257,8 @@ class Arena(Once):
             return False
         self._reclaimed_at = now
         for arena in arena_file.others(self._files[0].arena):
-            reclaim(arena)
+            if (arena_file.SPILLED in arena) == (arena_file.SPILLED in self._name):  # else it makes none here
+                reclaim(arena)
         return self._has_room(nbytes)
 
     def _has_room(self, nbytes: int) -> bool:

@@ -50,13 +50,13 @@ class Depot:
 
     def __init__(self, runtime: str, name: str, bytes_max: int | None) -> None:
         holding.install()
-        self._arena = Spilling(runtime, name, bytes_max, contextlib.nullcontext)
+        self._place = Spilling(runtime, name, bytes_max, contextlib.nullcontext)
         self._deposits: dict[int, Shared] = {}
 
     def keep(self, number: int, pieces: list[bytes]) -> None:
         """A deposit has come. All its pieces but the last are aligned, so they lie without a gap."""
         buffers = [memoryview(piece) for piece in pieces]
-        written = self._arena.written(Value(b"", buffers), lambda: None, 0)
+        written = self._place.written(Value(b"", buffers), lambda: None, 0)
         shared = None if written is None else written.shared
         self._deposits[number] = shared or Shared.deposit(number, [], Private.of(buffers))
 
@@ -89,7 +89,7 @@ class Depot:
     def close(self) -> None:
         """Its client is gone."""
         self._deposits.clear()
-        self._arena.close()
+        self._place.close()
         holding.HOLDING.settle()
 
 

@@ -8,6 +8,8 @@ In a message each waiting call would have two copies of its own, also of what al
 
 from __future__ import annotations
 
+import contextlib
+import os
 from collections.abc import Callable
 
 from cloudburst_runtime.segments import Segment
@@ -20,20 +22,23 @@ from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
 
 FILL_MAX = 1 / 3
-"""Of what arenas may take: so a quarter of the disk's room, which a ``state_dir`` may need."""
+"""Of what arenas may take: so by default a quarter of the disk's room, which a ``state_dir`` may need."""
 
 
 class _OnDisk(Arena):
     """It is not written through a mapping: a disk that fills up would end the process."""
 
     def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
-        file = self._files[segment.file]
-        file.reach(segment)
-        copy.into_file(file.fd, segment.offset)
+        with contextlib.ExitStack() as stack:
+            with self._section():  # other threads may lengthen the file, or close it and open another
+                file = self._files[segment.file]
+                file.reach(segment)
+                stack.callback(os.close, fd := os.dup(file.fd))
+            copy.into_file(fd, segment.offset)
         segment.resident = max(segment.resident, size)
 
     def discard(self, segment: Segment) -> None:
-        """As of `Arena`; a file system may be unable to."""
+        """As of `Arena`. Where the file system makes no holes, the room stays taken."""
         backing.punch(self._files[segment.file].fd, segment.offset, segment.size)
         segment.resident = 0
 
