@@ -193,8 +193,6 @@ def test_whatever_happens_each_call_ends_once(happenings):
 def crash(bench, executor, heir):
     """An executor dies of another client's call; what is sent to the next one."""
     effects = bench.tell("node", ExecutorLost(executor, "it crashed", running=(TaskId("c2", 1, 0, 0),)))
-    if SetTimer(windows.TIMER, bench.now) in effects:
-        effects += bench.take(Timer(windows.TIMER))
     return [call.header for _, call in messages(bench.place(effects, places=(heir,)), Call)]
 
 
@@ -242,6 +240,19 @@ def test_those_that_wait_here_can_be_cancelled_and_begin_if_nothing_ends():
     assert outcomes(bench.take(CancelCall(3 * WIDTH))) == [(3 * WIDTH, "CallCancelled")]
     later = [number for _ in range(3) for number in begun(bench.tick(10))]
     assert [header.number for header in sent] + later == list(range(1, 3 * WIDTH))
+
+
+def test_so_do_calls_that_each_refer_to_another_key():
+    bench = Bench(row_max=1)
+    bench.running(1, retries=1)
+    for number in range(2, 3 * WIDTH + 1):
+        bench.submit(number, retries=1)
+    crash(bench, "e1", "e2")
+    for number, call in bench.core.calls.items():
+        call.refs = (f"k{number}",)
+    running = (TaskId("c1", 1, 1, 0),)
+    effects = bench.tell("node", ExecutorLost("e2", "it crashed", running=running))
+    assert len(begun(bench.place(effects, places=("e3",)))) == 1 + WIDTH
 
 
 def test_urgent_ones_do_not_wait_here():

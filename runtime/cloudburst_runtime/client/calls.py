@@ -191,8 +191,8 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
         late inputs still go to the first, and are sent after the task.
     passes
         How many calls may go before others, of this one and those that wait for it (`sequels`).
-    windowed
-        Whether it counts in a window, or waits for room there (`windows`).
+    windowed, was_set_back
+        Whether it counts in a window, or waits for room there; and came there from an executor (`windows`).
     past
         What came before it in its session (`pasts`).
     urgent
@@ -248,6 +248,7 @@ class OwnedCall(msgspec.Struct, eq=False, gc=False):
     seen: SeenByKey = _NOTHING
     urgent: bool = False
     caller: str = ""
+    was_set_back: bool = False
 
     def take_past(self) -> None:
         """It is made now: note what a causal session has seen."""

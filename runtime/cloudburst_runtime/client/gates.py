@@ -67,9 +67,9 @@ class _Chain:
     links: dict[int, list[int]] = field(default_factory=dict)
     targets: set[str] = field(default_factory=set)
 
-    def has_beside(self, call: OwnedCall) -> bool:
-        """Whether a call is like a link that has its arguments: of ``w = mean(*[step(load(i), w) …])``, one
-        ``step`` in each round is the link, and the others are no feeders."""
+    def is_sibling(self, call: OwnedCall) -> bool:
+        """Whether a call runs beside a link, and is no feeder. In ``w = mean(*[step(load(i), w) …])`` one
+        ``step`` of each round is the link, and the others are its siblings."""
         has_results = not call.depends and any(args.inline for args in call.args.values())
         return has_results and call.target in self.targets
 
@@ -196,7 +196,7 @@ class Gates:
         if (link := self._calls.get(chain.current)) is not None:
             return bool(link.depends)
         awaited = map(self._calls.get, self._calls[next(iter(chain.links))].depends)
-        return not all(call is not None and chain.has_beside(call) for call in awaited)
+        return not all(call is not None and chain.is_sibling(call) for call in awaited)
 
     def let_pass(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """These are needed at once, whatever gates they are behind."""

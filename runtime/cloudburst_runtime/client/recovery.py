@@ -87,16 +87,19 @@ def unavailable(event: PeerLost, address: str) -> Failure:
     return Failure("RuntimeUnavailable", f"the runtime at {address} {text}")
 
 
+def _may_run_twice(call: OwnedCall) -> bool:
+    return bool(call.retries or call.retried)
+
+
 def may_be_spared(call: OwnedCall) -> bool:
     """Whether a call that has probably not begun may be made again for nothing."""
-    return bool(call.retries or call.retried) and call.spared < SPARED_MAX
+    return _may_run_twice(call) and call.spared < SPARED_MAX
 
 
 def _may_be_set_back(call: OwnedCall) -> bool:
-    """Not the call of an instance, which later ones would pass."""
+    """Whether it was made again before, and can wait: later calls would pass that of an instance."""
     assert call.held is not None
-    is_free = bool(call.attempt and (call.retries or call.retried))
-    return is_free and not (call.urgent or call.held.lease.plan.stateful)
+    return call.attempt > 0 and _may_run_twice(call) and not (call.urgent or call.held.lease.plan.stateful)
 
 
 def may_have_begun(had: list[OwnedCall], row_max: int) -> dict[int, None]:
@@ -233,7 +236,8 @@ class Recovery:
         for call in self._calls.values():
             if call.senders:
                 call.senders = {node: sender for node, sender in call.senders.items() if sender != name}
-        lost = [call for call in self._calls.values() if call.header is not None and call.needs(name)]
+        sent = (call for call in self._calls.values() if call.header is not None)  # most may be set back
+        lost = [call for call in sent if call.needs(name)]
         had = [call for call in lost if call.header is not None and name in call.header.schedule]
         suspects, doubtful = self._blame(had, word)  # of others, it only sent inputs on
         blamed = suspects | doubtful
@@ -245,7 +249,7 @@ class Recovery:
                 spared = may_be_spared(call)
                 call.spared += spared
             else:  # however often: each loss is put down to another call, so there is an end to them
-                spared = call.number not in suspects and bool(call.retries or call.retried)
+                spared = call.number not in suspects and _may_run_twice(call)
             why = f"executor {name} was lost ({word.reason})"
             effects += self._try_again(call, why, word.retired or spared, now)
         return effects + [effect for call in self._windows.due() for effect in self._place(call, now)]

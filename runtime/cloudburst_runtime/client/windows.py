@@ -12,9 +12,10 @@ with the same references share a window: none is held back by another that waits
 the keys of a later step may be put only when the first steps of all calls have run, such a window widens
 while nothing ends.
 
-Calls of any kind come here that have waited at two executors which were lost (`Windows.set_back`). Where one
-input in some hundreds crashes its executor, each crash would send all the rest again. So their window is
-narrow after a loss, and only one wider with each result: no more are lost than have ended since the last.
+Where one input in some hundreds crashes its executor, each crash would have all the rest of a map sent again.
+So calls that have only waited there, and not in their first attempt, may be *set back* into a window,
+whatever they refer to. That is narrow again then, and one wider with each result, or twice as wide while
+nothing ends: what a loss costs is in proportion to the calls that have ended since the last.
 """
 
 from __future__ import annotations
@@ -98,9 +99,12 @@ class Windows:
     def set_back(self, calls: list[OwnedCall], now: Millis) -> None:
         """These were under way, in a window or not, and are `due` again before those that have not been."""
         for call in reversed(calls):
+            if call.windowed:
+                self.ended(call, [], now)
+            call.was_set_back = True
             window = self._of(key := _key_of(call), now)
-            window.under_way -= call.windowed
             window.width, window.was_lost = self.width_min, True
+            window.stalls_at = max(window.stalls_at, now + self._stall_ms)
             call.windowed, window.waiting[call.number] = True, call
             window.waiting.move_to_end(call.number, last=False)
             self._roomy[key] = None
@@ -124,7 +128,7 @@ class Windows:
         return True
 
     def widen(self, now: Millis) -> None:
-        """Now and then: double the windows whose calls may be waiting for keys."""
+        """Now and then: double the windows whose calls may be waiting for keys, or for those set back."""
         for key, window in self.open.items():
             if window.waiting and (key[1] or window.was_lost) and now >= window.stalls_at:
                 window.width = 2 * max(window.width, window.under_way)
@@ -146,7 +150,7 @@ class Windows:
             key, _ = self._roomy.popitem()
             while (window := self.open.get(key)) and window.waiting and window.under_way < window.width:
                 _, call = window.waiting.popitem(last=False)
-                call.windowed = call.attempt > 0  # only a first attempt is to `admit` again
+                call.windowed = call.was_set_back  # others are to `admit` again
                 window.under_way += call.windowed
                 if not (window.waiting or window.under_way):
                     del self.open[key]
@@ -155,7 +159,7 @@ class Windows:
 
 def _key_of(call: OwnedCall) -> _Key:
     assert call.plan is not None
-    return call.plan.number, call.refs
+    return call.plan.number, () if call.was_set_back else call.refs
 
 
 def _handed_on(steps: list[Step]) -> int:
