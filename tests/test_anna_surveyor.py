@@ -3,14 +3,26 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from cloudburst_runtime.anna.census import Census
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.effects import Received, Send
 from cloudburst_runtime.lattices import Max
-from cloudburst_runtime.messages import Entry, Fates, History, Keys, KeysReply, Members, Ring
+from cloudburst_runtime.messages import (
+    Entry,
+    Fates,
+    History,
+    Keys,
+    KeysReply,
+    Members,
+    Ring,
+    Status,
+    StoreStats,
+)
 from tests.test_anna_store import CONFIG, Bench, sent
 
 # ---------------------------------------------------------------- lists
@@ -145,3 +157,18 @@ def test_keys_are_counted_by_their_first_owner_and_in_a_handover_by_whoever_has_
     assert bench.store.owners is not None
     first = [number for number in range(100) if bench.store.owners.of(f"k{number}")[0] == "node"]
     assert sum(bench.store.counts().values()) == len(first) < 100
+
+
+def test_each_arc_counts_once_and_by_what_was_said_under_the_last_ring() -> None:
+    membership, counted = Mock(ring=RINGS["handover"]), []
+    census = Census(membership, Bench().store, lambda event, now: counted.append(census.keys) or [])
+
+    def says(name: str, counts: dict[int, int]) -> None:
+        census.note(StoreStats(name, sum(counts.values()), 0, 0, 0.0, req=1, counts=counts), 0.0)
+
+    census.count(Received("c1", Status(1)), 0.0)
+    says("s3", {})
+    assert [each.peer for each in census.ask_again()] == ["s2", "s3"]
+    says("s2", {7: 5, 8: 1})
+    says("s3", {7: 2, 8: 3})
+    assert counted == [5 + 3]

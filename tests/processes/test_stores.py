@@ -205,6 +205,7 @@ def test_lists_and_counts_are_right_while_keys_change_hands() -> None:
     left = [f"k{number:04}" for number in range(3000)]
     for key in left:
         client.put(key, 1)
+    eventually(lambda: client.status().keys == len(left))  # with a store that is slow, the last count stands
     adding = threading.Thread(target=client.add_store)
     adding.start()
     while left and (adding.is_alive() or not settled(client, 3)):
@@ -212,7 +213,7 @@ def test_lists_and_counts_are_right_while_keys_change_hands() -> None:
         assert client.keys() == left
         assert client.status().keys >= len(left)
     adding.join()
-    assert client.status().keys == len(left)
+    eventually(lambda: client.status().keys == len(left))
 
 
 def test_idle_stores_sleep() -> None:

@@ -89,12 +89,13 @@ def fates(records: Records, asked: Fates) -> FatesReply:
     )
 
 
-def ended(replies: list[FatesReply]) -> set[str]:
+def deleted_keys(replies: list[FatesReply]) -> set[str]:
     """The keys that no store has put again since the last deletion that any knows of.
 
     Examples
     --------
-    >>> sorted(ended([FatesReply(1, {"a": 5, "b": 5, "c": 9}, {}), FatesReply(2, {}, {"b": 5, "c": 5})]))
+    >>> here, there = FatesReply(1, {"a": 5, "b": 5, "c": 9}, {}), FatesReply(2, {}, {"b": 5, "c": 5})
+    >>> sorted(deleted_keys([here, there]))
     ['a', 'c']
     """
     return {

@@ -96,9 +96,9 @@ class Pulls:
 
     def ask_all(self, event: Received, stores: list[PeerName], now: Millis) -> list[Send]:
         """Ask these stores what a client has asked, which waits for all their answers."""
-        return self.ask_on(event, event.message, stores, now)
+        return self.ask_further(event, event.message, stores, now)
 
-    def ask_on(
+    def ask_further(
         self, event: Received, question: Any, stores: list[PeerName], now: Millis, *found: Any
     ) -> list[Send]:
         """Ask them something for a request; what was ``found`` so far comes before their answers."""

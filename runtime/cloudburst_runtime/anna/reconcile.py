@@ -110,8 +110,7 @@ class Reconciler:
         return self._repair.handover
 
     def counts(self) -> dict[int, int]:
-        """How many keys there are in the arcs of which this store is the first owner, which has those with
-        a factor of their own, too; while they are handed over, in all arcs."""
+        """Keys by arc: of the arcs whose first owner this store is; during a handover, of all."""
         owners = self._ring()
         every, name = not owners.is_settled, self._name
         arcs = (arc for arc in range(PARTITIONS) if every or owners.keep(arc)[0] == name)

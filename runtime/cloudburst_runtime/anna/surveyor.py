@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from cloudburst_runtime.anna.absent import Absent, reason
-from cloudburst_runtime.anna.listings import ended, fates, merged_keys, merged_names, without
+from cloudburst_runtime.anna.listings import deleted_keys, fates, merged_keys, merged_names, without
 from cloudburst_runtime.anna.partner import Effects, Partner
 from cloudburst_runtime.anna.pulls import merged_history, merged_version
 from cloudburst_runtime.anna.replica import ReplicaCore
@@ -89,7 +89,7 @@ class Surveyor(Partner):
         merge = merged_names if asked.bare else merged_keys
         listed = merge(asked.req, replies, asked.limit)
         if doubtful := self._ring().beyond_two(listed.keys):
-            return [*self.pulls.ask_on(event, Fates(0, doubtful), self._others(), now, listed), *more]
+            return [*self.pulls.ask_further(event, Fates(0, doubtful), self._others(), now, listed), *more]
         return [Send(event.peer, listed), *more]
 
     def _on_fates(self, peer: PeerName, message: Fates, now: Millis) -> Effects:
@@ -101,7 +101,7 @@ class Surveyor(Partner):
             return []
         listed, *theirs = replies
         mine = fates(self.replica.records, Fates(0, self._ring().beyond_two(listed.keys)))
-        gone = ended([mine, *theirs])
+        gone = deleted_keys([mine, *theirs])
         return [Send(event.peer, without(listed, gone) if gone else listed)]
 
     # ------------------------------------------------------------ the versions of one
