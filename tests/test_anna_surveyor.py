@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -160,15 +160,16 @@ def test_keys_are_counted_by_their_first_owner_and_in_a_handover_by_whoever_has_
 
 
 def test_each_arc_counts_once_and_by_what_was_said_under_the_last_ring() -> None:
-    membership, counted = Mock(ring=RINGS["handover"]), []
+    membership, counted = MagicMock(ring=RINGS["handover"]), []
     census = Census(membership, Bench().store, lambda event, now: counted.append(census.keys) or [])
 
     def says(name: str, counts: dict[int, int]) -> None:
         census.note(StoreStats(name, sum(counts.values()), 0, 0, 0.0, req=1, counts=counts), 0.0)
 
+    census.ask(("c2", 1), 0.0)  # who wants the stores is answered of the same words, and first
     census.count(Received("c1", Status(1)), 0.0)
     says("s3", {})
-    assert [each.peer for each in census.ask_again()] == ["s2", "s3"]
-    says("s2", {7: 5, 8: 1})
+    assert [each.peer for each in census.ask_again()] == ["s2", "s2", "s3"]
     says("s3", {7: 2, 8: 3})
+    says("s2", {7: 5, 8: 1})
     assert counted == [5 + 3]

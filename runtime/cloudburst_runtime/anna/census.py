@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
+from msgspec.structs import replace
+
 from cloudburst_runtime.anna.membership import Membership
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.effects import Received, Send, SetTimer
@@ -113,9 +115,9 @@ class Census:
 
     def _reply(self, req: int, stores: list[StoreStats]) -> StoresReply:
         membership, ring = self._membership, self._membership.ring
+        stores = [replace(stats, counts={}) for stats in stores]  # others may have been given the same
         rates = {stats.name: stats for stats in membership.stats(0.0)}
         for stats in stores:
-            stats.counts = {}
             last = rates.get(stats.name)
             if last is not None:
                 stats.operations, stats.span_ms = last.operations, last.span_ms
