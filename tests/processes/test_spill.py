@@ -82,17 +82,23 @@ def test_each_call_gets_its_own_array_also_beyond_what_the_disk_may_have(full, g
     assert full.gather(futures, timeout=PATIENCE) == [COUNT + number for number in range(12)]
 
 
-def test_a_disk_that_is_full_costs_no_call(full, gate, monkeypatch):
+@pytest.mark.parametrize("where", [(Copy, "into_file"), (os, "pwrite")], ids=["a value", "the file"])
+def test_a_disk_that_is_full_costs_no_call_and_is_used_once_it_has_room(full, gate, where):
     tries = []
 
-    def refuse(self, fd, offset):
-        tries.append(fd)
+    def refuse(*_):
+        tries.append(None)
         raise OSError(errno.ENOSPC, "no room")
 
-    monkeypatch.setattr(Copy, "into_file", refuse)
-    gate.touch()
-    assert full.function(total)(gate, np.ones(COUNT)).get(PATIENCE) == 2 * COUNT
+    function = full.function(total)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(*where, refuse)
+        first = function(gate, np.ones(COUNT))
+    second = function(gate, np.zeros(COUNT))
     assert tries
+    assert on_disk(full) >= 8 * COUNT
+    gate.touch()
+    assert full.gather([first, second], timeout=PATIENCE) == [2 * COUNT, COUNT]
 
 
 def test_what_a_killed_client_has_spilled_is_removed(full, gate):

@@ -14,6 +14,7 @@ in it; and of all others, when an arena is full. What is free for some seconds `
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import mmap
 import os
@@ -194,7 +195,8 @@ class Arena(Once):
         try:
             self._files.append(_File(*arena_file.create(self._runtime, self._name, len(self._files))))
         except OSError as error:
-            if not self._files and not is_shortage(error):  # that passes
+            may_pass = is_shortage(error) or error.errno in (errno.ENOSPC, errno.EDQUOT)
+            if not (self._files or may_pass):
                 self._usable = False
             return False
         return True

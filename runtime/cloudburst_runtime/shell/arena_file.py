@@ -165,11 +165,16 @@ def create(runtime: str, name: str, file: int = 0) -> tuple[str, int]:
     """
     arena = f"{directory_name(runtime)}/{name}" + (f"{FURTHER}{file}" if file else "")
     fd = os.open(_path(arena), os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
-    os.ftruncate(fd, FILE_BYTES_MIN)
-    os.pwrite(fd, _line.pack(MAGIC, 0, 0, 0), 0)
-    if not lock(fd, 0, fcntl.F_WRLCK):
-        raise OSError(errno.ENOLCK, "no locks on shared memory")
-    lock(fd, 0, fcntl.F_UNLCK)
+    try:
+        os.ftruncate(fd, FILE_BYTES_MIN)
+        os.pwrite(fd, _line.pack(MAGIC, 0, 0, 0), 0)
+        if not lock(fd, 0, fcntl.F_WRLCK):
+            raise OSError(errno.ENOLCK, "no locks on shared memory")
+        lock(fd, 0, fcntl.F_UNLCK)
+    except OSError:
+        os.close(fd)
+        unlink(arena)
+        raise
     return arena, fd
 
 
