@@ -46,6 +46,8 @@ FORCED_MIN = 4
 CALLS_MAX = 16
 """More calls before one link, or after one feeder, are work of their own, and go on beside the chain."""
 
+SIBLINGS_MAX = 4 * CALLS_MAX
+
 RESULTS_MAX = 4096
 """Results of which more fit into what may pile up are not counted: their calls are best left in rows."""
 
@@ -55,7 +57,8 @@ class _Chain:
     """Its links that wait, in their order, each with the feeders whose gate it is.
 
     ``ahead``: how many are fed ahead of their turn. ``current``: the link before the first of them.
-    ``targets``: what they call.
+    ``siblings``: other calls that follow the last links. In ``w = mean(*[step(load(i), w) for i in batch])``
+    one ``step`` of each round is a link, and the others are no feeders.
     """
 
     ahead: int
@@ -65,13 +68,7 @@ class _Chain:
     has_moved: bool = False
     forced: int = 0
     links: dict[int, list[int]] = field(default_factory=dict)
-    targets: set[str] = field(default_factory=set)
-
-    def is_sibling(self, call: OwnedCall) -> bool:
-        """Whether a call runs beside a link, and is no feeder. In ``w = mean(*[step(load(i), w) …])`` one
-        ``step`` of each round is the link, and the others are its siblings."""
-        has_results = not call.depends and any(args.inline for args in call.args.values())
-        return has_results and call.target in self.targets
+    siblings: list[int] = field(default_factory=list)
 
     def to_force(self, is_starved: bool, now: Millis) -> int:
         """How many gates to open out of turn: twice as many each time, until its links run again."""
@@ -158,6 +155,7 @@ class Gates:
             self._take_off(call.number)
         elif (chain := self._chain_of.pop(call.number, None)) is not None:
             chain.has_moved, chain.current = True, call.number
+            self._note_siblings(chain, call.number)
             self._open(call.number, chain.links.pop(call.number))
             if not chain.links:
                 del self._chains[chain]
@@ -195,8 +193,15 @@ class Gates:
         """Whether it waits for a feeder."""
         if (link := self._calls.get(chain.current)) is not None:
             return bool(link.depends)
-        awaited = map(self._calls.get, self._calls[next(iter(chain.links))].depends)
-        return not all(call is not None and chain.is_sibling(call) for call in awaited)
+        awaited = self._with_ancestors(self._calls[next(iter(chain.links))], lambda each, found: True)[1:]
+        return not (awaited and all(call.number in chain.siblings for call in awaited))
+
+    def _note_siblings(self, chain: _Chain, link: int) -> None:
+        found = [link]
+        for number in islice(found, CALLS_MAX):  # it grows meanwhile
+            waiting = islice(self._blocked.get(number, ()), CALLS_MAX)
+            found += [each for each in waiting if each not in self._chain_of]
+        chain.siblings = [*chain.siblings, *found[1:]][-SIBLINGS_MAX:]
 
     def let_pass(self, calls: list[OwnedCall], now: Millis) -> Effects:
         """These are needed at once, whatever gates they are behind."""
@@ -298,7 +303,6 @@ class Gates:
             self._take_off(link.number)
             self._chain_of[link.number] = chain
             chain.links.setdefault(link.number, [])
-            chain.targets.add(link.target)
         new, stride = [], chain.ahead // AHEAD_MIN  # small feeders go many at a time
         for at, link in enumerate(links[chain.ahead :]):
             gate = links[at - at % stride]
