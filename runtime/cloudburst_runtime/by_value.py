@@ -54,6 +54,8 @@ from .reducers import reducer
 MAIN = b"__main__"
 ALONG = "_cloudpickle_submodules"
 """In the state of a function: modules that are unpickled with it, and put nowhere."""
+BESIDE_MAX = 16
+"""So many functions may go beside definitions: to look at more takes as long as to pickle a class."""
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
 _MAKERS = frozenset(
@@ -408,7 +410,7 @@ class ValuePickler(SlicingPickler):
 
     def _may_go_beside(self, function: types.FunctionType) -> bool:
         is_theirs = self._own or any(each.makeup.reaches(function) for each in self._defined)
-        return not is_theirs and stands_alone(function)
+        return not is_theirs and len(self._beside) < BESIDE_MAX and stands_alone(function)
 
     def _as_defined(self, cls: type) -> Any:
         """None if it has no definition."""
