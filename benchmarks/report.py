@@ -175,7 +175,8 @@ runtime."""
 
 DEATHS_NOTE = """\
 One client makes one operation after the other, while a process is killed and another takes its place.
-A sample is the longest operation of one such death, so p99 is that of the worst. Each result is checked."""
+A sample is the longest operation of one such death, so p99 is that of the worst. Each result is checked.
+"""
 
 NOTES = {
     DEATHS: DEATHS_NOTE,
