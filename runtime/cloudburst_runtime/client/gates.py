@@ -47,6 +47,7 @@ CALLS_MAX = 16
 """More calls before one link, or after one feeder, are work of their own, and go on beside the chain."""
 
 SIBLINGS_MAX = 4 * CALLS_MAX
+"""Those of the last few links are enough: a round ends before the next begins."""
 
 RESULTS_MAX = 4096
 """Results of which more fit into what may pile up are not counted: their calls are best left in rows."""

@@ -233,10 +233,10 @@ class Recovery:
         name = word.name
         self._dispatcher.silence.forget(name)
         self._leases.lose_executor(name)
-        for call in self._calls.values():
+        sent = [call for call in self._calls.values() if call.header is not None]  # most may be set back
+        for call in sent:
             if call.senders:
                 call.senders = {node: sender for node, sender in call.senders.items() if sender != name}
-        sent = (call for call in self._calls.values() if call.header is not None)  # most may be set back
         lost = [call for call in sent if call.needs(name)]
         had = [call for call in lost if call.header is not None and name in call.header.schedule]
         suspects, doubtful = self._blame(had, word)  # of others, it only sent inputs on
