@@ -219,6 +219,7 @@ def test_a_new_version_makes_results_stale_and_a_run_from_there_renews_them(note
     expect(stale).to_have_class(re.compile("stale"))
     expect(page.get_by_test_id("node-scale")).to_have_class(re.compile("stale"))
     expect(page.get_by_test_id("node-load")).not_to_have_class(re.compile("stale"))
+    expect(page.locator("[data-testid='edge-load-total'] .cbd-label")).to_have_text("")
     stale.click()
     expect(page.get_by_test_id("stale")).to_have_text("stale: total is v2 now, the last run used v1")
     opened.picture("widget_stale", editor(page))

@@ -464,6 +464,19 @@ def test_a_new_version_of_what_is_drawn_is_shown_amid_a_pause(
     assert twice.editor.known["more"].version == version
 
 
+def test_calls_of_a_new_version_count_though_they_end_before_the_editor_has_heard_of_it(twice: Page) -> None:
+    def call() -> None:
+        (future := twice.dag(0)).get(timeout=PATIENCE)
+        twice.editor.hear(future)
+
+    with twice.editor._lock:  # the ticker comes too late
+        call()
+        cb.function(lambda x: x + 10, name="more")
+        call()
+        twice.editor.catch_up()
+        assert ["more" in run.nodes for run in twice.editor.runs.book._runs] == [False, True]
+
+
 def test_a_copy_that_a_cell_has_done_away_with_leaves_its_name_to_others(twice: Page) -> None:
     with twice.editor._lock:
         cb.dag("twice", functions=["more"], edges=[])

@@ -35,6 +35,21 @@ class Known(NamedTuple):
     """Each counts versions from 1."""
 
 
+def changed(before: Mapping[str, Known], now: Mapping[str, Known]) -> dict[str, int | None]:
+    """The functions that are others now, with their versions; None: gone, or of another runtime.
+
+    Examples
+    --------
+    >>> changed({"a": Known(1), "b": Known(1), "c": Known(1)}, {"a": Known(1), "b": Known(2)})
+    {'b': 2, 'c': None}
+    """
+    return {
+        name: new.version if new is not None and new.runtime == old.runtime else None
+        for name, old in before.items()
+        if (new := now.get(name)) != old
+    }
+
+
 class Takes(NamedTuple):
     """How many positional arguments a function takes, and what they are called; what it needs by name."""
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from cloudburst_nb import runtimes
 from cloudburst_nb.errors import CloudburstError
 from cloudburst_nb.widgets.drawing import placing, views
-from cloudburst_nb.widgets.drawing.checking import Known, marks, obstacle
+from cloudburst_nb.widgets.drawing.checking import Known, changed, marks, obstacle
 from cloudburst_nb.widgets.drawing.copying import register_copies, without_former_copies
 from cloudburst_nb.widgets.drawing.editing import OPERATIONS, History, Refused, apply, refusals
 from cloudburst_nb.widgets.drawing.palette import Palette
@@ -259,7 +259,7 @@ class Editor:
         before = self.known
         try:
             self.palette.refresh(self._client())
-            self.runs.forget([name for name in before if self.known.get(name) != before[name]])
+            self.runs.forget(changed(before, self.known))
         except CloudburstError as error:
             self.message = str(error)
 

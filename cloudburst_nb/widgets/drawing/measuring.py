@@ -9,7 +9,7 @@ turn), and *decode* is the making of Python values from all its inputs. Percenti
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import NamedTuple, TypeVar
 
 from cloudburst_nb.latency import percentile
@@ -41,10 +41,17 @@ class OfEdge(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """One run."""
+    """One run, and the versions of its functions."""
 
     nodes: dict[str, OfNode]
     edges: dict[Edge, OfEdge]
+    versions: Mapping[str, int] = {}
+
+    def without(self, names: Set[str]) -> Measured:
+        """The same but for these functions and their arrows."""
+        nodes = {name: each for name, each in self.nodes.items() if name not in names}
+        edges = {edge: each for edge, each in self.edges.items() if names.isdisjoint(edge)}
+        return Measured(nodes, edges, self.versions)
 
 
 def measured(steps: Iterable[Step], names: Sequence[str]) -> Measured:
@@ -74,7 +81,7 @@ def measured(steps: Iterable[Step], names: Sequence[str]) -> Measured:
                     intake.decode_ms,
                     arrival.nbytes,
                 )
-    return Measured(nodes, edges)
+    return Measured(nodes, edges, {names[node]: step.version for node, step in by_node.items()})
 
 
 class Figures(NamedTuple):
@@ -107,16 +114,13 @@ class Book:
         self._runs.append(run)
         self._figures = None
 
-    def forget(self, names: Collection[str]) -> None:
-        """These functions are others now: what was measured of them, and of their arrows, counts no more."""
-        gone = set(names)
-        if all(gone.isdisjoint(run.nodes) for run in self._runs):
+    def forget(self, versions: Mapping[str, int | None]) -> None:
+        """These functions are others now: of them, and of their arrows, only what was measured with these
+        versions still counts. None: nothing does."""
+        if all(versions.keys().isdisjoint(run.nodes) for run in self._runs):
             return
         kept = [
-            Measured(
-                {name: each for name, each in run.nodes.items() if name not in gone},
-                {edge: each for edge, each in run.edges.items() if gone.isdisjoint(edge)},
-            )
+            run.without({name for name, version in versions.items() if run.versions.get(name, 0) != version})
             for run in self._runs
         ]
         self._runs, self._figures = deque(kept, maxlen=KEPT_MAX), None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb.widgets.drawing import arguments, views
@@ -150,11 +150,11 @@ class Runs:
             self.book.figures()
         return True
 
-    def forget(self, names: Collection[str]) -> None:
-        """These functions are others now: what has ended so far does not count for them."""
-        if names:
+    def forget(self, versions: Mapping[str, int | None]) -> None:
+        """As of `Book`, also of what has ended and is not in it yet."""
+        if versions:
             self.count(at_once=True)
-            self.book.forget(names)
+            self.book.forget(versions)
 
     def follow(self) -> bool:
         """Look after the last run; whether it goes on, or has not said all yet."""

@@ -647,7 +647,8 @@ class View {
     this.cachedStatus = null;
     const status = this.status;
     for (const [id, known] of this.drawn) this.drawState(id, known, status.nodes[id] ?? {}, status.latency[id], status.counted);
-    for (const [source, target, latency] of status.edges) this.drawLatency(this.lines.get(`${source}\n${target}`), latency);
+    const flows = new Map(status.edges.map(([source, target, latency]) => [`${source}\n${target}`, latency]));
+    for (const [key, line] of this.lines) this.drawLatency(line, flows.get(key));
     this.runButton.textContent = this.running ? (status.left ? `■ Stop (${status.left} left)` : "■ Stop") : "▶ Run";
     this.runButton.disabled = !this.running && Boolean(this.graph.obstacle);
     this.runButton.title = this.graph.obstacle || (this.running ? "Stop (S)" : "Run the DAG (R)");
@@ -672,10 +673,14 @@ class View {
   }
 
   drawLatency(line, latency) {
-    if (!line) return;
     const shown = JSON.stringify(latency);
     if (line.shown === shown) return;
     line.shown = shown;
+    if (!latency) {  // one of its ends is another function now
+      line.way.style.strokeWidth = line.label.textContent = "";
+      line.title.textContent = `${line.source} → ${line.target}`;
+      return;
+    }
     line.way.style.strokeWidth = thickness(latency.nbytes[1]);
     line.label.textContent = ms(latency.transfer[1]);
     const row = (name, [last, half, most]) => `${name}: last ${ms(last)}, p50 ${ms(half)}, p99 ${ms(most)}`;
