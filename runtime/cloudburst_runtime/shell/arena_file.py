@@ -251,9 +251,14 @@ def with_further(arena: str) -> list[str]:
 def taken() -> int:
     """Bytes of all that is in shared memory, whosever it is; 0 if the system does not say."""
     with contextlib.suppress(OSError):
-        system = os.statvfs(ROOT)
-        return (system.f_blocks - system.f_bfree) * system.f_frsize
+        return _of_system(ROOT)[0]
     return 0
+
+
+def _of_system(directory: str) -> tuple[int, int]:
+    """Bytes that are taken in its file system, and bytes that are free."""
+    system = os.statvfs(directory)
+    return (system.f_blocks - system.f_bfree) * system.f_frsize, system.f_bavail * system.f_frsize
 
 
 def usage(arena: str) -> tuple[int, int]:
@@ -264,17 +269,15 @@ def usage(arena: str) -> tuple[int, int]:
         for entry in entries:
             with contextlib.suppress(FileNotFoundError):
                 used += entry.stat(follow_symlinks=False).st_blocks * 512
-    system = os.statvfs(directory)
-    return used, system.f_bavail * system.f_frsize
+    return used, _of_system(directory)[1]
 
 
 def usage_at_most(arena: str) -> tuple[int, int]:
     """As `usage`, but with all else that is in that file system: that takes no look at each file."""
-    system = os.statvfs(os.path.dirname(_path(arena)))
-    taken = (system.f_blocks - system.f_bfree) * system.f_frsize
-    if not taken:  # though an arena has its table: this system does not count
+    used, free = _of_system(os.path.dirname(_path(arena)))
+    if not used:  # though an arena has its table: this system does not count
         return usage(arena)
-    return taken, system.f_bavail * system.f_frsize
+    return used, free
 
 
 # ---------------------------------------------------------------- the table and the locks
