@@ -483,7 +483,7 @@ class ClientCore:
         return self._after(effects, message, now)
 
     def _let_in(self, now: Millis) -> Effects:
-        return [effect for call in self.windows.due() for effect in self._place(call, now)]
+        return self.windows.let_in(self._place, now)
 
     def _on_leg(self, message: Leg, now: Millis) -> Effects:
         call = self.calls.get(message.number)

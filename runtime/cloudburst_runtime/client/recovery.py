@@ -252,7 +252,7 @@ class Recovery:
                 spared = call.number not in suspects and _may_run_twice(call)
             why = f"executor {name} was lost ({word.reason})"
             effects += self._try_again(call, why, word.retired or spared, now)
-        return effects + [effect for call in self._windows.due() for effect in self._place(call, now)]
+        return effects + self._windows.let_in(self._place, now)
 
     def _set_back(self, innocent: list[OwnedCall], now: Millis) -> Effects:
         """If many calls have only waited there, and not for the first time, they wait here now."""

@@ -15,14 +15,14 @@ while nothing ends.
 Where one input in some hundreds crashes its executor, each crash would have all the rest of a map sent again.
 So calls that have only waited there, and not in their first attempt, may be *set back* into a window,
 whatever they refer to. That is narrow again then, and one wider with each result, or twice as wide while
-nothing ends: what a loss costs is in proportion to the calls that have ended since the last.
+nothing ends: what a loss sends again is in proportion to the calls that have ended since the last.
 """
 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterator
-from typing import TypeAlias
+from collections.abc import Callable, Iterator
+from typing import Any, TypeAlias
 
 from cloudburst_runtime.client.calls import OwnedCall
 from cloudburst_runtime.config import Config
@@ -64,7 +64,7 @@ class Windows:
     Attributes
     ----------
     width_min
-        So many calls may be under way in each.
+        No window is narrower.
     open
         The windows that calls are under way in, or wait for.
     """
@@ -143,6 +143,10 @@ class Windows:
         window.width = max(window.width, window.under_way + 1)
         self._roomy[key] = None
         return True
+
+    def let_in(self, place: Callable[[OwnedCall, Millis], list[Any]], now: Millis) -> list[Any]:
+        """Place the calls that are `due`."""
+        return [effect for call in self.due() for effect in place(call, now)]
 
     def due(self) -> Iterator[OwnedCall]:
         """The calls that there is room for now; each is to be placed before the next one is drawn."""
