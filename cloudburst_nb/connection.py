@@ -83,7 +83,7 @@ class Connection:
         >>> client.closed
         True
         """
-        if self._shell.waits is not None and self._shell.waits.suspended:
+        if self._shell.core.permit.suspended:
             return  # the caller of this function waits by it, in the same executor
         if self._owned is not None:
             self._end(f"the runtime at {self.address} was taken down: call cb.up() to start a new one")

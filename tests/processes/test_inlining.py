@@ -18,6 +18,8 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import CallTimeout, ExecutorLost
+from cloudburst_runtime.client.inlining import LASTS_MS
+from cloudburst_runtime.config import Config
 from tests.processes.watching import eventually
 
 pytestmark = pytest.mark.usefixtures("alone")
@@ -67,6 +69,18 @@ def test_a_dag_is_run_that_waits_behind_its_window(single):
 
     cb.function(lambda x: -x, name="negative")
     assert around(lambda x: x + 1, outer)().get(LIMIT) == -1000
+
+
+def test_a_dag_that_calls_itself_goes_on_where_its_suspended_calls_fill_the_window(single):
+    """No task waits in an executor then, so the scheduler has nothing to say."""
+
+    def down(n, pause):
+        time.sleep(pause if n == 1 else 0)
+        return cb.get_dag("again")(n - 1, pause).get() if n else 0
+
+    dag = cb.dag("again", cb.function(down) >> cb.function(lambda x: x + 1, name="up"))
+    depth = Config().window_min + 2
+    assert dag(depth, 1.5 * LASTS_MS / 1000).get(LIMIT) == depth + 1
 
 
 def test_a_call_that_is_not_waited_for_is_not_run(single):

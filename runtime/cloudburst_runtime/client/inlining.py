@@ -1,7 +1,8 @@
 """Which calls a function that waits may have its own executor run, when there is no other to be had.
 
 Law: only calls that it waits for, and those whose results these need; and only for a moment after the
-scheduler has said that the pool is `Exhausted`, or after the last such call.
+scheduler has said that the pool is `Exhausted`, or after the last such call. One that runs on top of another
+always may: its calls may wait in a window that those below it fill, where no scheduler sees them.
 
 So what runs on top of a function is always deeper in the tree of calls than that function, and the deepest of
 all can go on (as in D. Wagner and B. Calder, "Leapfrogging", PPoPP 1993). How it is run: `executor.inlining`.
@@ -27,15 +28,22 @@ LOOK_MS_MIN, LOOK_MS_MAX = 0.5, 100.0
 
 
 class Permit:
-    """For how long a client's function may; ``keep_at_home`` is told until when its calls stay with it."""
+    """For how long a client's function may; ``keep_at_home`` is told until when its calls stay with it.
+
+    Attributes
+    ----------
+    suspended
+        How many functions wait by this client below what runs.
+    """
 
     def __init__(self, keep_at_home: Callable[[Millis], None]) -> None:
         self._keep_at_home = keep_at_home
         self._until: Millis = 0.0
+        self.suspended = 0
 
     def holds(self, now: Millis) -> bool:
         """Whether a function that waits may run its calls itself."""
-        return now < self._until
+        return now < self._until or self.suspended > 0
 
     def note_inlined(self, now: Millis) -> None:
         """It has run one: the next ones need not go to another caller first."""

@@ -35,11 +35,6 @@ class Waits:
         Its calls without an outcome, by number.
     perform
         Carries out effects.
-
-    Attributes
-    ----------
-    suspended
-        How many functions wait by this client below what runs.
     """
 
     def __init__(
@@ -55,7 +50,6 @@ class Waits:
         self._interrupts = interrupts
         self._sinks = sinks
         self._perform = perform
-        self.suspended = 0
 
     def wait(self, done: Callable[[], bool], deadline: Millis | None, of: Iterable[Sink]) -> bool:
         """As `Loop.wait`, for what the ends of these calls make true."""
@@ -96,18 +90,18 @@ class Waits:
 
     def _run_next(self, wanted: Wanted) -> bool:
         """Run some that are ready here, or else have them come; whether some were."""
-        loop = self._loop
+        loop, permit = self._loop, self._core.permit
         assert loop.before_waiting is not None
         loop.before_waiting()
         with loop.lock:
             calls = wanted.next()
         try:
-            self.suspended += 1
+            permit.suspended += 1
             has_run = inplace.inline(task for _, task in tasks_of(calls))
         finally:
-            self.suspended -= 1
+            permit.suspended -= 1
         if has_run:
-            self._core.permit.note_inlined(now_ms())
+            permit.note_inlined(now_ms())
             loop.glance()
         else:
             loop.post(Missed(calls))

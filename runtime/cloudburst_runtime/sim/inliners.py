@@ -58,6 +58,7 @@ class InliningExecutor(CallingExecutor):
     def _nest(self, effect: Nest) -> None:
         self.world.met["inlined"] += 1
         self._below.append({name: getattr(self, name) for name in OF_A_RUN})
+        self.connected().client.core.permit.suspended += 1
         self._walk, self.connected().on_result = None, lambda: None
         self._execute(Execute(effect.tasks))
         self._abandon_suspended()
@@ -67,7 +68,9 @@ class InliningExecutor(CallingExecutor):
         super().take(event)
         if type(event) is Ran and self._below and self.alive:
             vars(self).update(self._below.pop())
-            self.connected().client.core.permit.note_inlined(self.world.now)
+            permit = self.connected().client.core.permit
+            permit.suspended -= 1
+            permit.note_inlined(self.world.now)
             self._interrupt(Interrupt(self.core.running[0]))  # if it was cancelled meanwhile
             self.world.after(STEP_MS, self._report, self.code)
             cast(InliningCode, self.code).wait_on()

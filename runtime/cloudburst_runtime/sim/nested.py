@@ -25,6 +25,7 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import Stuck
+from cloudburst_runtime.client.inlining import LASTS_MS
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.sim import checkers, crashes, rest
@@ -118,8 +119,16 @@ def _layered(caller: Caller, most: int) -> list[Job]:
     return [job() for _ in range(caller.random.randint(most // 2, most))]
 
 
+def _recursive(caller: Caller, most: int) -> list[Job]:
+    """A DAG that calls itself more often than a narrow window has room for, and takes its time in between."""
+    job = _leaf(caller, THROUGH)
+    for _ in range(2 * most):
+        job = Job(THROUGH, caller.unique(), 0.1, caller.random.choice((0.0, 1.5 * LASTS_MS)), ((job,),))
+    return [job]
+
+
 def _overgrown(caller: Caller, most: int) -> list[Job]:
-    return caller.random.choice((_cramped, _cramped, _crowded, _layered))(caller, most + 3)
+    return caller.random.choice((_cramped, _cramped, _crowded, _layered, _recursive))(caller, most + 3)
 
 
 def _meeting(caller: Caller, most: int) -> list[Job]:

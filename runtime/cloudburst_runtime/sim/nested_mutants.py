@@ -65,6 +65,12 @@ class _Unsummoned(ExecutorCore):
         return []
 
 
+class _Lapsing(ClientCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.permit.holds = lambda now: now < self.permit._until  # type: ignore[method-assign]
+
+
 class _Mispicking(ClientCore):
     def _on_submit(self, call: OwnedCall, now: Millis) -> Any:
         for places in call.depends.values():
@@ -102,6 +108,9 @@ NESTED_MUTANTS: dict[str, Mutant] = {
     ),
     "summons-unheard": Mutant(
         "a call stays behind another caller than its own", executor=_Unsummoned, scenario="nested/inlined"
+    ),
+    "permit-lapses": Mutant(
+        "a call stays in a window that suspended functions fill", client=_Lapsing, scenario="nested/inlined"
     ),
     "caller-reads-the-old": Mutant(
         "a function need not find what its calls wrote", executor=_Untold, scenario="nested/roomy"
