@@ -173,7 +173,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """How much one executor's cache holds."""
     arena_bytes_max: int | None = None
     """How much shared memory large values may take; None: three quarters of what there is; 0: none, they
-    travel in the messages. Arguments that are spilled to disk may take a third as much there."""
+    travel in the messages. Those that are spilled to disk may take a third as much there."""
     tombstones_max: int = 100_000
     """Deleted keys that the store remembers, so that a late write does not revive them. Several stores
     remember all that are users'."""

@@ -74,3 +74,10 @@ def alone(home: str) -> Iterator[None]:
     forget_all()
     yield
     forget_all()
+
+
+@pytest.fixture
+def gate(tmp_path: Path) -> Iterator[Path]:
+    """A file that functions may wait for; at the end of the test it is there."""
+    yield tmp_path / "open"
+    (tmp_path / "open").touch()

@@ -80,6 +80,11 @@ class Steps:
 
     # ------------------------------------------------------------ writing
 
+    def keep_to(self, place):
+        """Write to "memory" alone from now on, or to "disk"."""
+        own = self._client._shell.arena
+        {"memory": own._disk, "disk": own}[place]._fill_max = 0
+
     def put(self, key, count=COUNT):
         """Put the array of a key; its arena and segment, or None if there was no room."""
         array = array_of(key, count)

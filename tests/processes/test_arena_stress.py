@@ -17,7 +17,7 @@ import numpy as np
 import pytest
 
 from cloudburst_runtime.executor.loans import LENT_BYTES_MIN
-from cloudburst_runtime.shell import arena, arena_file
+from cloudburst_runtime.shell import arena, arena_file, spill
 from tests.processes.pressing import COUNT, Actor, array_of, is_free, is_of
 from tests.processes.test_arena import pytestmark as needs_arenas
 from tests.processes.watching import PATIENCE, eventually, forget_all, runtime
@@ -29,15 +29,19 @@ WAYS = ("keep_in_child", "keep_whole", "keep_part", "keep_named_twice", "keep_na
 """The child comes first: it holds all that its parent has by then, and would cover for a missing hold."""
 
 
-@pytest.fixture(scope="module")
-def stage(home):
-    """A runtime with little shared memory, and its clients."""
+@pytest.fixture(scope="module", params=["memory", "disk"])
+def stage(home, request):
+    """A runtime with little room in shared memory, or for what is spilled, and clients that write there."""
     forget_all()
+    room = ARENA_BYTES if request.param == "memory" else int(ARENA_BYTES / spill.FILL_MAX)
     with contextlib.ExitStack() as stack:
         stack.enter_context(pytest.MonkeyPatch.context()).setattr(arena, "RECLAIM_SECONDS", 0.0)
-        client = stack.enter_context(runtime(executors_min=1, executors_max=1, arena_bytes_max=ARENA_BYTES))
+        client = stack.enter_context(runtime(executors_min=1, executors_max=1, arena_bytes_max=room))
         names = ("writer", "victim", "rival", "reader")
-        yield SimpleNamespace(client=client, **{n: stack.enter_context(Actor(client.address)) for n in names})
+        actors = {name: stack.enter_context(Actor(client.address)) for name in names}
+        for actor in actors.values():
+            actor("keep_to", request.param)
+        yield SimpleNamespace(client=client, **actors)
 
 
 def placed(writer, key, count=COUNT):
@@ -162,9 +166,10 @@ def test_what_finds_no_room_is_as_it_was_when_it_was_given(stage):
             seen.append(set(cloudburst.get(key).tolist()))
         return seen
 
-    keys = stage.writer("fill", "full")
-    there = stage.client.function(put_and_change)("spilled/there").get(PATIENCE)
-    assert there == put_and_change(stage.client, "spilled/here") == [{1}, {2}, {3}, {4}]
+    with Actor(stage.client.address) as everywhere:
+        keys = everywhere("fill", "full")
+    there = stage.client.function(put_and_change)("copied/there").get(PATIENCE)
+    assert there == put_and_change(stage.client, "copied/here") == [{1}, {2}, {3}, {4}]
     for actor in (stage.writer, stage.reader):
         assert (actor("missing", keys), actor("wrong", keys)) == ([], [])
     delete(stage, stage.writer, keys)

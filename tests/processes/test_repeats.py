@@ -23,12 +23,6 @@ def alone():
 
 
 @pytest.fixture
-def gate(tmp_path):
-    yield tmp_path / "open"
-    (tmp_path / "open").touch()
-
-
-@pytest.fixture
 def echo(alone):
     @alone.function
     def echo(gate, value, other=None):

@@ -1,4 +1,4 @@
-"""Large arguments that find no room in shared memory: they lie on disk, once, and go when their calls do."""
+"""Large values that find no room in shared memory: they lie on disk, once, until nobody holds them."""
 
 import errno
 import os
@@ -9,6 +9,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+import cloudburst_nb as cb
 from cloudburst_runtime.shell import arena_file, spill
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.repeats import CROWD_MIN
@@ -23,21 +24,16 @@ MB = 1 << 20
 ROOM = 48 * MB
 """In shared memory; a third of that on disk."""
 COUNT = 3 * MB // 8
+EXECUTORS = "e*"
 
 
 @pytest.fixture
 def full():
     """A runtime whose store has taken all of its shared memory."""
     with runtime(executors_min=1, executors_max=1, arena_bytes_max=ROOM) as client:
-        for number in range(ROOM // MB):
+        for number in range(ROOM // MB - 1):  # the arena's table takes some, too
             client.put(f"ballast/{number}", np.full(MB, number, np.uint8))
         yield client
-
-
-@pytest.fixture
-def gate(tmp_path):
-    yield tmp_path / "open"
-    (tmp_path / "open").touch()
 
 
 def total(gate, array):
@@ -48,7 +44,7 @@ def total(gate, array):
 
 
 def on_disk(client, name=""):
-    """Bytes that a client has spilled."""
+    """Bytes that a client has spilled, or the processes with such names."""
     files = Path(directory_of(client)).glob((name or client.name) + arena_file.SPILLED + "*")
     return sum(file.stat().st_blocks * 512 for file in files)
 
@@ -70,6 +66,47 @@ def test_so_is_a_result_that_many_calls_get(full, gate):
     assert copies(full) <= CROWD_MIN + 1
     gate.touch()
     assert full.gather(futures, timeout=PATIENCE) == [COUNT] * 40
+
+
+def test_what_steps_give_each_other_and_their_client_goes_with_the_future(full):
+    zeros, plus = full.function(np.zeros, name="zeros"), full.function(lambda array: array + 1, name="plus")
+    future = plus(zeros(COUNT))
+    first = future.get(PATIENCE)
+    assert on_disk(full, EXECUTORS) >= first.nbytes
+    first += 1
+    assert [set(plus(zeros(COUNT)).get(PATIENCE)) for _ in range(8)] == [{1}] * 8
+    assert set(first) == {2}
+    del future, first
+    eventually(lambda: on_disk(full, EXECUTORS) < MB, PATIENCE, "the disk has its room back")
+
+
+def test_what_is_put_is_read_in_place_and_stays_as_it_was_until_it_is_deleted(full):
+    array = np.ones(COUNT)
+    full.put("k", array)
+    array[:] = 0
+    assert on_disk(full) >= array.nbytes
+    kept = full.get("k")
+    assert np.shares_memory(kept, full.get("k"))
+    for number in range(2, 12):
+        full.put("k", np.full(COUNT, float(number)))
+        assert full.function(np.sum, name="sum")(cb.ref("k")).get(PATIENCE) == number * COUNT
+    assert set(kept) == {1}
+    del kept
+    full.delete("k")
+    eventually(lambda: on_disk(full) < MB, PATIENCE, "the disk has its room back")
+
+
+def test_what_an_executor_has_put_outlives_it_and_its_file_goes_with_the_key(full):
+    def put(cloudburst):
+        cloudburst.put("k", np.ones(COUNT))
+        return os.getpid()
+
+    pid = full.function(put)().get(PATIENCE)
+    [file] = Path(directory_of(full)).glob(EXECUTORS + arena_file.SPILLED)
+    os.kill(pid, signal.SIGKILL)
+    assert full.function(np.sum, name="sum", retries=3)(cb.ref("k")).get(PATIENCE) == COUNT
+    full.delete("k")
+    eventually(lambda: not file.exists(), PATIENCE, "the file is removed")
 
 
 def test_each_call_gets_its_own_array_also_beyond_what_the_disk_may_have(full, gate):
@@ -125,7 +162,7 @@ def test_they_go_to_disk_first_once_shared_memory_has_more_than_is_left(tmp_path
 
 def test_a_file_that_is_opened_amid_a_write_gets_nothing_of_it(full, tmp_path, monkeypatch):
     """Another thread closes the client, and the system gives the number of its descriptor out again."""
-    disk, write = full._shell._spilling._disk, Copy.into_file
+    disk, write = full._shell.arena._disk, Copy.into_file
 
     def amid(self, fd, offset):
         number = disk._files[0].fd

@@ -45,7 +45,7 @@ from cloudburst_runtime.messages import Failure, Hello, Result
 from cloudburst_runtime.scheduler.standstill import words
 from cloudburst_runtime.seconds import to_wait
 from cloudburst_runtime.shell import arena_file, descriptors, heap, holding, processors, seats
-from cloudburst_runtime.shell.arena import copied
+from cloudburst_runtime.shell.arena import Arena, copied
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
@@ -171,9 +171,8 @@ class ClientShell:
         near = where if isinstance(where, str) else ""
         shares = bool(near) and arena_file.is_reachable(near)
         bytes_max = config.arena_bytes_max if shares else 0
-        self._spilling = Spilling(near, self.name, bytes_max, lambda: self.loop.lock)
-        self.arena = self._spilling.arena
-        self._for_calls = for_arguments(self.hub, lambda: self.loop.lock) or self._spilling
+        self.arena: Arena = Spilling(near, self.name, bytes_max, lambda: self.loop.lock)
+        self._for_calls = for_arguments(self.hub, lambda: self.loop.lock) or self.arena
         self.core.requests.store.plain = not shares
         if near:  # elsewhere news of a write may come later than what its writer says of it
             self.core.requests.store.interest = Interest()
@@ -509,7 +508,7 @@ class ClientShell:
         """In a forked child: the connections are the parent's."""
         self.forked = True
         self.loop.disown()
-        self._spilling.disown()
+        self.arena.disown()
         self.hub.disown()
         self.closed_because = self.closed_because or (
             f"this process was forked from the one that is connected to {self.address}: "
@@ -539,7 +538,7 @@ class ClientShell:
         self.loop.close()
         if self._alarm is not None:
             self._alarm.close()
-        self._spilling.close()
+        self.arena.close()
         self._for_calls.close()
         self._clock.close()
         failure = Failure("RuntimeUnavailable", because)

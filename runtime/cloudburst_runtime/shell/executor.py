@@ -62,7 +62,6 @@ from cloudburst_runtime.messages import Failure, Hello
 from cloudburst_runtime.runs import Counter
 from cloudburst_runtime.shell import descriptors, heap, holding, interrupts, unattended
 from cloudburst_runtime.shell.alarm import Alarm
-from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.calling import Calling
 from cloudburst_runtime.shell.cancelling import Cancelling
@@ -81,6 +80,7 @@ from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.rows import LOOK_MS, SILENT_MS, Rows
 from cloudburst_runtime.shell.sentry import Sentry
 from cloudburst_runtime.shell.slate import Slate
+from cloudburst_runtime.shell.spill import Spilling
 from cloudburst_runtime.shell.stopwatch import Stopwatch
 from cloudburst_runtime.shell.storing import StoreSide
 from cloudburst_runtime.shell.transport import Hub
@@ -220,7 +220,7 @@ class ExecutorProcess:
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
         self._alarms = {key: Alarm(fire) for key in (runner.TIMER, stealing.TIMER)}
         """For the timers that user code is not to hold up."""
-        self.arena = Arena(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
+        self.arena = Spilling(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
         holding.install()
         if config.trace:
             from cloudburst_runtime.shell.tracing import ExecutorTrace

@@ -1,9 +1,9 @@
-"""Where the large arguments of calls go: to shared memory, and if that is short, to disk.
+"""Where large arguments, results and stored values go: to shared memory, and if that is short, to disk.
 
 Law: a spilled value is a `Shared` as any other, in an arena whose file lies in the runtime's directory. To
 its readers nothing is different, and the system keeps as much of it in memory as there is room for.
 
-In a message each waiting call would have two copies of its own, also of what all of them get.
+In a message a value is copied several times, and then each waiting call and each cache has one of its own.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from cloudburst_runtime.shell import arena_file, backing
 from cloudburst_runtime.shell.arena import SPARE_SECONDS, Arena
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.memory import spare
-from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, Once, Section
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, Section
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
 
@@ -43,27 +43,20 @@ class _OnDisk(Arena):
         segment.resident = 0
 
 
-class Spilling(Once):
-    """The place for the arguments of one client; its parameters are those of an `Arena`.
-
-    Attributes
-    ----------
-    arena
-        That in shared memory. What is put goes there alone: the store would keep it on disk for good.
-    """
+class Spilling(Arena):
+    """The `Arena` of a client or an executor, with a second one on disk for what finds no room in it."""
 
     def __init__(self, runtime: str, name: str, bytes_max: int | None, section: Section) -> None:
-        super().__init__(section, usable=bytes_max != 0)
-        self.arena = Arena(runtime, name, bytes_max, section)
+        super().__init__(runtime, name, bytes_max, section)
         self._disk = _OnDisk(runtime, name + arena_file.SPILLED, bytes_max, section, FILL_MAX)
         self._is_short, self._looks_at = False, 0.0
 
     def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         """As of `Once`."""
-        first, second = self.arena, self._disk
+        first, second = super().written, self._disk.written
         if value.nbytes >= APART_BYTES_MIN and self._is_memory_short():
             first, second = second, first
-        return first.written(value, soon, bytes_min) or second.written(value, soon, bytes_min)
+        return first(value, soon, bytes_min) or second(value, soon, bytes_min)
 
     def _is_memory_short(self) -> bool:
         """Whether more is in shared memory than the system has left: functions need some, too."""
@@ -73,10 +66,10 @@ class Spilling(Once):
 
     def close(self) -> None:
         """As of `Arena`, of both."""
-        self.arena.close()
+        super().close()
         self._disk.close()
 
     def disown(self) -> None:
         """As of `Arena`, of both."""
-        self.arena.disown()
+        super().disown()
         self._disk.disown()
