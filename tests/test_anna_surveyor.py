@@ -135,6 +135,12 @@ def test_nobody_is_asked_twice_where_both_owners_have_each_deletion() -> None:
     assert Fates not in map(type, said(stores, "node", Keys(7)))
 
 
+def test_a_store_that_has_not_heard_of_the_end_of_a_handover_brings_no_deleted_key_back() -> None:
+    stores = stores_with(RINGS["handover"], (DELETED, THERE, DELETED))
+    stores["node"].handle(Received("node", Ring(2, Members(NAMES), 2, live=NAMES, born=3)), 0.0)
+    assert said(stores, "node", Keys(7, bare=True))[-1].keys == ["a"]
+
+
 def test_a_list_begins_anew_if_the_ring_changes_before_the_second_answers() -> None:
     bench = Bench("s2", "s3", replication=3)
     for peer, ask in sent(bench.tell("c1", Keys(5, bare=True)), Keys):

@@ -18,6 +18,7 @@ from cloudburst_runtime.sim.mutants import MUTANTS
 from cloudburst_runtime.sim.run import (
     ASSORTED,
     LIMITS,
+    LISTING,
     MANY,
     RELIEF,
     SILENT,
@@ -49,6 +50,7 @@ SHOWN_BY = {
     "snapshot-reverted": 20932,
     "standstill-of-one": 8,
     "store-acknowledges-alone": 2,
+    "store-lists-the-deleted": 14,
     "store-reads-behind": 34,
     "store-waits-for-nobody": 8,
     "types-drop-one": 9,
@@ -116,6 +118,7 @@ LEVEL_REGRESSIONS = (
     ("atomic/blocks", 91),  # what a second attempt had read hid from the block what the first had written
     ("atomic/blocks", 210),  # what a call had read later than its block was due there, and could not be read
     ("atomic/blocks", 236),  # what a call of the block had published tore what it had not read
+    (LISTING, 58),  # a store that had not heard of the end of a handover listed a deleted key
     (VERSIONS, 60),  # a write that lost to another store's had no writer in the history
     ("calls/stores", 12),  # the same element, written at two stores, had two names
     ("calls/stores", 26),  # what was to be compared was forgotten when the ring changed

@@ -10,6 +10,7 @@ from cloudburst_runtime.sim.run import (
     ALONE,
     FILLING,
     IN_TURN,
+    LISTING,
     VERSIONS,
     run,
 )
@@ -17,6 +18,7 @@ from tests.simulating import STORES_SEEDS, check, ran
 
 ALONE_SEEDS = 32
 VERSIONS_SEEDS = 24
+LISTING_SEEDS = 12
 FILLING_SEEDS = 12
 
 
@@ -56,6 +58,11 @@ def test_several_stores_keep_counters_deletions_and_types():
 def test_the_versions_of_keys_go_from_store_to_store():
     for seed in range(VERSIONS_SEEDS):
         check(seed, VERSIONS)
+
+
+def test_a_list_has_the_keys_that_there_are_while_they_go_from_store_to_store():
+    for seed in range(LISTING_SEEDS):
+        check(seed, LISTING)
 
 
 def test_who_writes_the_keys_of_others_need_not_wait_either():

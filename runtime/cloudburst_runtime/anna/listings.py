@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Container
 from dataclasses import dataclass, field
+from typing import Any
 
 from msgspec.structs import astuple
 
@@ -114,6 +115,7 @@ def without(listed: KeysReply, keys: Container[str]) -> KeysReply:
     >>> without(KeysReply(1, ["a", "b"], ["lww", "set"], [], [], [], []), {"a"})
     KeysReply(req=1, keys=['b'], lattices=['set'], ...)
     """
-    req, *columns = astuple(listed)
+    req, *columns, _ = astuple(listed)
     stays = [key not in keys for key in listed.keys]
-    return KeysReply(req, *[list(itertools.compress(column, stays)) for column in columns])
+    left: list[Any] = [list(itertools.compress(column, stays)) for column in columns]
+    return KeysReply(req, *left)

@@ -109,6 +109,11 @@ class Reconciler:
         """Whether something that is ours to keep may not have reached us."""
         return self._repair.handover
 
+    @property
+    def has_strays(self) -> bool:
+        """Whether something is still here that others keep since the ring has settled."""
+        return bool(self._stray)
+
     def counts(self) -> dict[int, int]:
         """Keys by arc: of the arcs whose first owner this store is; during a handover, of all."""
         owners = self._ring()

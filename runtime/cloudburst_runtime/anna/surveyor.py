@@ -7,13 +7,16 @@ The store that is asked asks the others (`pulls`), and makes one answer of their
 that is away may have alone is waited for (`absent`), and so is the heir of one that has died.
 
 A deletion is acknowledged once two stores have it. Where a third may have the key, or one that is handing
-it over, all are asked a second time: which of the keys that were listed they know to be deleted (`listings`).
+it over or has not dropped it since, all are asked a second time: which of the keys that were listed they know
+to be deleted (`listings`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from typing import Any
+
+from msgspec.structs import replace
 
 from cloudburst_runtime.anna.absent import Absent, reason
 from cloudburst_runtime.anna.listings import deleted_keys, fates, merged_keys, merged_names, without
@@ -75,21 +78,32 @@ class Surveyor(Partner):
         if not self._is_store(peer) and self._ring().awaits_heir():
             return self._wait_for_ring(Received(peer, message))
         others = self._others()
-        if self._is_store(peer) or not others:
-            return list(self.replica.handle(Received(peer, message), now))
-        return self.pulls.ask_all(Received(peer, message), others, now)
+        event, epoch = Received(peer, message), self._ring().epoch
+        if self._is_store(peer):
+            return self._own_keys(event, message.epoch, now)
+        if not others:
+            return list(self.replica.handle(event, now))
+        return self.pulls.ask_further(event, replace(message, epoch=epoch), others, now)
+
+    def _own_keys(self, event: Received, epoch: int, now: Millis) -> Effects:
+        """The first effect has what is here, for a list that is made by the ring of this epoch."""
+        effects: Effects = list(self.replica.handle(event, now))
+        effects[0].message.strays = epoch != self._ring().epoch or self.reconciler.has_strays
+        return effects
 
     def _on_keys_reply(self, peer: PeerName, message: KeysReply, now: Millis) -> Effects:
         event, replies = self.pulls.take_reply(message)
         if event is None:
             return []
         asked: Any = event.message
-        mine, *more = self.replica.handle(event, now)
-        replies = [mine.message, *replies]  # type: ignore[union-attr]
+        mine, *more = self._own_keys(event, self._ring().epoch, now)
+        replies = [mine.message, *replies]
         merge = merged_names if asked.bare else merged_keys
         listed = merge(asked.req, replies, asked.limit)
-        if doubtful := self._ring().beyond_two(listed.keys):
-            return [*self.pulls.ask_further(event, Fates(0, doubtful), self._others(), now, listed), *more]
+        has_strays = any(reply.strays for reply in replies)
+        if doubtful := listed.keys if has_strays else self._ring().beyond_two(listed.keys):
+            question = Fates(0, doubtful)
+            return [*self.pulls.ask_further(event, question, self._others(), now, listed, question), *more]
         return [Send(event.peer, listed), *more]
 
     def _on_fates(self, peer: PeerName, message: Fates, now: Millis) -> Effects:
@@ -99,9 +113,8 @@ class Surveyor(Partner):
         event, replies = self.pulls.take_reply(message)
         if event is None:
             return []
-        listed, *theirs = replies
-        mine = fates(self.replica.records, Fates(0, self._ring().beyond_two(listed.keys)))
-        gone = deleted_keys([mine, *theirs])
+        listed, question, *theirs = replies
+        gone = deleted_keys([fates(self.replica.records, question), *theirs])
         return [Send(event.peer, without(listed, gone) if gone else listed)]
 
     # ------------------------------------------------------------ the versions of one

@@ -152,17 +152,21 @@ class Keys(Wire, tag=45):
     """``bare``: only the keys are wanted, in any order, and the other lists of the answer are empty.
 
     ``limit``: only the first so many are, of those that users are shown (`anna.results.is_shown`); 0: all.
+
+    ``epoch``: of the ring, if a store asks.
     """
 
     req: int
     prefix: str = ""
     bare: bool = False
     limit: int = 0
+    epoch: int = 0
 
 
 class KeysReply(Wire, tag=46):
     """Keys, in order unless ``bare``, with the lattice's name, its size in bytes, who caches it, how many
-    versions are kept, and in how many stores it is."""
+    versions are kept, and in how many stores it is. ``strays``: by the asker's ring some may be others' keys,
+    of whose deletion this store does not hear."""
 
     req: int
     keys: list[str]
@@ -171,6 +175,7 @@ class KeysReply(Wire, tag=46):
     readers: list[list[PeerName]]
     versions: list[int]
     replicas: list[int]
+    strays: bool = False
 
 
 class Update(Wire, tag=47):

@@ -18,6 +18,7 @@ from cloudburst_runtime.sim import (
     executions,
     faults,
     filling,
+    listing,
     nested,
     overtaking,
     races,
@@ -78,6 +79,9 @@ BLOCKS = "atomic/blocks"
 
 VERSIONS = "versions"
 """The scenario of histories that travel with their keys."""
+
+LISTING = "listing"
+"""The scenario of lists of keys that change hands."""
 
 MANY = "many"
 """The scenario of many calls, which travel together."""
@@ -198,6 +202,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     BLOCKS: executions.drive_blocks,
     VERSIONS: versions.drive,
     VERSIONS + TIGHT: versions.drive,
+    LISTING: listing.drive,
     FILLING: filling.drive,
     FILLING + STORES: filling.drive,
     **{f"{NESTED}/{name}": partial(nested.drive, kind) for name, kind in nested.KINDS.items()},
@@ -262,14 +267,14 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         plan = faults.silencing(seed, plan)
     if scenario == BEHIND:
         plan = faults.falling_behind(seed, plan)
-    if scenario.startswith(VERSIONS):
+    if scenario.startswith((VERSIONS, LISTING)):
         plan = faults.moving(seed, plan)
     if scenario.startswith(FILLING) or scenario.endswith(FULL):
         plan = faults.filling(plan)
     config = faults.config(seed, plan)
     if scenario.startswith(FILLING):
         config = faults.with_little_room(seed, config)
-    if scenario.endswith((STORES, AMBUSH, VERSIONS, TIGHT)):
+    if scenario.endswith((STORES, AMBUSH, VERSIONS, LISTING, TIGHT)):
         config = faults.with_stores(seed, config)
     if scenario.endswith(TIGHT):
         config = faults.with_little_memory(seed, config)

@@ -21,10 +21,10 @@ from cloudburst_runtime.anna.ring import partition_of
 from cloudburst_runtime.anna.store import StoreCore
 from cloudburst_runtime.anna.stored import Stored
 from cloudburst_runtime.config import Config
-from cloudburst_runtime.effects import Persist, Received, Unwritten, Withdraw
+from cloudburst_runtime.effects import Persist, Received, Send, Unwritten, Withdraw
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.lattices.compound import family
-from cloudburst_runtime.messages import Earlier, Entry, Estate, Get, Put, Want
+from cloudburst_runtime.messages import Earlier, Entry, Estate, Fates, FatesReply, Get, Put, Want
 from cloudburst_runtime.node import NodeCore
 from cloudburst_runtime.sim.mutant import Mutant
 from cloudburst_runtime.vectors import Vector
@@ -207,6 +207,11 @@ class _Baseless(StoreCore):
         self.deltas.builds_on = lambda *said: True  # type: ignore[method-assign]
 
 
+class _Credulous(StoreCore):
+    def _on_fates(self, peer: PeerName, message: Fates, now: Millis) -> Any:
+        return [Send(peer, FatesReply(message.req, {}, {}))]
+
+
 class _Deciding(ReplicaCore):
     def absorb(self, key: str, entry: Entry, origin: Origin | None = None, full: Vector | None = None) -> Any:
         mine, theirs = self.records.live.get(key), entry.lattice
@@ -300,6 +305,9 @@ STORE_MUTANTS: dict[str, Mutant] = {
     ),
     "gossip-on-any-base": Mutant(
         "what is new of a key is merged whatever is there", store=_Baseless, scenario="calls/stores"
+    ),
+    "store-lists-the-deleted": Mutant(
+        "who makes a list of keys is told of no deletion", store=_Credulous, scenario="listing"
     ),
     "types-drop-one": Mutant(
         "of two types under one key one is dropped", replica=_Deciding, scenario="calls/stores"
