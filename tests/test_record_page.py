@@ -7,8 +7,10 @@ import json
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
+from cloudburst_nb import content
 from cloudburst_nb.cli import main
 from cloudburst_nb.records.folder import Draft
 from cloudburst_nb.records.format import (
@@ -26,6 +28,7 @@ from cloudburst_nb.records.format import (
     Runtime,
     Shown,
 )
+from cloudburst_nb.records.keeping import Keeper
 from cloudburst_nb.records.page import html as page_of
 from cloudburst_nb.records.record import read
 from cloudburst_runtime.values import encode
@@ -171,3 +174,15 @@ def test_the_command_finds_a_place_for_the_record_it_stands_in(
 def test_an_empty_record_has_a_page_too(tmp_path: Path) -> None:
     Draft(tmp_path / "empty").finish(Head())
     assert "empty" in page_of(read(tmp_path / "empty"))
+
+
+def test_an_array_that_many_calls_got_is_not_hashed_for_each(tmp_path: Path, monkeypatch: Any) -> None:
+    array, draft = np.arange(100_000), Draft(tmp_path / "r")
+    keeper, calls = Keeper(draft.log), [called(index) for index in range(5)]
+    for call in calls:
+        call.args[:] = [(None, KeptArgs(keeper.value(encode(((array, call.index), {})))))]
+    draft.log.append([ENTRIES[0], *calls])
+    draft.finish(Head(notebook="nb.ipynb", made="2026-01-02T03:04:05"), json.dumps(NOTEBOOK))
+    label = f"int64, {content.digest_of(array.tobytes())[:8]}"
+    monkeypatch.setattr(content, "digest_of", None)
+    assert page_of(read(tmp_path / "r")).count(label) == len(calls)

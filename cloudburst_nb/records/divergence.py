@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import pickle
 from collections.abc import Iterator
+from functools import partial
 from itertools import islice
 from typing import Any, NamedTuple
 
-from cloudburst_nb.content import content_of
+from cloudburst_nb.content import Knowing, content_of
 from cloudburst_nb.records.difference import Tolerance, differences
 from cloudburst_nb.records.format import Called, Kept, KeptFailure, KeptStep
 from cloudburst_nb.records.outputs import plain
@@ -128,7 +129,7 @@ def _returned(record: Record, replayed: Replayed) -> str:
 def shown(record: Record, kept: Kept) -> str:
     """How a kept value reads."""
     try:
-        return show(record.content(kept).tree, ARGUMENT_CHARACTERS_MAX)
+        return _short(encoded := record.value(kept), kept, decode(encoded))
     except Exception:  # it needs something that is not here
         return f"<a value that cannot be read here, {kept.digest[:8]}>"
 
@@ -175,18 +176,20 @@ def arguments_of(record: Record, call: Called, step: KeptStep) -> list[str]:
     kept, given, named = args_of(call, step.node), [], {}
     if kept is not None:
         try:
-            args, kwargs = decode(record.value(kept.value))
+            args, kwargs = decode(encoded := record.value(kept.value))
         except Exception:  # they need something that is not here
             return ["…"]
+        short = partial(_short, encoded, kept.value)
         holes = {slot: f"ref({key!r})" for slot, key in kept.refs}
         holes.update({slot: shown(record, value) for slot, value in kept.inline})
-        given = [holes.get(index) or _short(arg) for index, arg in enumerate(args)]
-        named = {name: holes.get(name) or _short(arg) for name, arg in kwargs.items()}
+        given = [holes.get(index) or short(arg) for index, arg in enumerate(args)]
+        named = {name: holes.get(name) or short(arg) for name, arg in kwargs.items()}
     values = results_of(call)
     inputs = [values.get(source) for source in step.inputs]
     given += [shown(record, value) for value in inputs if value is not None]
     return given + [f"{name}={text}" for name, text in named.items()]
 
 
-def _short(value: object) -> str:
-    return show(content_of(value).tree, ARGUMENT_CHARACTERS_MAX)
+def _short(encoded: Value, kept: Kept, value: object) -> str:
+    """How something reads that was decoded from a kept value; many calls may have got one large array."""
+    return show(content_of(value, Knowing(encoded.buffers, kept.parts[1:])).tree, ARGUMENT_CHARACTERS_MAX)

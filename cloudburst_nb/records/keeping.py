@@ -7,13 +7,12 @@ is kept all the same. What is kept goes to the `Log` that is given; nothing else
 
 from __future__ import annotations
 
-import functools
 from typing import Any
 
 import msgspec
 
 from cloudburst_nb.capturing import survey
-from cloudburst_nb.content import BLOB_BYTES_MIN, Content, Tree, Walk, content_of, digest_of, pack_tree
+from cloudburst_nb.content import Content, Knowing, content_of, digest_of, pack_tree
 from cloudburst_nb.records.folder import Log
 from cloudburst_nb.records.format import (
     INLINE_BYTES_MAX,
@@ -39,33 +38,6 @@ LOST = Kept("lost")
 """A value in shared memory that was given to another value before it could be looked into."""
 
 _pack = msgspec.msgpack.Encoder(enc_hook=encodable).encode
-
-
-class _Knowing(Walk):
-    """A pass for a digest alone: an array that is all of a kept buffer is not hashed a second time."""
-
-    def __init__(self, buffers: list[memoryview], as_parts: list[Part]) -> None:
-        super().__init__()
-        self._buffers, self._as_parts = buffers, as_parts
-
-    @functools.cached_property
-    def _digests(self) -> dict[tuple[int, int], str]:
-        import numpy
-
-        pairs = zip(self._buffers, self._as_parts, strict=True)
-        return {
-            _span(numpy.frombuffer(buffer, "u1")): part for buffer, part in pairs if isinstance(part, str)
-        }
-
-    def _elements(self, array: Any) -> Tree:
-        is_plain = array.nbytes >= BLOB_BYTES_MIN and array.flags.c_contiguous
-        digest = self._digests.get(_span(array)) if is_plain else None
-        return super()._elements(array) if digest is None else ["blob", digest, array.nbytes]
-
-
-def _span(array: Any) -> tuple[int, int]:
-    """Where an array begins in memory, and its length in bytes."""
-    return array.__array_interface__["data"][0], array.nbytes
 
 
 class Keeper:
@@ -118,7 +90,7 @@ class Keeper:
     def _digest(value: Value, as_parts: list[Part]) -> str:
         """The digest of its content."""
         try:
-            return content_of(decode(value.frozen()), _Knowing(value.buffers, as_parts)).digest
+            return content_of(decode(value.frozen()), Knowing(value.buffers, as_parts)).digest
         except Exception:  # it needs something that is not here
             return "bytes:" + digest_of(b"".join((value.data, *value.buffers)))
 
