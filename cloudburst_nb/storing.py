@@ -251,6 +251,8 @@ class Keys(Connection):
     def delete(self, key: str, *, timeout: float | None = 60.0) -> None:
         """Delete a key; nothing happens if there is none.
 
+        With a ``state_dir`` it waits for the disk, whatever the ``durability``.
+
         Parameters
         ----------
         key
