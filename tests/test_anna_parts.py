@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+from typing import Any
 
 import pytest
 
@@ -25,6 +26,37 @@ def test_totals_continue_under_another_name_when_tallies_were_dropped() -> None:
         put[key] = put.get(key, Counter()).merge(draft.lattice)  # type: ignore[arg-type]
     assert {key: reveal(lattice) for key, lattice in put.items()} == {"a": 2, "b": 1, "c": 2}
     assert put["a"] == Counter({"w": (1, 0), "w~1": (1, 0)})
+
+
+def count_words(
+    totals: Totals, store: dict[str, Any], key: str, generation: int = 0, words: int = 10
+) -> None:
+    delta = MapLattice({b"%d" % word: Counter({"w": (1, 0)}) for word in range(words)})
+    totals.commit(key, draft := totals.draft(key, generation, delta))
+    store[key] = store.get(key, MapLattice({})).merge(draft.lattice)
+
+
+def sums_kept(totals: Totals) -> int:
+    return sum(len(tally.sums) for tally in totals._tallies.values())
+
+
+@pytest.mark.parametrize("names", [500, 20], ids=["new keys", "keys that were deleted"])
+def test_the_totals_of_maps_that_are_written_no_more_do_not_pile_up(names: int) -> None:
+    totals = Totals("w", sums_max=50)
+    for job in range(500):
+        count_words(totals, {}, f"job{job % names}", generation=job // names)
+        assert sums_kept(totals) <= 60
+
+
+@pytest.mark.parametrize(("keys", "words"), [(20, 10), (2, 1_000)])
+def test_maps_that_are_written_in_turn_get_room_and_few_names(keys: int, words: int) -> None:
+    totals, store = Totals("w", sums_max=50), dict[str, Any]()
+    for _ in range(30):
+        for key in range(keys):
+            count_words(totals, store, f"k{key}", words=words)
+    counters = [counter for each in store.values() for counter in each.entries.values()]
+    assert set(map(reveal, counters)) == {30}
+    assert max(len(counter.totals) for counter in counters) <= 3
 
 
 def test_totals_of_a_counter_that_only_grows() -> None:

@@ -9,11 +9,16 @@ trace. A tally is dropped when there are too many, and when a store had no room 
 repetition may find some: the next total would be hidden by that one. One that was dropped cannot be
 continued, so from then on new tallies are kept under a fresh writer's name; the counter sums over names, and
 nothing is lost.
+
+Tallies of maps are dropped, too, when they have too many totals together: their keys may be long deleted.
+Each name takes room in the store, though; so a map that is written again makes room for its like.
 """
 
 from __future__ import annotations
 
 import math
+from collections import OrderedDict
+from itertools import islice
 from typing import TypeAlias
 
 from cloudburst_runtime.effects import Record
@@ -22,6 +27,9 @@ from cloudburst_runtime.lattices import AnyLattice, Counter, Grow, MapLattice, N
 
 TALLIES_MAX = 100_000
 """Counters whose totals one writer keeps."""
+
+SUMS_MAX = 100_000
+"""Totals that it keeps at first, besides one for each key."""
 
 TOTAL_MAX = 2**63 - 1
 
@@ -64,11 +72,13 @@ class Totals:
     Counter(totals={'c1': (3, 0)})
     """
 
-    def __init__(self, writer: PeerName, tallies_max: int = TALLIES_MAX) -> None:
+    def __init__(self, writer: PeerName, tallies_max: int = TALLIES_MAX, sums_max: int = SUMS_MAX) -> None:
         self._writer = writer
         self._lives = 0
         self._tallies: dict[str, Tally] = {}
         self._tallies_max = tallies_max
+        self._sums, self._sums_max = 0, sums_max
+        self._went: OrderedDict[str, tuple[Micros, int]] = OrderedDict()  # of maps: generation, and size
 
     def generation(self, key: str) -> Micros:
         """The generation of the key's tally; 0 if there is none."""
@@ -92,17 +102,43 @@ class Totals:
 
     def commit(self, key: str, draft: Draft) -> None:
         """The store has the draft, or may have it."""
-        draft.tally.sums.update(draft.sums)
-        self._tallies.pop(key, None)
-        self._tallies[key] = draft.tally
-        if len(self._tallies) > self._tallies_max:
-            kept = list(self._tallies.items())[self._tallies_max // 2 :]  # half at once: names are few
-            self._tallies = dict(kept)
-            self._lives += 1
+        tally, before = draft.tally, self._tallies.pop(key, None)
+        if before is not None:
+            self._sums -= len(before.sums)
+        elif (went := self._went.pop(key, None)) is not None and went[0] == tally.generation:
+            self._sums_max += 2 * went[1]
+        tally.sums.update(draft.sums)
+        self._sums += len(tally.sums)
+        self._tallies[key] = tally
+        if len(self._tallies) > self._tallies_max:  # half at once: names are few
+            self._drop(list(islice(self._tallies, self._tallies_max // 2)))
+        elif self._sums > self._sums_max + len(self._tallies):
+            self._drop_maps(key)
 
     def abandon(self, key: str) -> None:
         """Nobody knows whether the store will have the key's last draft: what follows is counted anew."""
-        self._tallies.pop(key, None)
+        self._drop([key])
+
+    def _drop_maps(self, latest: str) -> None:
+        """The oldest, until half of the room is left. If the latest takes more, there is more."""
+        self._sums_max = max(self._sums_max, 2 * len(self._tallies[latest].sums))
+        excess = self._sums - len(self._tallies) - self._sums_max
+        if excess <= 0:
+            return
+        keys, excess = [], excess + self._sums_max // 2
+        for key, tally in self._tallies.items():
+            if len(tally.sums) > 1 and excess > 0:
+                keys.append(key)
+                excess -= len(tally.sums) - 1
+                self._went[key] = (tally.generation, len(tally.sums))
+        while len(self._went) > self._tallies_max:
+            self._went.popitem(last=False)
+        self._drop(keys)
+
+    def _drop(self, keys: list[str]) -> None:
+        for key in keys:
+            if (tally := self._tallies.pop(key, None)) is not None:
+                self._sums -= len(tally.sums)
         self._lives += 1
 
 
