@@ -15,6 +15,7 @@ from cloudburst_nb import runtimes
 from cloudburst_runtime.shell import arena_file
 from tests.processes.elsewhere import ANYWHERE
 from tests.processes.link import UP, Link
+from tests.processes.test_arena import used
 from tests.processes.watching import PATIENCE, eventually, forget_all, runtime
 
 DATA = np.arange(250_001)
@@ -125,3 +126,13 @@ def test_what_was_kept_is_given_back_at_the_end_of(owner, far, pick, who):
         listening = [each for each in psutil.net_connections() if each.status == "LISTEN"]
         os.kill(next(each.pid for each in listening if each.laddr == ("127.0.0.1", port)), signal.SIGKILL)
     eventually(lambda: not taken(owner, far))
+
+
+def test_what_is_put_from_afar_goes_to_shared_memory_once_it_is_read_here(owner, far):
+    far.put("k", DATA)
+    assert np.array_equal(far.get("k"), DATA)
+    assert used(owner) < DATA.nbytes
+    assert np.array_equal(owner.get("k"), DATA)
+    assert used(owner) >= DATA.nbytes
+    with cb.connect(owner.addresses[1], key_file=owner.key_file) as other:
+        assert np.array_equal(other.get("k"), DATA)

@@ -24,6 +24,7 @@ import cloudburst_nb as cb
 from cloudburst_nb.errors import RuntimeUnavailable, StorageError, StorageFull
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
+from cloudburst_runtime.lattices.wrap import is_shared
 from cloudburst_runtime.launch import local, zygote
 from cloudburst_runtime.shell import arena_file
 from cloudburst_runtime.shell.clock import RuntimeClock, wall_us
@@ -31,6 +32,7 @@ from cloudburst_runtime.shell.disks import open_state, take_over
 from cloudburst_runtime.shell.storage import LOCK_NAME, claim
 from tests.full_disks import no_room_for_bytes
 from tests.processes.elsewhere import settled
+from tests.processes.test_arena import used
 from tests.processes.watching import (
     DEADLINE,
     Script,
@@ -584,3 +586,22 @@ def test_a_runtime_s_clock_follows_the_wall_clock_of_its_node_and_of_no_client(m
     clock._origin[0] -= HOUR_US  # as if the wall clock were set forward
     client.keys()
     eventually(lambda: clock.read() > wall_us() - HOUR_US / 2)
+
+
+@pytest.mark.parametrize("stores", [1, 3])
+def test_what_is_read_back_from_disk_lies_in_shared_memory_until_it_is_deleted(
+    tmp_path: Path, stores: int
+) -> None:
+    arrays = {f"k{number}": np.full(1 << 18, number) for number in range(6)}
+    with cb.up(executors=1, state_dir=tmp_path, stores=stores):
+        for key, array in arrays.items():
+            cb.put(key, array)
+    with cb.up(executors=1, state_dir=tmp_path, stores=stores) as client:
+        total = cb.function(np.sum, name="total")
+        for key, array in arrays.items():
+            assert total(cb.ref(key)).get(DEADLINE) == array.sum()
+            assert np.array_equal(cb.get(key), array)
+            assert is_shared(*client._shell.store("read", [key]))
+        for key in arrays:
+            cb.delete(key)
+        eventually(lambda: used(client) < arrays["k0"].nbytes, DEADLINE, "the memory is given back")

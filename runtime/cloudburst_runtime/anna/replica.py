@@ -46,7 +46,7 @@ from cloudburst_runtime.effects import (
 from cloudburst_runtime.errors import InvalidName, LatticeMismatch, check_name
 from cloudburst_runtime.ids import NODE, Micros, Millis, PeerName
 from cloudburst_runtime.lattices import LWW, AnyLattice, below, join
-from cloudburst_runtime.lattices.wrap import bounded, brought, is_lost
+from cloudburst_runtime.lattices.wrap import bounded, brought, is_lost, placed
 from cloudburst_runtime.messages import (
     TAKEN,
     Delete,
@@ -70,7 +70,9 @@ from cloudburst_runtime.messages import (
     Unwatch,
     VersionReply,
 )
+from cloudburst_runtime.segments import SHARED_BYTES_MIN
 from cloudburst_runtime.shared import LOST
+from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector
 
 if TYPE_CHECKING:
@@ -105,6 +107,9 @@ class ReplicaCore:
     entrusted
         What writers need not wait for; None: they always do. Whoever can carry out `Withdraw` and
         `TakeLeft` may set it, if neither a disk nor other stores are to have a write first.
+    share
+        Gives a large value that has come from a disk or another host in shared memory, if there is room. That
+        changes where it lies, not what is decided.
 
     Examples
     --------
@@ -125,6 +130,7 @@ class ReplicaCore:
         self.watches = Watches()
         self.deltas: Deltas | None = None  # there are other stores to tell
         self.entrusted: Entrusted | None = None
+        self.share: Callable[[Value], Value | None] = lambda value: None
         self._warm_bytes_max = math.inf if config.memory_bytes_max is None else config.memory_bytes_max
         if found is not None:
             self.keeper.recover(found)
@@ -518,6 +524,8 @@ class ReplicaCore:
                     failure = Failure("StorageError", self.keeper.unreadable[key])
                     return [Send(peer, Failed(get.req, failure))]
         heads = set(get.heads)
+        if not get.plain:
+            self._share(get.keys)
         entries = [records.head(key) if key in heads else self.entry(key, get.plain) for key in get.keys]
         if get.watch:
             self.watches.add(peer, get)
@@ -525,6 +533,16 @@ class ReplicaCore:
         if state is None:
             return [Send(peer, GetReply(get.req, entries, records.seq))]
         return [Send(peer, GetReply(get.req, entries, records.seq, state.pushed, state.epoch))]
+
+    def _share(self, keys: list[str]) -> None:
+        """Else each reader would be sent a copy, again and again if its cache has no room for that."""
+        for key in keys:
+            record = self.records.live.get(key)
+            if record is None or record.nbytes < SHARED_BYTES_MIN or isinstance(record.lattice, Cold):
+                continue
+            assert record.lattice is not None
+            if (lattice := placed(record.lattice, self.share)) is not record.lattice:
+                self.records.swap(key, record, lattice)
 
     def _lacks(self, key: str) -> bool:
         """Whether a read that waits for a key is to go on waiting."""

@@ -271,6 +271,13 @@ def detached(lattice: AnyLattice) -> AnyLattice:
     return _with_values(lattice, lambda value: value.copied() if value.buffers else value)
 
 
+def placed(lattice: AnyLattice, place: Callable[[Value], Value | None]) -> AnyLattice:
+    """The same element with its values where ``place`` has room for them, if they may be in shared memory."""
+    if type(lattice) not in (LWW, Causal) or not is_view(lattice):
+        return lattice
+    return _with_values(lattice, lambda value: place(value) or value)
+
+
 def is_view(lattice: AnyLattice) -> bool:
     """Whether values of an element have buffers, which may be somebody's arrays."""
     if type(lattice) is LWW:

@@ -34,6 +34,7 @@ from cloudburst_runtime.shell.holding import HOLDING, RETURNING, as_store
 from cloudburst_runtime.shell.leaving import marks_in
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.payloads import Payloads
+from cloudburst_runtime.shell.spill import for_store
 from cloudburst_runtime.shell.transport import Hub
 
 if TYPE_CHECKING:
@@ -133,6 +134,7 @@ def run_node(
         os.write(2, f"{line}\n".encode())
     if disk is not None:
         replica.keeper.papers = _papers(disk.found)
+    replica.share = for_store(directory, NODE, config.arena_bytes_max)
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
     node.scheduler.pool.is_waiting = board.waits

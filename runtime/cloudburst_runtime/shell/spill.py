@@ -12,7 +12,7 @@ import contextlib
 import os
 from collections.abc import Callable
 
-from cloudburst_runtime.segments import Segment
+from cloudburst_runtime.segments import SHARED_BYTES_MIN, Segment
 from cloudburst_runtime.shell import arena_file, backing
 from cloudburst_runtime.shell.arena import SPARE_SECONDS, Arena
 from cloudburst_runtime.shell.copying import Copy
@@ -23,6 +23,9 @@ from cloudburst_runtime.values import Value
 
 FILL_MAX = 1 / 3
 """Of what arenas may take: so by default a quarter of the disk's room, which a ``state_dir`` may need."""
+
+KEPT = arena_file.FURTHER + "kept"
+"""After the name of a store: the node has an arena for functions, too."""
 
 
 class _OnDisk(Arena):
@@ -44,7 +47,7 @@ class _OnDisk(Arena):
 
 
 class Spilling(Arena):
-    """The `Arena` of a client or an executor, with a second one on disk for what finds no room in it."""
+    """The `Arena` of a client, executor or store, with a second one on disk for what finds no room in it."""
 
     def __init__(self, runtime: str, name: str, bytes_max: int | None, section: Section) -> None:
         super().__init__(runtime, name, bytes_max, section)
@@ -73,3 +76,9 @@ class Spilling(Arena):
         """As of `Arena`, of both."""
         super().disown()
         self._disk.disown()
+
+
+def for_store(runtime: str, name: str, bytes_max: int | None) -> Callable[[Value], Value | None]:
+    """What a store shares its values by (`ReplicaCore.share`); the parameters are those of an `Arena`."""
+    arena = Spilling(runtime, name + KEPT, bytes_max, contextlib.nullcontext)
+    return lambda value: arena.written(value, lambda: None, SHARED_BYTES_MIN)

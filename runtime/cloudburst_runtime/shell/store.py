@@ -28,6 +28,7 @@ from cloudburst_runtime.shell.disks import (
 )
 from cloudburst_runtime.shell.holding import HOLDING, as_store
 from cloudburst_runtime.shell.loop import Loop
+from cloudburst_runtime.shell.spill import for_store
 from cloudburst_runtime.shell.transport import Hub
 
 
@@ -79,6 +80,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
     replica = ReplicaCore(within_memory(config), name)
     if disk is not None:
         _inherit(config, disk, replica, estates)
+    replica.share = for_store(directory, name, config.arena_bytes_max)
     served = _Served(StoreCore(config, replica, hub.is_amid), heir, config)
     core = Journal(
         served,
