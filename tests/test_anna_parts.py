@@ -59,6 +59,16 @@ def test_maps_that_are_written_in_turn_get_room_and_few_names(keys: int, words: 
     assert max(len(counter.totals) for counter in counters) <= 3
 
 
+def test_a_small_map_that_is_seldom_written_among_many_others_gets_few_names() -> None:
+    totals, store = Totals("w", sums_max=500), dict[str, Any]()
+    for job in range(2_000):
+        count_words(totals, {}, f"job{job}")
+        if job % 100 == 0:
+            count_words(totals, store, "lasting", words=2)
+    assert [(reveal(each), len(each.totals)) for each in store["lasting"].entries.values()] == [(20, 2)] * 2
+    assert sums_kept(totals) < 600
+
+
 def test_totals_of_a_counter_that_only_grows() -> None:
     totals = Totals("w")
     for expected in (1, 3):

@@ -11,7 +11,8 @@ continued, so from then on new tallies are kept under a fresh writer's name; the
 nothing is lost.
 
 Tallies of maps are dropped, too, when they have too many totals together: their keys may be long deleted.
-Each name takes room in the store, though; so a map that is written again makes room for its like.
+Each name takes room in the store, though; so a map that is written again makes room for its like, and is the
+last to go from then on.
 """
 
 from __future__ import annotations
@@ -38,14 +39,15 @@ Sums: TypeAlias = dict[Path, tuple[Number, Number]]
 
 
 class Tally:
-    """One key's totals by this writer, in one generation."""
+    """One key's totals by this writer, in one generation. ``came_back``: one before it was dropped."""
 
-    __slots__ = ("generation", "sums", "writer")
+    __slots__ = ("came_back", "generation", "sums", "writer")
 
     def __init__(self, generation: Micros, writer: PeerName) -> None:
         self.generation = generation
         self.writer = writer
         self.sums: Sums = {}
+        self.came_back = False
 
 
 class Draft(Record, frozen=True):
@@ -107,6 +109,7 @@ class Totals:
             self._sums -= len(before.sums)
         elif (went := self._went.pop(key, None)) is not None and went[0] == tally.generation:
             self._sums_max += 2 * went[1]
+            tally.came_back = True
         tally.sums.update(draft.sums)
         self._sums += len(tally.sums)
         self._tallies[key] = tally
@@ -126,8 +129,8 @@ class Totals:
         if excess <= 0:
             return
         keys, excess = [], excess + self._sums_max // 2
-        for key, tally in self._tallies.items():
-            if len(tally.sums) > 1 and excess > 0:
+        for key, tally in sorted(self._tallies.items(), key=lambda item: item[1].came_back):
+            if len(tally.sums) > 1 and excess > 0 and key != latest:
                 keys.append(key)
                 excess -= len(tally.sums) - 1
                 self._went[key] = (tally.generation, len(tally.sums))
