@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.messages import Args, Call, Header
 from cloudburst_runtime.shell import memory, relay
@@ -50,7 +51,7 @@ def test_a_client_keeps_a_small_part_of_a_small_room():
 
 
 def test_a_call_whose_bytes_there_is_no_memory_for_says_so(monkeypatch, tmp_path):
-    value, depot = large(), Depot(str(tmp_path), "c1", 0)
+    value, depot = large(), Depot(str(tmp_path), "c1", Config(arena_bytes_max=0))
     deposited = Deposits(contextlib.nullcontext, 0).arguments(value, 0)
     depot.keep(deposited.shared.segment, [bytes(value.buffers[0])])
     body = pack(Call(Header("c1", 1, 0, 1, ["e1"]), 0, Args(deposited)))

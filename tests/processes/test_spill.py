@@ -2,6 +2,7 @@
 
 import errno
 import os
+import shutil
 import signal
 import time
 from pathlib import Path
@@ -158,6 +159,15 @@ def test_they_go_to_disk_first_once_shared_memory_has_more_than_is_left(tmp_path
     with runtime(executors_min=1, executors_max=1) as client:
         assert client.function(total)(tmp_path, np.ones(COUNT)).get(PATIENCE) == 2 * COUNT
         assert bool([*Path(directory_of(client)).glob("*" + arena_file.SPILLED)]) == is_short
+
+
+@pytest.mark.parametrize(("share", "spills"), [(0.6, False), (0.1, True)])
+def test_nothing_takes_the_room_that_stores_count_on(home, monkeypatch, share, spills):
+    monkeypatch.setattr(arena_file, "taken", lambda: 1 << 62)
+    limit = int(share * shutil.disk_usage(os.path.dirname(home)).free)
+    with runtime(executors_min=1, stores_min=2, stores_max=2, disk_bytes_max=limit) as client:
+        client.put("k", np.ones(COUNT))
+        assert (on_disk(client) > MB) == spills
 
 
 def test_a_file_that_is_opened_amid_a_write_gets_nothing_of_it(full, tmp_path, monkeypatch):

@@ -70,7 +70,6 @@ from cloudburst_runtime.messages import (
     Unwatch,
     VersionReply,
 )
-from cloudburst_runtime.segments import SHARED_BYTES_MIN
 from cloudburst_runtime.shared import LOST
 from cloudburst_runtime.values import Value
 from cloudburst_runtime.vectors import Vector
@@ -83,6 +82,9 @@ REQUESTS = (Put, Get, Delete, Keys, Unwatch, Resync, Forget, History, GetVersion
 
 DELETES_KEPT_MAX = 4096
 """Deletes per peer that are remembered by request, so that a repetition does not delete again."""
+
+MOVED_BYTES_MIN = 1 << 19
+"""What is smaller is not moved to shared memory for a reader: it is sent sooner."""
 
 STAMP_MAX = 2**63 - 1
 
@@ -538,7 +540,7 @@ class ReplicaCore:
         """Else each reader would be sent a copy, again and again if its cache has no room for that."""
         for key in keys:
             record = self.records.live.get(key)
-            if record is None or record.nbytes < SHARED_BYTES_MIN or isinstance(record.lattice, Cold):
+            if record is None or record.nbytes < MOVED_BYTES_MIN or isinstance(record.lattice, Cold):
                 continue
             assert record.lattice is not None
             if (lattice := placed(record.lattice, self.share)) is not record.lattice:

@@ -19,6 +19,8 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
+from msgspec.structs import replace
+
 from cloudburst_runtime import inplace
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.client import dispatch
@@ -170,8 +172,8 @@ class ClientShell:
         self._alarm: Alarm | None = None
         near = where if isinstance(where, str) else ""
         shares = bool(near) and arena_file.is_reachable(near)
-        bytes_max = config.arena_bytes_max if shares else 0
-        self.arena: Arena = Spilling(near, self.name, bytes_max, lambda: self.loop.lock)
+        limits = config if shares else replace(config, arena_bytes_max=0)
+        self.arena: Arena = Spilling(near, self.name, limits, lambda: self.loop.lock)
         self._for_calls = for_arguments(self.hub, lambda: self.loop.lock) or self.arena
         self.core.requests.store.plain = not shares
         if near:  # elsewhere news of a write may come later than what its writer says of it

@@ -11,6 +11,7 @@ import os
 
 import msgspec
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.messages import Call, Calls
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.shell import arena_file, holding
@@ -44,13 +45,13 @@ class Depot:
 
     Parameters
     ----------
-    runtime, name, bytes_max
-        As of its `Arena`.
+    runtime, name, config
+        As of `Spilling`.
     """
 
-    def __init__(self, runtime: str, name: str, bytes_max: int | None) -> None:
+    def __init__(self, runtime: str, name: str, config: Config) -> None:
         holding.install()
-        self._place = Spilling(runtime, name, bytes_max, contextlib.nullcontext)
+        self._place = Spilling(runtime, name, config, contextlib.nullcontext)
         self._deposits: dict[int, Shared] = {}
 
     def keep(self, number: int, pieces: list[bytes]) -> None:

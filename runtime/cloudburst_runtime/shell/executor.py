@@ -220,7 +220,7 @@ class ExecutorProcess:
         fire = partial(self.loop.with_precedence, self.loop.fire_due)
         self._alarms = {key: Alarm(fire) for key in (runner.TIMER, stealing.TIMER)}
         """For the timers that user code is not to hold up."""
-        self.arena = Spilling(directory, name, config.arena_bytes_max, lambda: self.loop.lock)
+        self.arena = Spilling(directory, name, config, lambda: self.loop.lock)
         holding.install()
         if config.trace:
             from cloudburst_runtime.shell.tracing import ExecutorTrace

@@ -133,7 +133,7 @@ class Gateway:
         self.attention = Attention()
         self.lags: dict[bytes, Lag] = {}
         self.depots: dict[bytes, Depot] = {}
-        self._arena_bytes_max = config.arena_bytes_max
+        self._config = config
         self._lags_due: float | None = None
         self._resend_ms = config.resend_ms
         self._context = zmq.Context()
@@ -270,7 +270,7 @@ class Gateway:
     def _measured(self, kind: bytes) -> list[bytes]:
         """The last frames of what a client is told, which no core knows."""
         if kind == WELCOME:
-            return [b"%d" % self._time(), b"%d" % kept_bytes_max(self._arena_bytes_max)]
+            return [b"%d" % self._time(), b"%d" % kept_bytes_max(self._config.arena_bytes_max)]
         return [b"%d" % self._time()] if kind == TIME else []
 
     def _handle(self, event: Any) -> None:
@@ -296,7 +296,7 @@ class Gateway:
         route = effect.route
         if isinstance(effect, Keep):
             if route not in self.depots:
-                self.depots[route] = Depot(self.directory, effect.name, self._arena_bytes_max)
+                self.depots[route] = Depot(self.directory, effect.name, self._config)
             self.depots[route].keep(effect.number, effect.pieces)
         elif isinstance(effect, Fill):
             try:

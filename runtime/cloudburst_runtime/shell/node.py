@@ -134,7 +134,7 @@ def run_node(
         os.write(2, f"{line}\n".encode())
     if disk is not None:
         replica.keeper.papers = _papers(disk.found)
-    replica.share = for_store(directory, NODE, config.arena_bytes_max)
+    replica.share = for_store(directory, NODE, config)
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
     node.scheduler.pool.is_waiting = board.waits

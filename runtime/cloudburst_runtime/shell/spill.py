@@ -12,6 +12,7 @@ import contextlib
 import os
 from collections.abc import Callable
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.segments import SHARED_BYTES_MIN, Segment
 from cloudburst_runtime.shell import arena_file, backing
 from cloudburst_runtime.shell.arena import SPARE_SECONDS, Arena
@@ -31,6 +32,13 @@ KEPT = arena_file.FURTHER + "kept"
 class _OnDisk(Arena):
     """It is not written through a mapping: a disk that fills up would end the process."""
 
+    def __init__(self, runtime: str, name: str, config: Config, section: Section) -> None:
+        super().__init__(runtime, name + arena_file.SPILLED, config.arena_bytes_max, section, FILL_MAX)
+        self._config = config
+
+    def _fits(self, nbytes: int, used: int, free: int) -> bool:
+        return super()._fits(nbytes, used, free - _promised(self._runtime, self._config))
+
     def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
         with contextlib.ExitStack() as stack:
             with self._section():  # other threads may lengthen the file, or close it and open another
@@ -46,20 +54,35 @@ class _OnDisk(Arena):
         segment.resident = 0
 
 
+def _promised(runtime: str, config: Config) -> int:
+    """How much of the disk with the runtime's directory the stores count on: on a full one they stall."""
+    if config.disk_bytes_max is None:
+        return 0
+    is_same = os.stat(config.state_dir or runtime).st_dev == os.stat(runtime).st_dev
+    return config.stores_max * config.disk_bytes_max if is_same else 0
+
+
 class Spilling(Arena):
     """The `Arena` of a client, executor or store, with a second one on disk for what finds no room in it."""
 
-    def __init__(self, runtime: str, name: str, bytes_max: int | None, section: Section) -> None:
-        super().__init__(runtime, name, bytes_max, section)
-        self._disk = _OnDisk(runtime, name + arena_file.SPILLED, bytes_max, section, FILL_MAX)
+    def __init__(self, runtime: str, name: str, config: Config, section: Section) -> None:
+        super().__init__(runtime, name, config.arena_bytes_max, section)
+        self._disk = _OnDisk(runtime, name, config, section)
         self._is_short, self._looks_at = False, 0.0
+        self._refused, self._refused_until = 0, 0.0
 
     def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
-        """As of `Once`."""
-        first, second = super().written, self._disk.written
-        if value.nbytes >= APART_BYTES_MIN and self._is_memory_short():
-            first, second = second, first
-        return first(value, soon, bytes_min) or second(value, soon, bytes_min)
+        """As of `Once`. To find that there is no room takes long, so that is remembered for a moment."""
+        nbytes = sum(map(len, value.buffers))
+        if nbytes < bytes_min:
+            return None
+        is_full = nbytes >= self._refused and monotonic() < self._refused_until
+        if is_full or (nbytes >= APART_BYTES_MIN and self._is_memory_short()):
+            return self._disk.written(value, soon, bytes_min) or super().written(value, soon, bytes_min)
+        if (written := super().written(value, soon, bytes_min)) is not None:
+            return written
+        self._refused, self._refused_until = nbytes, monotonic() + SPARE_SECONDS
+        return self._disk.written(value, soon, bytes_min)
 
     def _is_memory_short(self) -> bool:
         """Whether more is in shared memory than the system has left: functions need some, too."""
@@ -78,7 +101,7 @@ class Spilling(Arena):
         self._disk.disown()
 
 
-def for_store(runtime: str, name: str, bytes_max: int | None) -> Callable[[Value], Value | None]:
-    """What a store shares its values by (`ReplicaCore.share`); the parameters are those of an `Arena`."""
-    arena = Spilling(runtime, name + KEPT, bytes_max, contextlib.nullcontext)
+def for_store(runtime: str, name: str, config: Config) -> Callable[[Value], Value | None]:
+    """What a store shares its values by (`ReplicaCore.share`)."""
+    arena = Spilling(runtime, name + KEPT, config, contextlib.nullcontext)
     return lambda value: arena.written(value, lambda: None, SHARED_BYTES_MIN)

@@ -80,7 +80,7 @@ def run_store(directory: str, name: PeerName, config: Config, estates: Iterable[
     replica = ReplicaCore(within_memory(config), name)
     if disk is not None:
         _inherit(config, disk, replica, estates)
-    replica.share = for_store(directory, name, config.arena_bytes_max)
+    replica.share = for_store(directory, name, config)
     served = _Served(StoreCore(config, replica, hub.is_amid), heir, config)
     core = Journal(
         served,
