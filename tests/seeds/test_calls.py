@@ -90,7 +90,7 @@ def test_functions_that_wait_for_their_calls_end_or_their_notebook_is_told(kind)
     warned = sum(ran(seed, f"{NESTED}/{kind}").met["warned"] for seed in range(NESTED_SEEDS))
     assert bool(warned) == nested.KINDS[kind].may_stand
     inlined = sum(ran(seed, f"{NESTED}/{kind}").met["inlined"] for seed in range(NESTED_SEEDS))
-    assert bool(inlined) == (kind == "inlined")
+    assert bool(inlined) == (kind in ("inlined", "deep"))
 
 
 @pytest.mark.parametrize("seed", range(6))

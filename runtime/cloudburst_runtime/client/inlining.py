@@ -1,8 +1,7 @@
 """Which calls a function that waits may have its own executor run, when there is no other to be had.
 
 Law: only calls that it waits for, and those whose results these need; and only for a moment after the
-scheduler has said that the pool is `Exhausted`, or after the last such call. One that runs on top of another
-always may: its calls may wait in a window that those below it fill, where no scheduler sees them.
+scheduler has said that the pool is `Exhausted`, or after the last such call.
 
 So what runs on top of a function is always deeper in the tree of calls than that function, and the deepest of
 all can go on (as in D. Wagner and B. Calder, "Leapfrogging", PPoPP 1993). How it is run: `executor.inlining`.
@@ -43,7 +42,7 @@ class Permit:
 
     def holds(self, now: Millis) -> bool:
         """Whether a function that waits may run its calls itself."""
-        return now < self._until or self.suspended > 0
+        return now < self._until
 
     def note_inlined(self, now: Millis) -> None:
         """It has run one: the next ones need not go to another caller first."""

@@ -12,6 +12,9 @@ with the same references share a window: none is held back by another that waits
 the keys of a later step may be put only when the first steps of all calls have run, such a window widens
 while nothing ends.
 
+Functions that are suspended may fill a window, and wait for a call in it that no scheduler knows of. So while
+there are any, one more is let in now and then: once that waits in an executor, `inlining` sees to the rest.
+
 Where one input in some hundreds crashes its executor, each crash would have all the rest of a map sent again.
 So calls that have only waited there, and not in their first attempt, may be *set back* into a window,
 whatever they refer to. That is narrow again then, and one wider with each result, or twice as wide while
@@ -127,12 +130,15 @@ class Windows:
         self._roomy[key] = None
         return True
 
-    def widen(self, now: Millis) -> None:
-        """Now and then: double the windows whose calls may be waiting for keys, or for those set back."""
+    def widen(self, now: Millis, has_suspended: bool = False) -> None:
+        """Now and then: double the windows whose calls may be waiting for keys, or for those set back; and
+        let one more into each if functions of this client are suspended."""
         for key, window in self.open.items():
             if window.waiting and (key[1] or window.was_lost) and now >= window.stalls_at:
                 window.width = 2 * max(window.width, window.under_way)
                 self._roomy[key] = None
+            elif window.waiting and has_suspended:
+                self.let_pass(next(iter(window.waiting.values())))
 
     def let_pass(self, call: OwnedCall) -> bool:
         """If a call waits here, make it `due` before the others; whether it did."""

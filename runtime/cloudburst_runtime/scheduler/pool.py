@@ -97,6 +97,9 @@ class Executor(msgspec.Struct):
     """What it runs has made calls that have not ended, and does nothing meanwhile."""
     stalled: int | None = None
     """If these could run nowhere: how many more calls of that function wait in it."""
+    ran: int = 0
+    ran_at: Millis = 0.0
+    """How many runs had ended there when it last waited for calls, and when that was first heard of."""
     waited_at: Millis | None = None
     """When what it runs was last seen to do so, with or without a queue; None if it was seen not to since."""
     called: list[str] = []
@@ -473,5 +476,7 @@ def _note_waiting(executor: Executor, message: Load, now: Millis) -> None:
     """Tasks that have only just come are reported before anything is measured: that tells nothing."""
     if message.calling and not message.computing:
         executor.waited_at = now
+        if message.ran != executor.ran:
+            executor.ran, executor.ran_at = message.ran, now
     elif message.worth or message.computing or not message.queued:
         executor.waited_at = None

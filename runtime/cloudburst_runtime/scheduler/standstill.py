@@ -57,7 +57,8 @@ class StandstillWatch:
         if self._since is None:
             self._since = now
         executors = self._pool.ready()
-        if waited_at - self._since < LASTS_MS or not any(executor.queued for executor in executors):
+        since = max([self._since, *(executor.ran_at for executor in executors)])  # they may run calls inline
+        if waited_at - since < LASTS_MS or not any(executor.queued for executor in executors):
             return []
         self._since = now + AGAIN_MS - LASTS_MS
         running = list(dict.fromkeys(executor.running for executor in executors if executor.running))

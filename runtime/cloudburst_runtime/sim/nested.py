@@ -12,6 +12,8 @@ Law: draws the jobs, and judges by the history, by when functions began, and by 
                                                                 nothing goes on; then they cancel
 ``inlined``  any of the trees above, of functions that can      all end, and nobody is warned
              run their calls themselves (`inliners`)
+``deep``     the same of a DAG that calls itself, slowly, and   the same
+             more often than its window has room for
 ===========  ================================================  ==========================================
 """
 
@@ -119,16 +121,15 @@ def _layered(caller: Caller, most: int) -> list[Job]:
     return [job() for _ in range(caller.random.randint(most // 2, most))]
 
 
-def _recursive(caller: Caller, most: int) -> list[Job]:
-    """A DAG that calls itself more often than a narrow window has room for, and takes its time in between."""
+def _overgrown(caller: Caller, most: int) -> list[Job]:
+    return caller.random.choice((_cramped, _cramped, _crowded, _layered))(caller, most + 3)
+
+
+def _deep(caller: Caller, most: int) -> list[Job]:
     job = _leaf(caller, THROUGH)
-    for _ in range(2 * most):
+    for _ in range(3 * most + 2):
         job = Job(THROUGH, caller.unique(), 0.1, caller.random.choice((0.0, 1.5 * LASTS_MS)), ((job,),))
     return [job]
-
-
-def _overgrown(caller: Caller, most: int) -> list[Job]:
-    return caller.random.choice((_cramped, _cramped, _crowded, _layered, _recursive))(caller, most + 3)
 
 
 def _meeting(caller: Caller, most: int) -> list[Job]:
@@ -144,6 +145,7 @@ KINDS = {
     "meeting": Kind(_meeting, (4, 8, 16)),
     "cramped": Kind(_cramped, (1, 2, 3, 5), may_stand=True),
     "inlined": Kind(_overgrown, (1, 2, 3, 5, 8), executor=InliningExecutor),
+    "deep": Kind(_deep, (1, 1, 2), executor=InliningExecutor),
 }
 
 

@@ -65,10 +65,11 @@ class _Unsummoned(ExecutorCore):
         return []
 
 
-class _Lapsing(ClientCore):
+class _Narrow(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self.permit.holds = lambda now: now < self.permit._until  # type: ignore[method-assign]
+        widen = self.windows.widen
+        self.windows.widen = lambda now, *_: widen(now)  # type: ignore[method-assign]
 
 
 class _Mispicking(ClientCore):
@@ -109,8 +110,8 @@ NESTED_MUTANTS: dict[str, Mutant] = {
     "summons-unheard": Mutant(
         "a call stays behind another caller than its own", executor=_Unsummoned, scenario="nested/inlined"
     ),
-    "permit-lapses": Mutant(
-        "a call stays in a window that suspended functions fill", client=_Lapsing, scenario="nested/inlined"
+    "window-stays-full": Mutant(
+        "a call stays in a window that suspended functions fill", client=_Narrow, scenario="nested/deep"
     ),
     "caller-reads-the-old": Mutant(
         "a function need not find what its calls wrote", executor=_Untold, scenario="nested/roomy"

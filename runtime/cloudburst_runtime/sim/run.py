@@ -290,7 +290,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
         config = replace(config, chunks_min=1)
     if FUSED in scenario or scenario.startswith(KEYED):
         config = faults.with_fusing(seed, config)
-    if (scenario in (BACKLOGS, f"{NESTED}/inlined") and seed % 2) or scenario.endswith(OVERTAKING):
+    if (scenario == BACKLOGS and seed % 2) or scenario.endswith((OVERTAKING, f"{NESTED}/deep")):
         config = faults.with_narrow_windows(seed, config)
     if scenario == TOTALS:
         config = replace(config, window_min=0, window_bytes_max=0)
