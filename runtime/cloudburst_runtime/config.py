@@ -133,6 +133,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     window_bytes_max: int = 256 << 20
     """More may as long as their steps hand each other no more than this together. And so much may pile up
     before running totals (`client.gates`)."""
+    ahead_min: int = 32
+    """So many calls of one client that wait in an executor may have read their references in any case."""
+    ahead_bytes_max: int = 16 << 20
+    """More may as long as these take no more than this together (`executor.ahead`)."""
     riding_bytes_max: int = 2_048
     """Fixed arguments of the later steps of a DAG travel with its triggers, if they are so small together."""
     row_queued_min: int = 4
@@ -170,7 +174,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     printed_bytes_max: int = 1_048_576
     """What is kept of one call's stdout, and of its stderr."""
     cache_bytes_max: int = 256 * 1024 * 1024
-    """How much one executor's cache holds."""
+    """How much one executor's cache holds, `within_limit`."""
     arena_bytes_max: int | None = None
     """How much shared memory large values may take; None: three quarters of what there is; 0: none, they
     travel in the messages. Those that are spilled to disk may take a third as much there."""
@@ -230,6 +234,16 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """and have been for so long; as long, a key is kept by as many after it was hot."""
     hot_key_operations_per_s: float = 1_000.0
     """A key that is read and written more often than this on each of its stores is kept by one more."""
+
+    def within_limit(self, nbytes: int) -> int:
+        """How much of these an executor may keep for one purpose: a tenth of its memory at most.
+
+        Examples
+        --------
+        >>> Config().within_limit(500), Config(executor_memory_bytes=1_000).within_limit(500)
+        (500, 100)
+        """
+        return min(nbytes, self.executor_memory_bytes // 10 or nbytes)
 
     def fuse_ms_of(self, nodes: int) -> float:
         """How long the functions of a DAG of this size may take together, if it is to run as one task.

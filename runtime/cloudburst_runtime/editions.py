@@ -121,6 +121,11 @@ class Decoded:
                 self._own[running] = value
         return value
 
+    def forget(self) -> None:
+        """Keep none; it is decoded again when it is asked for."""
+        self._common = MISSING
+        self._own.clear()
+
 
 def has_come(cls: type) -> bool:
     """Whether a class was defined in another process."""

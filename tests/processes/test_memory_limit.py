@@ -111,3 +111,15 @@ def test_calls_that_run_inline_fail_each_time_too(pid):
     cb.function(fill, retries=0)
     assert all("memory_limit" in told for told in cb.function(outer, retries=0)().get(PATIENCE))
     assert pid().get(PATIENCE) == before
+
+
+@pytest.mark.parametrize("kind", ["arrays", "tables"])
+def test_what_an_executor_keeps_of_references_leaves_its_functions_room(pid, kind):
+    """Arrays that are too small for shared memory, and dicts that are decoded once."""
+    before, length = pid().get(PATIENCE), cb.function(len, name="length", retries=0)
+    value, count = (bytes(60_000), 2_500) if kind == "arrays" else ({n: str(n) for n in range(50_000)}, 30)
+    for number in range(count):
+        cb.put(f"k{number}", value)
+    calls = length.map([cb.ref(f"k{number}", copy=False) for number in range(count)])
+    assert cb.gather(calls, timeout=PATIENCE) == [len(value)] * count
+    assert pid().get(PATIENCE) == before

@@ -6,6 +6,7 @@ import pytest
 
 from cloudburst_runtime.sim import nested
 from cloudburst_runtime.sim.run import (
+    AHEAD,
     ASSORTED,
     BACKLOGS,
     BEHIND,
@@ -187,4 +188,10 @@ def test_a_call_that_stays_in_c_code_keeps_no_other_of_its_chunk():
 @pytest.mark.parametrize("scenario", [name for name in SCENARIOS if name.endswith(FIRST)])
 def test_calls_that_leave_together_once_they_have_their_lease(scenario):
     for seed in range(8):
+        check(seed, scenario)
+
+
+@pytest.mark.parametrize("scenario", [name for name in SCENARIOS if name.endswith(AHEAD)])
+def test_calls_whose_references_are_read_only_a_little_ahead(scenario):
+    for seed in range(6):
         check(seed, scenario)

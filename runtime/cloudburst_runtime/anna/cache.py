@@ -115,7 +115,8 @@ class CacheCore:
         self._next_req = next_req
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
-        self._shelf = shelf = Shelf(config.cache_bytes_max, config.memory_bytes_max, not caching)
+        bytes_max = config.within_limit(config.cache_bytes_max) if caching else config.cache_bytes_max
+        self._shelf = shelf = Shelf(bytes_max, config.memory_bytes_max, not caching)
         self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""

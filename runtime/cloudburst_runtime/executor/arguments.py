@@ -12,7 +12,6 @@ from itertools import repeat
 from operator import attrgetter
 from typing import Any
 
-from cloudburst_runtime.editions import Decoded
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.lattices import AnyLattice
@@ -20,7 +19,7 @@ from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Args
 from cloudburst_runtime.values import Value, decode_own
 
-Derived = Callable[[str, AnyLattice, Callable[[AnyLattice], Any]], Any]
+Uncopied = Callable[[str, AnyLattice, TaskId], Any]
 Lend = Callable[[Value, str], Value]
 Row = tuple[list[Any], dict[str, Any]]
 
@@ -32,14 +31,14 @@ class Arguments:
 
     Parameters
     ----------
-    derived
-        Keeps what references without a copy become, as `Shelf.derived` does.
+    uncopied
+        Gives what a reference without a copy becomes, as `Decodings.get` does.
     lend
         Gives a value in shared memory buffers that the function of this name may write to, if it can.
     """
 
-    def __init__(self, derived: Derived, lend: Lend) -> None:
-        self._derived = derived
+    def __init__(self, uncopied: Uncopied, lend: Lend) -> None:
+        self._uncopied = uncopied
         self._lend = lend
 
     def of_task(self, task: Task, fixed: Args | None = None) -> tuple[list[Any], dict[str, Any]]:
@@ -56,7 +55,7 @@ class Arguments:
             if task.resolved:
                 for ref in fixed.refs:
                     if (kept := task.resolved.get(ref.slot)) is not None:  # a replay may lack one
-                        found = reveal(kept) if ref.copy else self._derived(ref.key, kept, _once).get()
+                        found = reveal(kept) if ref.copy else self._uncopied(ref.key, kept, task.id)
                         _fill(args, kwargs, ref.slot, found)
             for inline in fixed.inline:
                 _fill(args, kwargs, inline.slot, decode_own(self._lent(inline.value, task)))
@@ -125,10 +124,6 @@ def followed_by(fixed: Iterable[Any], inputs: Iterable[Value]) -> list[Any]:
         else:
             args.append(value)
     return args
-
-
-def _once(lattice: AnyLattice) -> Decoded:
-    return Decoded(lambda: reveal(lattice))
 
 
 def _fill(args: list[Any], kwargs: dict[str, Any], slot: int | str, value: Any) -> None:

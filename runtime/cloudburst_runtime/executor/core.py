@@ -198,11 +198,11 @@ class ExecutorCore:
         self.limits = Limits(self.tasks, self._on_outcome)
         self.waiting = Waiting(
             name,
-            config.resend_ms,
+            config,
             self.tasks,
             self.catalog,
             self.operations,
-            ready=self.runner.add,
+            self.runner,
             fail=self.endings.fail,
         )
         self.reception = Reception(
@@ -258,6 +258,7 @@ class ExecutorCore:
             load.IDLE_TIMER: self.load.on_idle,
             catalog.TIMER: self.waiting.on_fetch_timer,
             waiting.TIMER: self._on_waiting_timer,
+            waiting.AHEAD_TIMER: self.waiting.on_ahead_timer,
             waiting.JOINS_TIMER: self.waiting.on_joins,
             recalls.TIMER: snapshots.recalls.on_timer,
             kept.TIMER: self._on_kept_timer,
@@ -342,8 +343,7 @@ class ExecutorCore:
         if kind is Tallied:
             return self.load.on_tallied(event, self.runner, now)
         if kind is Suspend:
-            chosen = inlining.chosen(event.wanted, self.tasks, self.runner)
-            return self.runner.inline(chosen, now) if chosen else []
+            return self._on_suspend(event.wanted, now)
         if kind is Constructed:
             return self.building.on_constructed(event, now)
         raise TypeError(f"the executor core knows no event {event!r}")
@@ -370,11 +370,18 @@ class ExecutorCore:
         effects += self.load.doing(self.runner) + self.load.trials.watch(self.runner, now)
         return effects + self.stealing.waits(self.runner, now) if self.runner.queue.count else effects
 
+    def _on_suspend(self, wanted: Iterable[TaskId], now: Millis) -> Effects:
+        effects: Effects = []
+        if self.waiting.ahead.windows:
+            effects = self.waiting.hurry(wanted := list(wanted), now)
+        chosen = inlining.chosen(wanted, self.tasks, self.runner)
+        return effects + self.runner.inline(chosen, now) if chosen else effects
+
     # ------------------------------------------------------------ tasks go
 
     def _obey(self, order: orders.Order, now: Millis) -> Effects:
         if isinstance(order, Summon):
-            return self._on_summon(order)
+            return self.waiting.hurry(order.tasks, now) + self._on_summon(order)
         return self._on_shed(order, now) if isinstance(order, Shed) else self._on_steal(order, now)
 
     def _on_shed(self, message: Shed, now: Millis) -> Effects:
@@ -551,6 +558,8 @@ class ExecutorCore:
             effects = after_row(effects)
         if not self.runner.running:  # an outcome may have fed a task of this very executor, and started it
             effects += self.runner.run_next(now)
+        if self.waiting.ahead.windows:
+            effects += self.waiting.read_on(now)
         effects = self.departures.after_run(effects)
         run_ms = outcomes[0].ended - outcomes[0].started
         if run_ms >= HOLDS_UP_MS or self.crowding.holder:

@@ -38,6 +38,7 @@ from cloudburst_runtime.executor.whereabouts import Whereabouts
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.spelling import NUMBERS
 from cloudburst_runtime.steady import monotonic
@@ -103,7 +104,7 @@ class Sandbox:
         Has a large result in shared memory, if the one it is for can have it from there.
     soon
         Is told of a task that has run for long, before its result is encoded.
-    derived, lend
+    uncopied, lend
         As of `arguments.Arguments`.
 
     Attributes
@@ -133,7 +134,7 @@ class Sandbox:
         dropped: Callable[[], Iterable[tuple[str, int]]] = tuple,
         share: Callable[[Value, Task], Value | None] = lambda value, task: None,
         soon: Callable[[Task], None] = lambda task: None,
-        derived: arguments.Derived = lambda key, lattice, derive: derive(lattice),
+        uncopied: arguments.Uncopied = lambda key, lattice, task: reveal(lattice),
         lend: arguments.Lend = lambda value, function: value,
     ) -> None:
         self.library = library
@@ -143,7 +144,7 @@ class Sandbox:
         self._dropped = dropped
         self._share = share
         self._soon = soon
-        self._arguments = arguments.Arguments(derived, lend)
+        self._arguments = arguments.Arguments(uncopied, lend)
         self.in_user_code = self.at_task = self.loading = False
         self.tasks: list[Task] = []
         self.forked, self.loaded_at = False, 0.0

@@ -1,7 +1,7 @@
 """What a task waits for until it is ready: its plan, its inputs, its references, its function, in this order.
 
 Law: a waiting task occupies nothing. `Waiting.advance` moves it on as far as it goes whenever something
-has come, and hands it to ``ready`` in the end; or to ``fail``, if what it waits for will never come.
+has come, and hands it to the ``runner`` in the end; or to ``fail``, if what it waits for will never come.
 
 A race needs only one input, so a very late one could begin it again when all of its call is forgotten here.
 Where that may be, it waits for its client's word that the call is under way.
@@ -10,16 +10,20 @@ Where that may be, it waits for its client's word that the call is under way.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterable
 from operator import attrgetter
 from typing import Any, TypeAlias
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor.ahead import ReadAhead
 from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.operations import Operations
 from cloudburst_runtime.executor.outgoing import news
+from cloudburst_runtime.executor.runner import Runner
 from cloudburst_runtime.executor.tasks import Attempt, Known, Task
 from cloudburst_runtime.ids import Millis, PeerName, TaskId
+from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import Failure, Kept, Pin, UnderWay
 
 Effects = list[Any]
@@ -31,6 +35,10 @@ WANTED_AFTER = 10
 """After so many resend intervals it is asked whether a waiting task is still wanted."""
 
 TIMER = "wanted"
+
+AHEAD_TIMER = "ahead"
+AHEAD_MS = 50.0
+"""So often it is looked whether tasks that have read ahead have left the queue without a run."""
 
 JOINS_TIMER = "joins"
 JOIN_TOLD_MS = 200.0
@@ -48,13 +56,13 @@ class Waiting:
     ----------
     name
         The executor's name.
-    resend_ms
-        The unit of `WANTED_AFTER`.
+    config
+        For ``resend_ms``, the unit of `WANTED_AFTER`, and how far to read `ahead`.
     tasks
         The executor's tasks, of which those in state ``"waiting"`` matter here.
     catalog, operations
         Where plans and functions, and where the values of references come from.
-    ready
+    runner
         Takes a task that has everything it needs.
     fail
         Takes a task that misses something for good, and why.
@@ -63,19 +71,21 @@ class Waiting:
     def __init__(
         self,
         name: PeerName,
-        resend_ms: Millis,
+        config: Config,
         tasks: dict[TaskId, Task],
         catalog: Catalog,
         operations: Operations,
-        ready: Callable[[Task, Millis], Effects],
+        runner: Runner,
         fail: Fail,
     ) -> None:
         self._name = name
-        self._wanted_after = WANTED_AFTER * resend_ms
+        self._wanted_after = WANTED_AFTER * config.resend_ms
         self._tasks = tasks
         self._catalog = catalog
         self._operations = operations
-        self._ready = ready
+        self._ready, self._queue = runner.add, runner.queue
+        self.ahead = ReadAhead(config, tasks)
+        self._reads_on = self._looks_ahead = False
         self._fail = fail
         self._armed = False
         self._absent: dict[PeerName, int] = {}
@@ -123,6 +133,8 @@ class Waiting:
             task.function = self._catalog.use(key)
             if task.function is None:
                 return self._fetch(task, key, now)
+        if task.has_read_ahead:
+            self.ahead.is_queued(task)
         return self._ready(task, now)
 
     def next_try(self, task: Task, failure: Failure | None, now: Millis) -> Effects:
@@ -162,7 +174,10 @@ class Waiting:
         if behind is not None:
             behind.append(task.id)
             return self._ask_later(now)
-        return self._read_first(task, referred, resolved, now)
+        if not self.ahead.applies(task, self._queue.count + len(self._readers)):
+            return self._read_first(task, referred, resolved, now)
+        effects = self._read_ahead(task, referred, now) if self.ahead.admit(task) else []
+        return effects + self._ask_later(now) + self._look_later(now)
 
     def _read_first(
         self, task: Task, referred: Referred, resolved: Callable[[Any, Millis], Effects], now: Millis
@@ -193,8 +208,47 @@ class Waiting:
     def leave(self, task: Task, now: Millis) -> Effects:
         """A task that reads its references is not wanted any more."""
         effects = self._operations.cancel(task.reading)
+        self.ahead.has_read(task)
         referred = self._readers.pop(task.id, None)
         return effects if referred is None else effects + self._go_on(referred, now)
+
+    # ------------------------------------------------------------ behind a long queue
+
+    def _read_ahead(self, task: Task, referred: Referred, now: Millis) -> Effects:
+        """Fetch what a task refers to, without waiting for keys; then it is the first to go on."""
+        self._behind[referred], self._readers[task.id] = deque([task.id]), referred
+
+        def fetched(found: list[AnyLattice | None], later: Millis) -> Effects:
+            del self._readers[task.id]
+            self.ahead.has_read(task, found)
+            return self._go_on(referred, later) + self.read_on(later)
+
+        return self._operations.fetch(task, list(referred[1]), fetched, now)
+
+    def read_on(self, now: Millis) -> Effects:
+        """Let the tasks go on that there is room for ahead; not amid that, for a read may end at once."""
+        if self._reads_on:
+            return []
+        self._reads_on = True
+        effects = [effect for task in self.ahead.due() for effect in self.advance(task, now)]
+        self._reads_on = False
+        return effects
+
+    def hurry(self, wanted: Iterable[TaskId], now: Millis) -> Effects:
+        """A function waits for these, and what is queued before them may wait for that."""
+        tasks = filter(self.ahead.let_pass, filter(None, map(self._tasks.get, wanted)))
+        return [effect for task in tasks for effect in self.advance(task, now)]
+
+    def _look_later(self, now: Millis) -> Effects:
+        if self._looks_ahead or not self.ahead.windows:
+            return []
+        self._looks_ahead = True
+        return [SetTimer(AHEAD_TIMER, now + AHEAD_MS)]
+
+    def on_ahead_timer(self, now: Millis) -> Effects:
+        """Tasks may have been cancelled, or handed over."""
+        self._looks_ahead = False
+        return self.read_on(now) + self._look_later(now)
 
     # ------------------------------------------------------------ plans and functions
 

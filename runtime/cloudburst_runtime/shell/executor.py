@@ -27,6 +27,7 @@ from cloudburst_runtime.errors import RuntimeUnavailable
 from cloudburst_runtime.executor import arrears, fusion, runner, stealing, suspension
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
+from cloudburst_runtime.executor.decodings import Decodings
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.loading import with_imports
 from cloudburst_runtime.executor.printed import Streams
@@ -72,7 +73,7 @@ from cloudburst_runtime.shell.imports import ImportClock
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.lending import Lending, StoredLending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
-from cloudburst_runtime.shell.memory import check, places
+from cloudburst_runtime.shell.memory import check, places, total
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
@@ -104,6 +105,9 @@ FRESH_MS = 0.25
 
 UNREPORTED_MS = 25.0
 """Nobody need be told that a call still runs which has not run for so long."""
+
+DECODED_SHARE = 1 / 8
+"""Of all memory: so much an executor keeps for references that need no copy."""
 
 UNHEARD = 0
 """The number of operations whose replies nobody waits for."""
@@ -152,7 +156,7 @@ class ExecutorProcess:
             self._dropped,
             self._share,
             self._soon,
-            self.core.cache.derived,
+            Decodings(self.core.cache.derived, config.within_limit(int(DECODED_SHARE * total()))).get,
             self._lending.lend,
         )
         self._stored = StoredLending(self.sandbox.function_name)

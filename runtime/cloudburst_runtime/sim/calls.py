@@ -105,6 +105,11 @@ def drive_referring(world: World) -> list[str]:
     return [*_drive(world, sessions.fill_referring), *checkers.begun_once(world.begun)]
 
 
+def drive_scattered(world: World) -> list[str]:
+    """Run it with volleys that refer to many keys."""
+    return _drive(world, sessions.fill_scattered)
+
+
 def drive_assorted(world: World) -> list[str]:
     """The same with DAGs, batches and output keys."""
     return [*_drive(world, sessions.fill_assorted), *checkers.begun_once(world.begun)]

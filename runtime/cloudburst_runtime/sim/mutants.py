@@ -61,6 +61,12 @@ class _Forgetful(ExecutorCore):
         self.past.__class__ = _ForgetfulPast
 
 
+class _Stalling(ExecutorCore):
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
+        self.waiting.read_on = lambda now: []  # type: ignore[method-assign]
+
+
 class _Keeping(ExecutorCore):
     asked_by: type = Shed
 
@@ -445,6 +451,11 @@ MUTANTS: dict[str, Mutant] = {
     ),
     "executor-neglects": Mutant(
         "what has run of a row that ends early is not reported", executor=_Neglecting, scenario="many"
+    ),
+    "executor-stalls": Mutant(
+        "nobody takes the place of calls that have read ahead",
+        executor=_Stalling,
+        scenario="scattered/ahead",
     ),
     "cache-ignores-floor": Mutant("a cache shows entries older than the session", executor=_Stale),
     "cache-overlooks-gap": Mutant("a cache takes a gap in its updates for none", executor=_Deaf),

@@ -116,6 +116,7 @@ def _executor(executor: ExecutorProcess) -> dict[str, object]:
     core = executor.core
     return {
         "tasks": list(core.tasks),
+        "windows": core.waiting.ahead.windows,
         "operations": list(core.operations.pending),
         "versions": list(core.operations.snapshots.kept),
         "store requests": core.cache.outstanding,

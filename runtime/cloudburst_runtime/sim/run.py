@@ -86,6 +86,9 @@ LISTING = "listing"
 MANY = "many"
 """The scenario of many calls, which travel together."""
 
+SCATTERED = "scattered"
+"""The same of calls that refer to a key each."""
+
 WEBS = "webs"
 """The same of several functions, whose results many other calls wait for."""
 
@@ -154,12 +157,16 @@ TOTALS = "totals"
 NESTED = "nested"
 """How the names of those begin in which functions wait for calls of their own."""
 
+AHEAD = "/ahead"
+"""After the name of a scenario: one call at a time reads its references ahead."""
+
 FIRST = "/first"
 """After the name of a scenario: calls that have waited for their lease leave together."""
 
 IN_COMPANY = (
     KEYED_MANY,
     MANY,
+    SCATTERED,
     WEBS,
     HASTY,
     PARTS,
@@ -178,6 +185,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + STORES: calls.drive_several,
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
+    SCATTERED: calls.drive_scattered,
     WEBS: calls.drive_webs,
     HASTY: calls.drive_hasty,
     PARTS: shuffles.drive,
@@ -223,6 +231,7 @@ SCENARIOS |= {
     name.replace("atomic", "atomic" + HEAVY): drive for name, drive in SCENARIOS.items() if "atomic" in name
 }
 SCENARIOS |= {name + FIRST: SCENARIOS[name] for name in (MANY, WEBS, LOADS, RELIEF, "dsc" + VOLLEYS)}
+SCENARIOS |= {name + AHEAD: SCENARIOS[name] for name in (SCATTERED, "atomic" + VOLLEYS)}
 
 
 class Report(NamedTuple):
@@ -243,8 +252,12 @@ def run(
 ) -> Report:
     """Run a seed, in the scenario that is to notice the mutant, and check what its clients saw."""
     scenario = scenario or mutant.scenario
-    plan, config = _setting(seed, scenario.removesuffix(FIRST), faults.plan(seed, profile))
+    plan, config = _setting(
+        seed, scenario.removesuffix(FIRST).removesuffix(AHEAD), faults.plan(seed, profile)
+    )
     config = replace(config, first_volley_min=2 if scenario.endswith(FIRST) else 0)
+    if scenario.endswith(AHEAD):
+        config = replace(config, ahead_min=1, ahead_bytes_max=0)
     world = World(seed, plan, faults.with_or_without_riding(seed, config), mutant, trace)
     try:
         violations = SCENARIOS[scenario](world)

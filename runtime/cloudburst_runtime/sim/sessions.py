@@ -86,6 +86,24 @@ def fill_referring(session: Session) -> None:
     session.to_do += [partial(session.put, key), session.wait, *[volley, session.wait] * (VOLLEYS // 2)]
 
 
+def fill_scattered(session: Session) -> None:
+    """Volleys in which each call refers to another key; some are put only afterwards, some calls given up."""
+    random = session.random
+
+    def volley(keys: list[str]) -> None:
+        rows = [[Given("ref", key), session.unique()] for key in random.sample(keys, len(keys))]
+        for op in session.call_all(random.choice(("plain", "slow")), rows):
+            if random.random() < 0.2:
+                session.cancel_after(random.choice((2.0, 300.0)) * random.random(), op)
+        for key in keys[:2]:
+            session.put(key)
+
+    for _ in range(3):
+        keys = [f"late/{session.unique()}" for _ in range(random.randint(4, 16))]
+        session.to_do += [partial(session.put, key) for key in keys[2:]]
+        session.to_do += [session.wait, partial(volley, keys), session.wait]
+
+
 def fill_assorted(session: Session) -> None:
     """The same of calls that need not end with their first run: DAGs, batches, some with an output key."""
     random = session.random

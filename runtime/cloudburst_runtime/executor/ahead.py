@@ -1,0 +1,118 @@
+"""How far ahead of their turn the references of queued calls are read; the other calls wait here, in order.
+
+Law: so many of a client's calls may have their values, or have asked for them, as fit into some megabytes:
+a map over all keys is not to have the whole store sent at once. Only reads that are sure to be answered
+count, so no call is held back by another that waits for a key. Calls that have begun, or pass others in the
+`queue`, are not held back at all; nor one that a function would run itself (`inlining`).
+
+Nobody knows how large values are before some have come. So a window begins narrow, and is one wider with each
+answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988).
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict, deque
+from collections.abc import Iterable, Iterator
+
+from cloudburst_runtime.config import Config
+from cloudburst_runtime.executor.tasks import Task
+from cloudburst_runtime.ids import PeerName, TaskId
+from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices.wrap import private_bytes
+
+WIDTH_MAX = 2_048
+
+
+class _Window:
+    """How many tasks may be ahead, and about how many bytes each has; those that read, that have read and are
+    queued, and that wait for room."""
+
+    __slots__ = ("bytes_each", "queued", "reading", "waiting", "width")
+
+    def __init__(self, width: int) -> None:
+        self.width, self.bytes_each = width, 0.0
+        self.reading: set[TaskId] = set()
+        self.queued: deque[TaskId] = deque()
+        self.waiting: OrderedDict[TaskId, None] = OrderedDict()
+
+
+class ReadAhead:
+    """That of one executor.
+
+    Parameters
+    ----------
+    config
+        For ``ahead_min`` and ``ahead_bytes_max``. Shared memory counts if the store may have to load it.
+    tasks
+        The executor's.
+
+    Attributes
+    ----------
+    windows
+        By client; one lasts while it has tasks.
+    """
+
+    def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
+        self._width_min, self._bytes_max = config.ahead_min, config.within_limit(config.ahead_bytes_max)
+        self._counts_shared = bool(config.state_dir) or config.memory_bytes_max is not None
+        self._tasks = tasks
+        self.windows: dict[PeerName, _Window] = {}
+
+    def applies(self, task: Task, before: int) -> bool:
+        """Whether a task is to have a place in a window before it reads; so many are ``before`` it."""
+        if before < self._width_min and task.id.client not in self.windows:
+            return False
+        has_begun = task.inputs or task.unused or task.hops
+        return not (task.has_read_ahead or has_begun or task.header.urgent or task.is_sequel)
+
+    def admit(self, task: Task) -> bool:
+        """Whether it may read now, and counts until it `has_read`; else it waits until it is `due`."""
+        window = self.windows.get(client := task.id.client)
+        if window is None:
+            window = self.windows[client] = _Window(self._width_min)
+        if task.id in window.waiting or not self._has_room(window):
+            window.waiting[task.id] = None
+            return False
+        window.reading.add(task.id)
+        return True
+
+    def has_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> None:
+        """Its read is over, or given up."""
+        task.has_read_ahead = True
+        window = self.windows.get(task.id.client)
+        if window is None or task.id not in window.reading:
+            return
+        window.reading.remove(task.id)
+        nbytes = sum(each.nbytes if self._counts_shared else private_bytes(each) for each in found if each)
+        window.bytes_each += (nbytes - window.bytes_each) / self._width_min
+        fit = int(self._bytes_max / max(1.0, window.bytes_each))
+        window.width = max(self._width_min, min(window.width + 1, fit, WIDTH_MAX))
+
+    def is_queued(self, task: Task) -> None:
+        """One that has read ahead counts again, until it leaves the queue."""
+        if (window := self.windows.get(task.id.client)) is not None:
+            window.queued.append(task.id)
+
+    def let_pass(self, task: Task) -> bool:
+        """If a task waits here, it does so no more; whether it did."""
+        window = self.windows.get(task.id.client)
+        if window is None or window.waiting.pop(task.id, False) is False:
+            return False
+        task.has_read_ahead = True
+        return True
+
+    def due(self) -> Iterator[Task]:
+        """The tasks that there is room for now; each is to be moved on before the next one is drawn."""
+        for client, window in list(self.windows.items()):
+            while self._has_room(window) and window.waiting:
+                if (task := self._tasks.get(window.waiting.popitem(last=False)[0])) is not None:
+                    yield task
+            if not (window.waiting or window.reading or window.queued):
+                del self.windows[client]
+
+    def _has_room(self, window: _Window) -> bool:
+        """Tasks leave the queue in many ways, and mostly in their order: so only the first is looked at."""
+        queued, tasks = window.queued, self._tasks
+        while queued and ((task := tasks.get(queued[0])) is None or task.state != "queued"):
+            queued.popleft()
+        return len(window.reading) + len(queued) < window.width

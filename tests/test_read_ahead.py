@@ -1,0 +1,104 @@
+"""An executor reads the references of a long queue only so far ahead, and nothing waits for ever for that."""
+
+import pytest
+
+from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor.tasks import Suspend
+from cloudburst_runtime.executor.waiting import AHEAD_TIMER
+from cloudburst_runtime.ids import TaskId
+from cloudburst_runtime.lattices import LWW
+from cloudburst_runtime.messages import Args, Call, Cancel, Entry, Get, GetReply, Header, Ref, Summon
+from cloudburst_runtime.values import Value, encode
+from tests.executor_bench import SINGLE, Bench, messages, shed
+
+WIDTH, CALLS, SIZE = 4, 100, 1_000
+
+
+class Reading(Bench):
+    """With a store that answers at once; it has all keys but those that begin with "absent"."""
+
+    def __init__(self, fit=0):
+        self.asked = []
+        super().__init__(ahead_min=WIDTH, ahead_bytes_max=fit * SIZE)
+
+    def take(self, event):
+        effects = super().take(event)
+        for _, get in messages(effects, Get):
+            [key] = get.keys
+            if not key.startswith("absent"):
+                self.asked.append(key)
+                entry = Entry(0, LWW(1, "c1", Value(bytes(SIZE))))
+                self.tell("node", GetReply(get.req, [entry], 1, epoch=1))
+            elif not get.wait:
+                self.tell("node", GetReply(get.req, [None], 1, epoch=1))
+        return effects
+
+    def refer(self, number, key="", client="c1", **header):
+        args = Args(encode(((None,), {})), [Ref(0, key or f"k{number}")])
+        self.tell(client, Call(Header(client, number, 0, SINGLE, ["e1"], **header), 0, args))
+
+    def state(self, number, client="c1"):
+        return self.core.tasks[TaskId(client, number, 0, 0)].state
+
+
+@pytest.fixture
+def crowded():
+    bench = Reading()
+    for number in range(CALLS):
+        bench.refer(number)
+    return bench
+
+
+@pytest.mark.parametrize("fit", [0, 20])
+def test_few_values_are_here_at_a_time_and_all_calls_run_in_order(fit):
+    bench, order, most = Reading(fit), [], 0
+    for number in range(CALLS):
+        bench.refer(number)
+    while bench.core.running:
+        order += [task.id.number for task in bench.core.running]
+        assert {(task.hits, task.misses) for task in bench.core.running} == {(0, 1)}
+        most = max(most, len(bench.asked) - len(order))
+        bench.ran()
+    assert order == list(range(CALLS))
+    assert bench.asked == [f"k{number}" for number in order]
+    assert max(fit - 1, WIDTH) <= most <= max(fit, WIDTH) + WIDTH
+    assert not bench.core.waiting.ahead.windows
+
+
+def test_calls_that_wait_for_keys_hold_nobody_back():
+    bench = Reading()
+    for number in range(CALLS):
+        bench.refer(number, f"absent{number}")
+    bench.refer(CALLS)
+    assert bench.state(CALLS) == "running"
+
+
+def test_what_many_want_is_read_once(crowded):
+    for number in range(CALLS, 2 * CALLS):
+        crowded.refer(number, "common")
+    while crowded.core.running:
+        crowded.ran()
+    assert (crowded.asked.count("common"), crowded.core.tasks) == (1, {})
+
+
+def test_an_urgent_call_and_that_of_another_client_are_not_held_back(crowded):
+    crowded.refer(CALLS, urgent=True)
+    crowded.refer(CALLS + 1, client="c2")
+    assert crowded.state(CALLS - 1) == "waiting"
+    assert crowded.state(CALLS) == crowded.state(CALLS + 1, "c2") == "queued"
+
+
+@pytest.mark.parametrize("is_here", [True, False], ids=["here", "elsewhere"])
+def test_nor_one_that_a_function_would_run_itself(crowded, is_here):
+    wanted = [TaskId("c1", CALLS - 1, 0, 0)]
+    crowded.take(Suspend(iter(wanted))) if is_here else crowded.tell("c1", Summon("e2", wanted))
+    assert crowded.state(CALLS - 1) == "queued"
+
+
+@pytest.mark.parametrize("is_cancelled", [True, False], ids=["cancelled", "handed over"])
+def test_others_take_the_place_of_those_that_leave_without_a_run(crowded, is_cancelled):
+    for task in list(crowded.core.runner.queue):
+        crowded.tell("c1", Cancel("c1", task.id.number, 0)) if is_cancelled else shed(crowded, "e2")
+    assert not crowded.core.runner.queue.count
+    crowded.take(Timer(AHEAD_TIMER))
+    assert crowded.core.runner.queue.count == WIDTH
