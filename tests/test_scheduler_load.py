@@ -476,6 +476,14 @@ class TestStandstill:
         told = sent(effects, Standstill, to="c1") + self.report(world, "e1")
         assert told == [Standstill(2, ["outer"], ["inner"])] * still_waits
 
+    def test_it_is_none_while_runs_end_on_top_of_a_function_that_waits(self) -> None:
+        world, told = self.full(), []
+        for step in range(60):
+            world.wait(100.0)
+            effects = world.say("e2", Load(0, "outer", calling=True, ran=min(step, 30)))
+            told += [step for _ in sent(effects, Standstill, to="c1") + self.report(world, "e1")]
+        assert told == [40]
+
     def test_it_is_none_while_there_may_be_more(self) -> None:
         world = self.full(executors_max=3)
         for _ in range(30):

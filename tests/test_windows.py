@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.client import windows
 from cloudburst_runtime.client.calls import CancelCall
+from cloudburst_runtime.client.inlining import LASTS_MS
 from cloudburst_runtime.client.session import ClientSession
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, SetTimer, Timer
@@ -257,3 +258,11 @@ def test_so_do_calls_that_each_refer_to_another_key():
 
 def test_urgent_ones_do_not_wait_here():
     assert len(lost_twice(2 * WIDTH, urgent=True)[1]) == 2 * WIDTH
+
+
+def test_a_function_on_top_of_another_may_run_its_calls_no_longer_than_any() -> None:
+    """Its window is seen to otherwise: of a race it might run a call that ends only once the winner has."""
+    permit = Bench().core.permit
+    permit.note_inlined(0.0)
+    permit.suspend()
+    assert (permit.holds(LASTS_MS / 2), permit.holds(LASTS_MS)) == (True, False)

@@ -174,7 +174,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     printed_bytes_max: int = 1_048_576
     """What is kept of one call's stdout, and of its stderr."""
     cache_bytes_max: int = 256 * 1024 * 1024
-    """How much one executor's cache holds, `within_limit`."""
+    """How much one executor's cache holds, `within_memory_limit`."""
     arena_bytes_max: int | None = None
     """How much shared memory large values may take; None: three quarters of what there is; 0: none, they
     travel in the messages. Those that are spilled to disk may take a third as much there."""
@@ -235,12 +235,12 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     hot_key_operations_per_s: float = 1_000.0
     """A key that is read and written more often than this on each of its stores is kept by one more."""
 
-    def within_limit(self, nbytes: int) -> int:
+    def within_memory_limit(self, nbytes: int) -> int:
         """How much of these an executor may keep for one purpose: a tenth of its memory at most.
 
         Examples
         --------
-        >>> Config().within_limit(500), Config(executor_memory_bytes=1_000).within_limit(500)
+        >>> Config().within_memory_limit(500), Config(executor_memory_bytes=1_000).within_memory_limit(500)
         (500, 100)
         """
         return min(nbytes, self.executor_memory_bytes // 10 or nbytes)

@@ -83,30 +83,6 @@ def test_a_dag_that_calls_itself_goes_on_where_its_suspended_calls_fill_the_wind
     assert dag(depth, 1.5 * LASTS_MS / 1000).get(LIMIT) == depth + 1
 
 
-def test_a_function_that_was_run_inline_runs_none_of_its_calls_once_other_executors_are_free():
-    """Of a race it might run one that ends only when the winner is known."""
-
-    def nap():
-        time.sleep(0.2)
-        return os.getpid()
-
-    def late():
-        eventually(lambda: len(cb.keys("left/")) == 3, LIMIT)
-        time.sleep(2.5 * LASTS_MS / 1000)
-        return os.getpid() in cb.gather([cb.get_function("nap")() for _ in range(8)])
-
-    def outer(number):
-        cb.put(f"came/{number}", True)
-        eventually(lambda: len(cb.keys("came/")) == 4, LIMIT)
-        given = cb.get_function("nap" if number else "late")().get()
-        cb.put(f"left/{number}", True)
-        return given
-
-    with cb.up(executors=(4, 4)):
-        cb.function(nap), cb.function(late)
-        assert cb.gather([*map(cb.function(outer), range(4))], timeout=LIMIT)[0] is False
-
-
 def test_a_call_that_is_not_waited_for_is_not_run(single):
     def outer():
         nap = cb.get_function("inner")

@@ -68,7 +68,7 @@ class CacheCore:
     Parameters
     ----------
     config
-        For ``cache_bytes_max``, ``memory_bytes_max`` and ``resend_ms``.
+        For ``cache_bytes_max``, ``executor_memory_bytes``, ``memory_bytes_max`` and ``resend_ms``.
     name
         The writer's name; no other process may ever write to the same store under it.
     clock
@@ -115,7 +115,7 @@ class CacheCore:
         self._next_req = next_req
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
-        bytes_max = config.within_limit(config.cache_bytes_max) if caching else config.cache_bytes_max
+        bytes_max = config.within_memory_limit(config.cache_bytes_max) if caching else config.cache_bytes_max
         self._shelf = shelf = Shelf(bytes_max, config.memory_bytes_max, not caching)
         self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}

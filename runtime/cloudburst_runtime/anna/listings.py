@@ -8,9 +8,8 @@ from __future__ import annotations
 import itertools
 from collections.abc import Container
 from dataclasses import dataclass, field
-from typing import Any
 
-from msgspec.structs import astuple
+from msgspec.structs import replace
 
 from cloudburst_runtime.anna.records import Records
 from cloudburst_runtime.ids import PeerName
@@ -115,7 +114,6 @@ def without(listed: KeysReply, keys: Container[str]) -> KeysReply:
     >>> without(KeysReply(1, ["a", "b"], ["lww", "set"], [], [], [], []), {"a"})
     KeysReply(req=1, keys=['b'], lattices=['set'], ...)
     """
-    req, *columns, _ = astuple(listed)
     stays = [key not in keys for key in listed.keys]
-    left: list[Any] = [list(itertools.compress(column, stays)) for column in columns]
-    return KeysReply(req, *left)
+    columns = ("keys", "lattices", "sizes", "readers", "versions", "replicas")
+    return replace(listed, **{name: [*itertools.compress(getattr(listed, name), stays)] for name in columns})

@@ -79,16 +79,11 @@ class Surveyor(Partner):
             return self._wait_for_ring(Received(peer, message))
         others = self._others()
         event, epoch = Received(peer, message), self._ring().epoch
-        if self._is_store(peer):
-            return self._own_keys(event, message.epoch, now)
-        if not others:
-            return list(self.replica.handle(event, now))
-        return self.pulls.ask_further(event, replace(message, epoch=epoch), others, now)
-
-    def _own_keys(self, event: Received, epoch: int, now: Millis) -> Effects:
-        """The first effect has what is here, for a list that is made by the ring of this epoch."""
+        if others and not self._is_store(peer):
+            return self.pulls.ask_further(event, replace(message, epoch=epoch), others, now)
         effects: Effects = list(self.replica.handle(event, now))
-        effects[0].message.strays = epoch != self._ring().epoch or self.reconciler.has_strays
+        if self._is_store(peer):
+            effects[0].message.strays = message.epoch != epoch or self.reconciler.has_strays
         return effects
 
     def _on_keys_reply(self, peer: PeerName, message: KeysReply, now: Millis) -> Effects:
@@ -96,14 +91,14 @@ class Surveyor(Partner):
         if event is None:
             return []
         asked: Any = event.message
-        mine, *more = self._own_keys(event, self._ring().epoch, now)
-        replies = [mine.message, *replies]
+        mine, *more = self.replica.handle(event, now)
+        replies = [mine.message, *replies]  # type: ignore[union-attr]
         merge = merged_names if asked.bare else merged_keys
         listed = merge(asked.req, replies, asked.limit)
-        has_strays = any(reply.strays for reply in replies)
-        if doubtful := listed.keys if has_strays else self._ring().beyond_two(listed.keys):
-            question = Fates(0, doubtful)
-            return [*self.pulls.ask_further(event, question, self._others(), now, listed, question), *more]
+        has_strays = self.reconciler.has_strays or any(reply.strays for reply in replies)
+        question = Fates(0, listed.keys if has_strays else self._ring().beyond_two(listed.keys))
+        if question.keys:
+            return [*self.pulls.ask_further(event, question, self._others(), now, (listed, question)), *more]
         return [Send(event.peer, listed), *more]
 
     def _on_fates(self, peer: PeerName, message: Fates, now: Millis) -> Effects:
@@ -113,7 +108,7 @@ class Surveyor(Partner):
         event, replies = self.pulls.take_reply(message)
         if event is None:
             return []
-        listed, question, *theirs = replies
+        (listed, question), *theirs = replies
         gone = deleted_keys([fates(self.replica.records, question), *theirs])
         return [Send(event.peer, without(listed, gone) if gone else listed)]
 

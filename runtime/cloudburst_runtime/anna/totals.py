@@ -12,7 +12,7 @@ nothing is lost.
 
 Tallies of maps are dropped, too, when they have too many totals together: their keys may be long deleted.
 Each name takes room in the store, though; so a map that is written again makes room for its like, and is the
-last to go from then on.
+last to go from then on. That room has no ceiling.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from __future__ import annotations
 import math
 from collections import OrderedDict
 from itertools import islice
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, PeerName
@@ -48,6 +48,13 @@ class Tally:
         self.writer = writer
         self.sums: Sums = {}
         self.came_back = False
+
+
+class _Dropped(NamedTuple):
+    """The tally of a map, and how many totals it had."""
+
+    generation: Micros
+    size: int
 
 
 class Draft(Record, frozen=True):
@@ -79,8 +86,8 @@ class Totals:
         self._lives = 0
         self._tallies: dict[str, Tally] = {}
         self._tallies_max = tallies_max
-        self._sums, self._sums_max = 0, sums_max
-        self._went: OrderedDict[str, tuple[Micros, int]] = OrderedDict()  # of maps: generation, and size
+        self._count, self._room = 0, sums_max
+        self._went: OrderedDict[str, _Dropped] = OrderedDict()
 
     def generation(self, key: str) -> Micros:
         """The generation of the key's tally; 0 if there is none."""
@@ -106,16 +113,16 @@ class Totals:
         """The store has the draft, or may have it."""
         tally, before = draft.tally, self._tallies.pop(key, None)
         if before is not None:
-            self._sums -= len(before.sums)
-        elif (went := self._went.pop(key, None)) is not None and went[0] == tally.generation:
-            self._sums_max += 2 * went[1]
+            self._count -= len(before.sums)
+        elif (went := self._went.pop(key, None)) is not None and went.generation == tally.generation:
+            self._room += 2 * went.size
             tally.came_back = True
         tally.sums.update(draft.sums)
-        self._sums += len(tally.sums)
+        self._count += len(tally.sums)
         self._tallies[key] = tally
         if len(self._tallies) > self._tallies_max:  # half at once: names are few
             self._drop(list(islice(self._tallies, self._tallies_max // 2)))
-        elif self._sums > self._sums_max + len(self._tallies):
+        elif self._count - len(self._tallies) > self._room:
             self._drop_maps(key)
 
     def abandon(self, key: str) -> None:
@@ -124,16 +131,16 @@ class Totals:
 
     def _drop_maps(self, latest: str) -> None:
         """The oldest, until half of the room is left. If the latest takes more, there is more."""
-        self._sums_max = max(self._sums_max, 2 * len(self._tallies[latest].sums))
-        excess = self._sums - len(self._tallies) - self._sums_max
+        self._room = max(self._room, 2 * len(self._tallies[latest].sums))
+        excess = self._count - len(self._tallies) - self._room
         if excess <= 0:
             return
-        keys, excess = [], excess + self._sums_max // 2
+        keys, excess = [], excess + self._room // 2
         for key, tally in sorted(self._tallies.items(), key=lambda item: item[1].came_back):
             if len(tally.sums) > 1 and excess > 0 and key != latest:
                 keys.append(key)
                 excess -= len(tally.sums) - 1
-                self._went[key] = (tally.generation, len(tally.sums))
+                self._went[key] = _Dropped(tally.generation, len(tally.sums))
         while len(self._went) > self._tallies_max:
             self._went.popitem(last=False)
         self._drop(keys)
@@ -141,7 +148,7 @@ class Totals:
     def _drop(self, keys: list[str]) -> None:
         for key in keys:
             if (tally := self._tallies.pop(key, None)) is not None:
-                self._sums -= len(tally.sums)
+                self._count -= len(tally.sums)
         self._lives += 1
 
 

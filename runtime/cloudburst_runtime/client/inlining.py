@@ -44,6 +44,14 @@ class Permit:
         """Whether a function that waits may run its calls itself."""
         return now < self._until
 
+    def suspend(self) -> None:
+        """A function may have a call run on top of it, until it is to `resume`."""
+        self.suspended += 1
+
+    def resume(self) -> None:
+        """It goes on."""
+        self.suspended -= 1
+
     def note_inlined(self, now: Millis) -> None:
         """It has run one: the next ones need not go to another caller first."""
         self._until = now + LASTS_MS

@@ -130,7 +130,7 @@ class Windows:
         self._roomy[key] = None
         return True
 
-    def widen(self, now: Millis, has_suspended: bool = False) -> None:
+    def widen(self, now: Millis, has_suspended: bool) -> None:
         """Now and then: double the windows whose calls may be waiting for keys, or for those set back; and
         let one more into each if functions of this client are suspended."""
         for key, window in self.open.items():

@@ -53,7 +53,10 @@ class ReadAhead:
     """
 
     def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
-        self._width_min, self._bytes_max = config.ahead_min, config.within_limit(config.ahead_bytes_max)
+        self._width_min, self._bytes_max = (
+            config.ahead_min,
+            config.within_memory_limit(config.ahead_bytes_max),
+        )
         self._counts_shared = bool(config.state_dir) or config.memory_bytes_max is not None
         self._tasks = tasks
         self.windows: dict[PeerName, _Window] = {}
@@ -63,10 +66,10 @@ class ReadAhead:
         if before < self._width_min and task.id.client not in self.windows:
             return False
         has_begun = task.inputs or task.unused or task.hops
-        return not (task.has_read_ahead or has_begun or task.header.urgent or task.is_sequel)
+        return not (task.is_let_through or has_begun or task.header.urgent or task.is_sequel)
 
     def admit(self, task: Task) -> bool:
-        """Whether it may read now, and counts until it `has_read`; else it waits until it is `due`."""
+        """Whether it may read now, and counts until `note_read`; else it waits until it is `due`."""
         window = self.windows.get(client := task.id.client)
         if window is None:
             window = self.windows[client] = _Window(self._width_min)
@@ -76,9 +79,9 @@ class ReadAhead:
         window.reading.add(task.id)
         return True
 
-    def has_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> None:
+    def note_read(self, task: Task, found: Iterable[AnyLattice | None] = ()) -> None:
         """Its read is over, or given up."""
-        task.has_read_ahead = True
+        task.is_let_through = True
         window = self.windows.get(task.id.client)
         if window is None or task.id not in window.reading:
             return
@@ -88,7 +91,7 @@ class ReadAhead:
         fit = int(self._bytes_max / max(1.0, window.bytes_each))
         window.width = max(self._width_min, min(window.width + 1, fit, WIDTH_MAX))
 
-    def is_queued(self, task: Task) -> None:
+    def note_queued(self, task: Task) -> None:
         """One that has read ahead counts again, until it leaves the queue."""
         if (window := self.windows.get(task.id.client)) is not None:
             window.queued.append(task.id)
@@ -98,7 +101,7 @@ class ReadAhead:
         window = self.windows.get(task.id.client)
         if window is None or window.waiting.pop(task.id, False) is False:
             return False
-        task.has_read_ahead = True
+        task.is_let_through = True
         return True
 
     def due(self) -> Iterator[Task]:

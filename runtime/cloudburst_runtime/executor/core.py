@@ -372,8 +372,9 @@ class ExecutorCore:
 
     def _on_suspend(self, wanted: Iterable[TaskId], now: Millis) -> Effects:
         effects: Effects = []
-        if self.waiting.ahead.windows:
-            effects = self.waiting.hurry(wanted := list(wanted), now)
+        if self.waiting.ahead.windows:  # else only the first are drawn, as a rule
+            wanted = list(wanted)
+            effects = self.waiting.hurry(wanted, now)
         chosen = inlining.chosen(wanted, self.tasks, self.runner)
         return effects + self.runner.inline(chosen, now) if chosen else effects
 
@@ -558,7 +559,7 @@ class ExecutorCore:
             effects = after_row(effects)
         if not self.runner.running:  # an outcome may have fed a task of this very executor, and started it
             effects += self.runner.run_next(now)
-        if self.waiting.ahead.windows:
+        if self.waiting.ahead.windows:  # a call more would show in each run
             effects += self.waiting.read_on(now)
         effects = self.departures.after_run(effects)
         run_ms = outcomes[0].ended - outcomes[0].started

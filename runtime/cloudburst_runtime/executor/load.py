@@ -258,11 +258,7 @@ class LoadWatch:
         was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, ahead, counts)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
-        load.called, load.cleared, load.ran = (
-            list(event.called),
-            cleared,
-            runner.ran_count if event.calling else 0,
-        )
+        load.called, load.cleared, load.ran = list(event.called), cleared, runner.ran_count
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
@@ -346,7 +342,7 @@ class LoadWatch:
         if not self._is_held(runner, now):
             return self._free_again()
         load_ms = self.loading.until_helped(runner.running)
-        running, ran = name_of_first(runner.running), runner.ran_count if calling else 0
+        running, ran = name_of_first(runner.running), runner.ran_count
         return [Send(NODE, Load(0, running, calling=calling, load_ms=load_ms, ran=ran))]
 
     def _is_held(self, runner: Runner, now: Millis) -> bool:

@@ -184,7 +184,7 @@ class Task(msgspec.Struct, eq=False, gc=False):
     """For its step, if the runtime is traced (`shell.tracing`)."""
     builds: list[FunctionSpec] = _NO_ITEMS
     """Of a task that is of no call: the functions that it is to load (`building`)."""
-    has_read_ahead: bool = False
+    is_let_through: bool = False
     """Whether its references were fetched into the cache, or need not wait for that (`ahead`)."""
 
     def hear(self, floor: Vector) -> None:

@@ -85,7 +85,7 @@ class Waiting:
         self._operations = operations
         self._ready, self._queue = runner.add, runner.queue
         self.ahead = ReadAhead(config, tasks)
-        self._reads_on = self._looks_ahead = False
+        self._reads_on = self._ahead_armed = False
         self._fail = fail
         self._armed = False
         self._absent: dict[PeerName, int] = {}
@@ -133,8 +133,8 @@ class Waiting:
             task.function = self._catalog.use(key)
             if task.function is None:
                 return self._fetch(task, key, now)
-        if task.has_read_ahead:
-            self.ahead.is_queued(task)
+        if task.is_let_through:
+            self.ahead.note_queued(task)
         return self._ready(task, now)
 
     def next_try(self, task: Task, failure: Failure | None, now: Millis) -> Effects:
@@ -208,7 +208,7 @@ class Waiting:
     def leave(self, task: Task, now: Millis) -> Effects:
         """A task that reads its references is not wanted any more."""
         effects = self._operations.cancel(task.reading)
-        self.ahead.has_read(task)
+        self.ahead.note_read(task)
         referred = self._readers.pop(task.id, None)
         return effects if referred is None else effects + self._go_on(referred, now)
 
@@ -220,7 +220,7 @@ class Waiting:
 
         def fetched(found: list[AnyLattice | None], later: Millis) -> Effects:
             del self._readers[task.id]
-            self.ahead.has_read(task, found)
+            self.ahead.note_read(task, found)
             return self._go_on(referred, later) + self.read_on(later)
 
         return self._operations.fetch(task, list(referred[1]), fetched, now)
@@ -240,14 +240,14 @@ class Waiting:
         return [effect for task in tasks for effect in self.advance(task, now)]
 
     def _look_later(self, now: Millis) -> Effects:
-        if self._looks_ahead or not self.ahead.windows:
+        if self._ahead_armed or not self.ahead.windows:
             return []
-        self._looks_ahead = True
+        self._ahead_armed = True
         return [SetTimer(AHEAD_TIMER, now + AHEAD_MS)]
 
     def on_ahead_timer(self, now: Millis) -> Effects:
         """Tasks may have been cancelled, or handed over."""
-        self._looks_ahead = False
+        self._ahead_armed = False
         return self.read_on(now) + self._look_later(now)
 
     # ------------------------------------------------------------ plans and functions

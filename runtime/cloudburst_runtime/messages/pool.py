@@ -58,7 +58,7 @@ class Load(Wire, tag=83):
     ``queued``. ``computed``, of one that is free again: the function of the last call that it took over, if
     that computed more than slept. ``needs``: what may take another executor long to load, by those of
     ``functions`` that have any (`executor.needs`). ``cleared``: such functions that were seen to sleep, or to
-    load quickly after all. ``ran``, of one that is ``calling``: how many runs have ended there.
+    load quickly after all. ``ran``, looked at if it is ``calling``: how many runs have ended there.
     """
 
     queued: int

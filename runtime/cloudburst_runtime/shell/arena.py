@@ -2,8 +2,8 @@
 
 Law: a segment is written only under its exclusive lock, and named to others only when it is complete. What
 does not fit (the arenas' limit, a full ``/dev/shm``, more segments than the table has lines) stays in the
-message: it is slower, and takes more memory; if there is none for that either, it is an error. Clients and
-executors `spill` it to disk first.
+message: it is slower, and takes more memory; if there is none for that either, it is an error. All but large
+functions `spill` to disk first.
 
 What lies here already need not be written again (`repeats`).
 

@@ -46,7 +46,7 @@ class Depot:
     Parameters
     ----------
     runtime, name, config
-        As of `Spilling`.
+        The runtime's directory, the client's name, and the limits of arenas.
     """
 
     def __init__(self, runtime: str, name: str, config: Config) -> None:

@@ -156,7 +156,7 @@ class ExecutorProcess:
             self._dropped,
             self._share,
             self._soon,
-            Decodings(self.core.cache.derived, config.within_limit(int(DECODED_SHARE * total()))).get,
+            Decodings(self.core.cache.derived, config.within_memory_limit(int(DECODED_SHARE * total()))).get,
             self._lending.lend,
         )
         self._stored = StoredLending(self.sandbox.function_name)

@@ -96,10 +96,10 @@ class Waits:
         with loop.lock:
             calls = wanted.next()
         try:
-            permit.suspended += 1
+            permit.suspend()
             has_run = inplace.inline(task for _, task in tasks_of(calls))
         finally:
-            permit.suspended -= 1
+            permit.resume()
         if has_run:
             permit.note_inlined(now_ms())
             loop.glance()

@@ -23,7 +23,7 @@ from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.values import Value
 
 FILL_MAX = 1 / 3
-"""Of what arenas may take: so by default a quarter of the disk's room, which a ``state_dir`` may need."""
+"""Of what arenas may take: by default a quarter of the room that the disk has besides what is `_promised`."""
 
 KEPT = arena_file.FURTHER + "kept"
 """After the name of a store: the node has an arena for functions, too."""

@@ -58,7 +58,7 @@ class InliningExecutor(CallingExecutor):
     def _nest(self, effect: Nest) -> None:
         self.world.met["inlined"] += 1
         self._below.append({name: getattr(self, name) for name in OF_A_RUN})
-        self.connected().client.core.permit.suspended += 1
+        self.connected().client.core.permit.suspend()
         self._walk, self.connected().on_result = None, lambda: None
         self._execute(Execute(effect.tasks))
         self._abandon_suspended()
@@ -69,7 +69,7 @@ class InliningExecutor(CallingExecutor):
         if type(event) is Ran and self._below and self.alive:
             vars(self).update(self._below.pop())
             permit = self.connected().client.core.permit
-            permit.suspended -= 1
+            permit.resume()
             permit.note_inlined(self.world.now)
             self._interrupt(Interrupt(self.core.running[0]))  # if it was cancelled meanwhile
             self.world.after(STEP_MS, self._report, self.code)

@@ -69,7 +69,7 @@ class _Narrow(ClientCore):
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
         widen = self.windows.widen
-        self.windows.widen = lambda now, *_: widen(now)  # type: ignore[method-assign]
+        self.windows.widen = lambda now, has_suspended: widen(now, False)  # type: ignore[method-assign]
 
 
 class _Mispicking(ClientCore):
