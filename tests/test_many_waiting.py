@@ -61,6 +61,8 @@ def waiting(count: int, kind: str = "lww") -> Runner:
     for number in range(1, count + 1):
         header = Header("c1", number, 0, JOIN.number, ["e1", "e2", "e2"], session=SESSIONS[kind]())
         effects = runner.tell("c1", Call(header, 0, Args(encode(((1,), {})), [Ref(0, f"k{number}")])))
+        if type(get := sent(effects)[-1]) is Get and not get.wait:  # it reads ahead first
+            effects = runner.tell("node", GetReply(get.req, [None], 1, epoch=1))
         assert type(sent(effects)[-1]) is (Recall if kind == "asking its home" else Get)
     return runner
 

@@ -19,7 +19,7 @@ class Reading(Bench):
 
     def __init__(self, fit=0):
         self.asked = []
-        super().__init__(ahead_min=WIDTH, ahead_bytes_max=fit * SIZE)
+        super().__init__(ahead_min=WIDTH, ahead_bytes_max=fit * SIZE, row_max=1)
 
     def take(self, event):
         effects = super().take(event)
@@ -71,6 +71,24 @@ def test_calls_that_wait_for_keys_hold_nobody_back():
         bench.refer(number, f"absent{number}")
     bench.refer(CALLS)
     assert bench.state(CALLS) == "running"
+
+
+def test_later_calls_without_references_do_not_pass_those_that_wait_for_room(crowded):
+    order = []
+    for number in range(CALLS, 2 * CALLS):
+        crowded.call(number, schedule=["e1"])
+    while crowded.core.running:
+        order += [task.id.number for task in crowded.core.running]
+        crowded.ran()
+    assert order == list(range(2 * CALLS))
+
+
+def test_of_calls_with_many_references_few_ask_before_it_is_known_how_large_those_are():
+    bench, asking = Bench(), 0
+    for number in range(CALLS):
+        refs = [Ref(slot, f"k{number}/{slot}") for slot in range(50)]
+        asking += len(messages(bench.call(number, args=Args(encode(((None,) * 50, {})), refs)), Get))
+    assert asking == 5
 
 
 def test_what_many_want_is_read_once(crowded):

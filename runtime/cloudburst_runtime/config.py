@@ -134,7 +134,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """More may as long as their steps hand each other no more than this together. And so much may pile up
     before running totals (`client.gates`)."""
     ahead_min: int = 32
-    """So many calls of one client that wait in an executor may have read their references in any case."""
+    """So many calls of one client that wait in an executor may have read their references in any case; fewer
+    if each has several."""
     ahead_bytes_max: int = 16 << 20
     """More may as long as these take no more than this together (`executor.ahead`)."""
     riding_bytes_max: int = 2_048

@@ -11,6 +11,7 @@ answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and cont
 
 from __future__ import annotations
 
+import math
 from collections import OrderedDict, deque
 from collections.abc import Iterable, Iterator
 
@@ -18,19 +19,24 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import PeerName, TaskId
 from cloudburst_runtime.lattices import AnyLattice
-from cloudburst_runtime.lattices.wrap import private_bytes
+from cloudburst_runtime.lattices.wrap import private_bytes, shared_bytes
 
 WIDTH_MAX = 2_048
+NARROWEST_SHARE = 1 / 8
+"""Of ``ahead_min``: so many may be ahead however many references each has, for others to steal."""
+SHARED_WEIGHT = 1 / 8
+"""What a byte in shared memory counts, if the store may have had to load it: nobody has a copy of that."""
 
 
 class _Window:
     """How many tasks may be ahead, and about how many bytes each has; those that read, that have read and are
     queued, and that wait for room."""
 
-    __slots__ = ("bytes_each", "queued", "reading", "waiting", "width")
+    __slots__ = ("bytes_each", "queued", "reading", "waiting", "width", "width_min")
 
     def __init__(self, width: int) -> None:
-        self.width, self.bytes_each = width, 0.0
+        self.width = self.width_min = width
+        self.bytes_each = 0.0
         self.reading: set[TaskId] = set()
         self.queued: deque[TaskId] = deque()
         self.waiting: OrderedDict[TaskId, None] = OrderedDict()
@@ -42,7 +48,7 @@ class ReadAhead:
     Parameters
     ----------
     config
-        For ``ahead_min`` and ``ahead_bytes_max``. Shared memory counts if the store may have to load it.
+        For ``ahead_min`` and ``ahead_bytes_max``, and whether the store has a disk.
     tasks
         The executor's.
 
@@ -57,13 +63,13 @@ class ReadAhead:
             config.ahead_min,
             config.within_memory_limit(config.ahead_bytes_max),
         )
-        self._counts_shared = bool(config.state_dir) or config.memory_bytes_max is not None
+        self._shared_weight = SHARED_WEIGHT if config.state_dir or config.memory_bytes_max else 0.0
         self._tasks = tasks
         self.windows: dict[PeerName, _Window] = {}
 
     def applies(self, task: Task, before: int) -> bool:
         """Whether a task is to have a place in a window before it reads; so many are ``before`` it."""
-        if before < self._width_min and task.id.client not in self.windows:
+        if before * _count_refs(task) < self._width_min and task.id.client not in self.windows:
             return False
         has_begun = task.inputs or task.unused or task.hops
         return not (task.is_let_through or has_begun or task.header.urgent or task.is_sequel)
@@ -72,7 +78,8 @@ class ReadAhead:
         """Whether it may read now, and counts until `note_read`; else it waits until it is `due`."""
         window = self.windows.get(client := task.id.client)
         if window is None:
-            window = self.windows[client] = _Window(self._width_min)
+            share = max(NARROWEST_SHARE, 1 / _count_refs(task))
+            window = self.windows[client] = _Window(math.ceil(share * self._width_min))
         if task.id in window.waiting or not self._has_room(window):
             window.waiting[task.id] = None
             return False
@@ -86,10 +93,10 @@ class ReadAhead:
         if window is None or task.id not in window.reading:
             return
         window.reading.remove(task.id)
-        nbytes = sum(each.nbytes if self._counts_shared else private_bytes(each) for each in found if each)
-        window.bytes_each += (nbytes - window.bytes_each) / self._width_min
+        nbytes = sum(private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each)
+        window.bytes_each += (nbytes - window.bytes_each) / window.width_min
         fit = int(self._bytes_max / max(1.0, window.bytes_each))
-        window.width = max(self._width_min, min(window.width + 1, fit, WIDTH_MAX))
+        window.width = max(window.width_min, min(window.width + 1, fit, WIDTH_MAX))
 
     def note_queued(self, task: Task) -> None:
         """One that has read ahead counts again, until it leaves the queue."""
@@ -119,3 +126,8 @@ class ReadAhead:
         while queued and ((task := tasks.get(queued[0])) is None or task.state != "queued"):
             queued.popleft()
         return len(window.reading) + len(queued) < window.width
+
+
+def _count_refs(task: Task) -> int:
+    assert task.args is not None
+    return len(task.args.refs)

@@ -423,7 +423,8 @@ class ExecutorCore:
                 told += [Send(task.id.client, each) for each in reports]
             given = [handover(task, self.clock.last, self.cache.floor) for task in run]
             handed.append(sending(place, given[0] if len(given) == 1 else Handovers(given)))
-        return handed + told + [Send(*question) for question in self.past.ask_ended(self.name)]
+        asked = [Send(*question) for question in self.past.ask_ended(self.name)]
+        return handed + told + asked + self.waiting.read_soon()
 
     def _is_light(self, name: str, version: int, source: Task) -> bool:
         """A function that has yet to run here may be a model, which each helper would load. And one that

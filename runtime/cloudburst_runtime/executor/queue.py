@@ -4,12 +4,14 @@ Law: clients take turns: who makes one call is not to wait for the thousands of 
 as many as fit in the longest that the client has waited for: nor are thousands to wait for a long call each.
 Of one client's tasks, what a call has begun, or what has waited at another executor, goes before calls that
 have not begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited
-elsewhere; else in order of readiness. Those of urgent calls go before all these. No operation costs more the
-more tasks there are, but to `Queue.remove` one from the middle.
+elsewhere; else in order of readiness, but that one which has read `ahead` has its place among them by its
+number. Those of urgent calls go before all these. No operation costs more the more tasks there are, but to
+put one into the middle, or `Queue.remove` it from there.
 """
 
 from __future__ import annotations
 
+from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, filterfalse, islice
@@ -26,7 +28,7 @@ URGENT, BEGUN, PREFERRED, FRESH = range(4)
 LATEST = 256
 """One that is to be removed is first looked for among so many that came last."""
 
-_is_cancelled = attrgetter("cancelled")
+_is_cancelled, _number = attrgetter("cancelled"), attrgetter("id.number")
 
 
 class Queue:
@@ -97,6 +99,8 @@ class Queue:
             lanes[PREFERRED].append(task)
         elif task.inputs or task.unused or task.hops:
             lanes[BEGUN].append(task)
+        elif task.is_let_through and not task.is_sequel:
+            insort(lanes[FRESH], task, key=_number)
         else:
             lanes[PREFERRED if task.is_sequel else FRESH].append(task)
         self.count += 1

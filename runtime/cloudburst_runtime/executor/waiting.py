@@ -239,6 +239,10 @@ class Waiting:
         tasks = filter(self.ahead.let_pass, filter(None, map(self._tasks.get, wanted)))
         return [effect for task in tasks for effect in self.advance(task, now)]
 
+    def read_soon(self) -> Effects:
+        """Tasks were handed over: others are to take their place before the next thief comes."""
+        return [SetTimer(AHEAD_TIMER, 0.0)] if self.ahead.windows else []
+
     def _look_later(self, now: Millis) -> Effects:
         if self._ahead_armed or not self.ahead.windows:
             return []

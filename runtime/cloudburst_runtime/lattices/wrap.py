@@ -43,6 +43,7 @@ from cloudburst_runtime.lattices.custom import ORDINARY, Custom, kind_of
 from cloudburst_runtime.lattices.reread import Entries, reread
 from cloudburst_runtime.levels import CAUSAL
 from cloudburst_runtime.shared import Shared
+from cloudburst_runtime.streams import pieces_in
 from cloudburst_runtime.values import NO_BUFFERS, Value, encode
 
 DEPTH_MAX = 16
@@ -322,6 +323,12 @@ def viewed(lattice: AnyLattice) -> AnyLattice:
 def private_bytes(lattice: AnyLattice) -> int:
     """How many bytes an element takes in the memory of the process that keeps it."""
     return lattice.nbytes - shared_bytes(lattice)
+
+
+def pickled_bytes(lattice: AnyLattice) -> int:
+    """How many bytes of an element are decoded: not those of its arrays in shared memory, which are views."""
+    arrays = (each.shared.lengths[pieces_in(each.data) :] for each in _values(lattice) if each.shared)
+    return lattice.nbytes - sum(map(sum, arrays))
 
 
 def shared_bytes(lattice: AnyLattice) -> int:
