@@ -110,8 +110,9 @@ def up(
         Bytes of private memory per executor, 128 MiB or more; beyond it, user code gets a ``MemoryError``.
         For each of the ``threads`` after the first, the 40 MiB that NumPy reserves come on top.
         So do up to 20 MiB to get out of that error; an executor that keeps these, too, is replaced.
-        Its cache takes up to a tenth, and as much what it keeps for ``ref(key, copy=False)``. Where neither
-        ``/dev/shm`` nor the disk has room, large values that it holds or sends count, too.
+        Of what is over 80 MiB its cache takes up to a quarter, and so does what it keeps for
+        ``ref(key, copy=False)``. Where neither ``/dev/shm`` nor the disk has room, large values that it holds
+        or sends count, too.
     seed
         Give each call its own random numbers, for ``random``, ``numpy.random`` and PyTorch on the CPU, that
         follow from this whole number and from which call of its client it is: the same in each run, with

@@ -12,6 +12,9 @@ PYTHON = ".".join(map(str, sys.version_info[:2]))
 PROTOCOL = 69
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
+BARE_EXECUTOR_BYTES = 80 << 20
+"""About what an executor with NumPy takes of its ``memory_limit`` before any call."""
+
 THREAD_VARIABLES = (
     "OMP_NUM_THREADS",
     "OPENBLAS_NUM_THREADS",
@@ -237,14 +240,17 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """A key that is read and written more often than this on each of its stores is kept by one more."""
 
     def within_memory_limit(self, nbytes: int) -> int:
-        """How much of these an executor may keep for one purpose: a tenth of its memory at most.
+        """How much of these an executor may keep for one purpose: a quarter of the memory that is left to it.
 
         Examples
         --------
-        >>> Config().within_memory_limit(500), Config(executor_memory_bytes=1_000).within_memory_limit(500)
-        (500, 100)
+        >>> limited = [Config(executor_memory_bytes=mb << 20) for mb in (0, 128, 512)]
+        >>> [each.within_memory_limit(256 << 20) >> 20 for each in limited]
+        [256, 12, 108]
         """
-        return min(nbytes, self.executor_memory_bytes // 10 or nbytes)
+        if not self.executor_memory_bytes:
+            return nbytes
+        return min(nbytes, max(0, self.executor_memory_bytes - BARE_EXECUTOR_BYTES) // 4)
 
     def fuse_ms_of(self, nodes: int) -> float:
         """How long the functions of a DAG of this size may take together, if it is to run as one task.

@@ -59,10 +59,8 @@ class ReadAhead:
     """
 
     def __init__(self, config: Config, tasks: dict[TaskId, Task]) -> None:
-        self._width_min, self._bytes_max = (
-            config.ahead_min,
-            config.within_memory_limit(config.ahead_bytes_max),
-        )
+        self._width_min = config.ahead_min
+        self._bytes_max = config.within_memory_limit(config.ahead_bytes_max)
         self._shared_weight = SHARED_WEIGHT if config.state_dir or config.memory_bytes_max else 0.0
         self._tasks = tasks
         self.windows: dict[PeerName, _Window] = {}
