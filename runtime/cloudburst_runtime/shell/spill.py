@@ -11,6 +11,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable
+from functools import cached_property
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.segments import SHARED_BYTES_MIN, Segment
@@ -36,8 +37,17 @@ class _OnDisk(Arena):
         super().__init__(runtime, name + arena_file.SPILLED, config.arena_bytes_max, section, FILL_MAX)
         self._config = config
 
+    @cached_property
+    def _promised(self) -> int:
+        """How much of this disk the stores count on: on a full one they stall."""
+        config, runtime = self._config, self._runtime
+        if config.disk_bytes_max is None:
+            return 0
+        is_same = os.stat(config.state_dir or runtime).st_dev == os.stat(runtime).st_dev
+        return config.stores_max * config.disk_bytes_max if is_same else 0
+
     def _fits(self, nbytes: int, used: int, free: int) -> bool:
-        return super()._fits(nbytes, used, free - _promised(self._runtime, self._config))
+        return super()._fits(nbytes, used, free - self._promised)
 
     def _fill(self, segment: Segment, copy: Copy, size: int, soon: Callable[[], None]) -> None:
         with contextlib.ExitStack() as stack:
@@ -54,14 +64,6 @@ class _OnDisk(Arena):
         segment.resident = 0
 
 
-def _promised(runtime: str, config: Config) -> int:
-    """How much of the disk with the runtime's directory the stores count on: on a full one they stall."""
-    if config.disk_bytes_max is None:
-        return 0
-    is_same = os.stat(config.state_dir or runtime).st_dev == os.stat(runtime).st_dev
-    return config.stores_max * config.disk_bytes_max if is_same else 0
-
-
 class Spilling(Arena):
     """The `Arena` of a client, executor or store, with a second one on disk for what finds no room in it."""
 
@@ -74,7 +76,7 @@ class Spilling(Arena):
     def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         """As of `Once`. To find that there is no room takes long, so that is remembered for a moment."""
         nbytes = sum(map(len, value.buffers))
-        if nbytes < bytes_min:
+        if nbytes < bytes_min or not self._usable:
             return None
         is_full = nbytes >= self._refused and monotonic() < self._refused_until
         if is_full or (nbytes >= APART_BYTES_MIN and self._is_memory_short()):
