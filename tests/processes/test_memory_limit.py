@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import mmap
 import os
 import resource
 import sys
+import time
 
 import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost
+from cloudburst_runtime import messages
+from cloudburst_runtime.shell.executor import ExecutorProcess
 from tests.processes.watching import PATIENCE, eventually
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells what counts")
@@ -123,3 +127,67 @@ def test_what_an_executor_keeps_of_references_leaves_its_functions_room(pid, kin
     calls = length.map([cb.ref(f"k{number}", copy=False) for number in range(count)])
     assert cb.gather(calls, timeout=PATIENCE) == [len(value)] * count
     assert pid().get(PATIENCE) == before
+
+
+def holds_all(place):
+    """Take all memory there is, and keep it until somebody has had the time to send something."""
+    taken, sent = os.fsencode(place / "taken"), os.fsencode(place / "sent")
+    kept, count, size = [None] * 100_000, 0, 1 << 20
+    while size > 4_096:
+        try:
+            kept[count] = bytes(size)
+            count += 1
+        except MemoryError:
+            size //= 2
+    os.mkdir(taken)
+    while not os.access(sent, os.F_OK):
+        time.sleep(0.01)
+    time.sleep(0.3)
+    kept.clear()
+
+
+def test_calls_that_come_while_a_function_has_all_memory_are_not_lost(pid, tmp_path):
+    before, length = pid().get(PATIENCE), cb.function(len, name="length", retries=0)
+    assert length("").get(PATIENCE) == 0
+    held = cb.function(holds_all, retries=0)(tmp_path)
+    eventually((tmp_path / "taken").exists)
+    calls = [length(bytes(30_000 + number)) for number in range(200)]
+    (tmp_path / "sent").touch()
+    assert cb.gather(calls, timeout=PATIENCE) == list(range(30_000, 30_200))
+    assert held.get(PATIENCE) is None
+    assert pid().get(PATIENCE) == before
+
+
+def test_a_function_that_leaks_while_it_reads_keys_fails_alone(pid):
+    def leaks(cloudburst, base):
+        kept = []
+        while True:
+            kept.append((bytes(20_000), cloudburst.get(f"{base}/{len(kept)}")))
+
+    before, leaking = pid().get(PATIENCE), cb.function(leaks, retries=0)
+    for base in range(3):
+        with pytest.raises(MemoryError, match="memory_limit"):
+            leaking(base).get(PATIENCE)
+    assert pid().get(PATIENCE) == before
+
+
+def test_an_executor_that_has_no_memory_for_what_it_has_read_ends_and_that_call_is_tried_again(pid, tmp_path):
+    def spoil():
+        gc.unfreeze()
+        (process,) = [each for each in gc.get_objects() if type(each) is ExecutorProcess]
+        handle = process.core.handle
+
+        def short(event, now):
+            if type(getattr(event, "message", None)) is messages.Call:
+                raise MemoryError
+            return handle(event, now)
+
+        if not (tmp_path / "spoilt").exists():
+            process.core.handle = short
+            (tmp_path / "spoilt").touch()
+            time.sleep(10 * PATIENCE)
+
+    before, spoiling = pid().get(PATIENCE), cb.function(spoil)()
+    eventually((tmp_path / "spoilt").exists)
+    assert pid().get(PATIENCE) != before
+    assert spoiling.get(PATIENCE) is None

@@ -13,9 +13,10 @@ from collections.abc import Callable
 from typing import NoReturn
 
 from cloudburst_runtime.shell.libc import LIBC
+from cloudburst_runtime.shell.shortage import EXIT_MEMORY
 from cloudburst_runtime.shell.threads import LIMITS
 
-EXIT_ERROR, EXIT_MEMORY = 70, 71
+EXIT_ERROR = 70
 OUT_OF_MEMORY = "it ran out of the memory that it may have"
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36

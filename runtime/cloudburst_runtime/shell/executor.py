@@ -80,6 +80,7 @@ from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.rows import LOOK_MS, SILENT_MS, Rows
 from cloudburst_runtime.shell.sentry import Sentry
+from cloudburst_runtime.shell.shortage import SHORTAGE
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.spill import Spilling
 from cloudburst_runtime.shell.stopwatch import Stopwatch
@@ -258,6 +259,7 @@ class ExecutorProcess:
         heap.keep()
         if self.core.config.executor_memory_bytes:
             sandbox.ballast.renew()
+            SHORTAGE.watch(lambda: sandbox.in_user_code)
         while True:
             while not todo:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager, chore):  # type: ignore[arg-type]
@@ -489,6 +491,8 @@ class ExecutorProcess:
         """Meanwhile the main thread is in the runtime, not in user code: it is not interrupted, and an alarm
         of user code waits until it is over, or polls. (A call with a star would show in each put.)"""
         sandbox = self.sandbox
+        if SHORTAGE.is_watched:
+            SHORTAGE.check()
         if not self.interrupts.guard():  # a thread of user code
             return act(task, first, second)
         was, sandbox.in_user_code = sandbox.in_user_code, False

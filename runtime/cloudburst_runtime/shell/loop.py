@@ -32,6 +32,7 @@ from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.coalescing import coalesced
 from cloudburst_runtime.shell.holding import HOLDING, RETURNING
 from cloudburst_runtime.shell.interrupts import Interrupts
+from cloudburst_runtime.shell.shortage import SHORTAGE
 from cloudburst_runtime.shell.timers import Timers
 from cloudburst_runtime.shell.transport import Hub
 from cloudburst_runtime.wire import UNENCODABLE
@@ -151,9 +152,13 @@ class Loop:
             now = now_ms()
             if leads_to is not None:
                 self.hub.announce(leads_to)
-            self.perform(self.core.handle(event, now))
-            if self._posted:
-                self._catch_up()
+            try:
+                self.perform(self.core.handle(event, now))
+                if self._posted:
+                    self._catch_up()
+            except MemoryError as error:
+                SHORTAGE.cut_short(error)
+                raise
         self.settle()
 
     def post_all(self, events: Iterable[Any]) -> None:
@@ -270,9 +275,14 @@ class Loop:
 
     def fire_due(self) -> None:
         """Fire the timers that are due, from any thread."""
+        SHORTAGE.check()
         with self.lock:
-            if not self.closed:
-                self._fire_timers()
+            try:
+                if not self.closed:
+                    self._fire_timers()
+            except MemoryError as error:
+                SHORTAGE.cut_short(error)
+                raise
         self.settle()
 
     def _fire_timers(self) -> None:
@@ -312,6 +322,8 @@ class Loop:
                 ready = self.hub.wait(self._timeout_ms(deadline), eager)
             if guard is not None:
                 guard.opened = False
+            if SHORTAGE.is_watched:
+                SHORTAGE.check()
         except BaseException as error:
             if guard is not None:
                 guard.opened = False
@@ -330,7 +342,8 @@ class Loop:
                     self.with_precedence(self._handle, ready, self.read_at)
                 else:
                     self._handle(ready, self.read_at)
-        except BaseException:  # of a handler that is not put off; a ring is not told again by itself
+        except BaseException as error:  # of a handler that is not put off; a ring is not told again by itself
+            SHORTAGE.cut_short(error)
             self.hub.break_off()
             raise
         if self.afterwards:

@@ -2,7 +2,7 @@
 
 Law: it is told, and the thread goes on. Without that thread a process would seem well, and hear nothing while
 user code runs. Nor does the process end: the cause may be that user code has taken all memory or mocked
-something for a while, and other calls wait there.
+something for a while, and other calls wait there. But see `shortage`.
 """
 
 from __future__ import annotations

@@ -1,0 +1,62 @@
+"""The runtime's own work in an executor whose function has taken nearly all of its ``memory_limit``.
+
+Law: no message is lost for want of memory while the process lives on. Beside user code nothing is read unless
+there is room for it; if memory runs out amid a transition even so, the process ends, and its calls are tried
+again. What was read by then cannot be read again, and whoever has sent it would wait for ever.
+
+It is one for all loops of a process: functions that make calls have a client there, with a loop of its own.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import os
+from collections.abc import Callable
+
+from cloudburst_runtime.shell.libc import KEEPING
+
+EXIT_MEMORY = 71
+ROOM_BYTES = 1 << 20
+"""Enough for what one read brings, as a rule."""
+
+
+class Shortage:
+    """Does nothing until it is told to `watch`.
+
+    Attributes
+    ----------
+    is_watched
+        Whether it was.
+    """
+
+    def __init__(self) -> None:
+        self.is_watched = False
+        self._in_user_code: Callable[[], bool] = bool
+
+    def watch(self, in_user_code: Callable[[], bool]) -> None:
+        """This is an executor with a limit."""
+        # The C library's own, since what is free in its heap counts as taken; and nothing is written.
+        self._take, self._give_back = KEEPING["malloc"], KEEPING["free"]
+        self._take.restype, self._give_back.argtypes = ctypes.c_void_p, [ctypes.c_void_p]
+        self.is_watched, self._in_user_code = True, in_user_code
+
+    def check(self) -> None:
+        """Before a transition, while all is still in order.
+
+        Raises
+        ------
+        MemoryError
+            If user code runs, which may give back what it has, and has left no room.
+        """
+        if self._in_user_code():
+            if (room := self._take(ROOM_BYTES)) is None:
+                raise MemoryError
+            self._give_back(room)
+
+    def cut_short(self, error: BaseException) -> None:
+        """That has ended a transition before its end."""
+        if self.is_watched and isinstance(error, MemoryError):
+            os._exit(EXIT_MEMORY)
+
+
+SHORTAGE = Shortage()
