@@ -75,15 +75,28 @@ def test_a_set_that_grows_by_much_is_let_go_soon_and_for_a_while() -> None:
     assert wanted == [False] * SHY_READS + [True]
 
 
-@pytest.mark.parametrize("is_informed", [True, False])
-def test_sets_take_a_clients_room_as_the_objects_that_they_are(is_informed: bool) -> None:
-    reader = Reader(interest=Interest() if is_informed else None, cache_bytes_max=100 * len(MANY))
+@pytest.mark.parametrize("kind", ["set", "map[set]"])
+@pytest.mark.parametrize("who", ["a client that is informed", "another client", "an executor"])
+def test_sets_take_room_as_the_objects_that_they_are(who: str, kind: str) -> None:
+    reader = Reader(
+        "executor" in who, Interest() if "informed" in who else None, cache_bytes_max=100 * len(MANY)
+    )
+    value = MANY if kind == "set" else {"all": MANY}
     for key in "ab":
-        reader.bench.put("e1", MANY, key=key)
-        assert [reader.get(key) for _ in range(3)] == [MANY] * 3
+        reader.bench.put("e1", value, kind, key=key)
+        assert [reader.get(key) for _ in range(3)] == [value] * 3
     before = reader.fetched
-    assert (reader.get("b"), reader.fetched) == (MANY, before), "one always fits"
-    assert (reader.get("a"), reader.fetched) == (MANY, before + 1)
+    assert (reader.get("b"), reader.fetched) == (value, before), "one always fits"
+    assert (reader.get("a"), reader.fetched) == (value, before + 1)
+
+
+def test_a_map_of_a_few_long_sets_is_held_while_it_is_added_to() -> None:
+    reader = Reader(interest=Interest())
+    reader.bench.put("p", {"log": MANY}, "map[set]")
+    for added in range(1, 21):
+        reader.bench.put("p", {"log": {-added}}, "map[set]")
+        assert len(reader.get("k")["log"]) == len(MANY) + added
+    assert reader.fetched == 3
 
 
 def test_who_is_not_kept_informed_gets_each_version_twice_at_most() -> None:

@@ -38,7 +38,7 @@ from cloudburst_runtime.lattices import (
 )
 from cloudburst_runtime.lattices.atomic import packed
 from cloudburst_runtime.lattices.causal import Context, Sibling
-from cloudburst_runtime.lattices.compound import newest
+from cloudburst_runtime.lattices.compound import count_items, newest
 from cloudburst_runtime.lattices.laws import check_all, exact
 from cloudburst_runtime.lattices.wrap import counts, delta, dotted, one_of, reveal
 from cloudburst_runtime.messages import Put
@@ -466,6 +466,20 @@ def test_a_large_map_goes_on_from_the_size_and_the_latest_stamp_of_the_one_befor
         merged = large.merge(more)
         for each in (merged, more.merge(large), merged.merge(more), merged.merge(made([7], 3, 0))):
             assert each.tally == MapLattice(each.entries).tally
+
+
+@pytest.mark.parametrize("keys", [3, 100])
+def test_the_items_of_a_map_are_counted_with_those_in_it_however_it_came_about(keys: int) -> None:
+    whole = delta({key: {1, 2} for key in range(keys)}, "map[set]", "w", 1)
+    assert count_items(whole) == 3 * keys
+    for more, name, added in [
+        ({0: {2, 3}}, "map[set]", 1),
+        ({"deep": {"a": {1}, "b": {1}}}, "map[map[set]]", 5),
+        ({"plain": 1}, "map[max]", 1),
+        ({1: 1}, "map[max]", -2),  # two types that have met are read one at a time
+    ]:
+        before, whole = count_items(whole), whole.merge(delta(more, name, "w", 2))
+        assert count_items(whole) == count_items(MapLattice(whole.entries)) == before + added
 
 
 def unpack_lattice(lattice: SetLattice) -> AnyLattice:

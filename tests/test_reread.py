@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import datetime
 import math
 from typing import Any
 
+import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime.lattices import lub
+from cloudburst_runtime.lattices.basic import rank
 from cloudburst_runtime.lattices.reread import ITEM_BYTES_MAX
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import Put
@@ -21,10 +24,15 @@ COUNTS = dict.fromkeys(WORDS, 1)
 KINDS = [("set", set(WORDS)), ("ordered-set", WORDS), ("map", COUNTS), ("map[counter]", COUNTS)]
 
 
+def sent(lattice: Any) -> Any:
+    """The same, never read before."""
+    return unpack(pack(Put(1, "k", lattice))).lattice
+
+
 @pytest.mark.parametrize(("kind", "value"), KINDS)
 def test_each_reader_has_its_own_in_the_same_order(kind: str, value: Any) -> None:
     lattice, reads = delta(value, kind, "c1", 1), []
-    sent = pack(lattice)
+    packed = pack(lattice)
     for _ in range(4):
         found = reveal(lattice)
         assert found == value
@@ -32,7 +40,7 @@ def test_each_reader_has_its_own_in_the_same_order(kind: str, value: Any) -> Non
         found.clear()
     assert reads == [reads[0]] * 4
     assert [read[0] is reads[-1][0] for read in reads] == [False, True, True, True]
-    assert pack(lattice) == sent
+    assert pack(lattice) == packed
     more = delta({"new": 1} if isinstance(value, dict) else ["new"], kind, "c1", 2)
     assert "new" in reveal(lub(lattice, more))
 
@@ -67,6 +75,61 @@ def test_nothing_is_shared_of_what_lies_deeper(item: Any) -> None:
         found[0].append(1)
 
 
+@pytest.mark.parametrize("odd", [{1}, [[1]], datetime.date.max, np.ones(2)], ids=type)
+def test_one_entry_that_cannot_be_kept_leaves_the_others_kept(odd: object) -> None:
+    lattice, firsts = delta(COUNTS | {"z": odd}, "map[lww]", "c1", 1), []
+    for stamp, value in enumerate([odd, odd, odd, 7, odd, 8], 2):
+        lattice = lub(lattice, delta({"z": value}, "map[lww]", "c1", stamp))
+        for _ in range(2):
+            found = reveal(lattice)
+            assert repr(found) == repr(reveal(sent(lattice)))
+        firsts.append(min(found))
+    assert all(first is firsts[0] for first in firsts)
+
+
+@pytest.mark.parametrize("item", [np.float64(0.5), ((1, "a"), frozenset({2})), "x" * 1_000], ids=type)
+def test_what_nobody_can_change_is_shared(item: object) -> None:
+    lattice = delta(dict.fromkeys(WORDS, item), "map[lww]", "c1", 1)
+    items = [reveal(lattice)[WORDS[0]] for _ in range(3)]
+    assert items == [item] * 3
+    assert items[1] is items[2]
+
+
+@pytest.mark.parametrize("kind", ["map[set]", "map[ordered-set]", "map[map[counter]]"])
+@given(steps=st.lists(st.tuples(st.integers(0, 70), st.lists(st.integers(0, 99), max_size=20)), max_size=6))
+def test_collections_in_a_map_are_each_readers_own_and_in_the_order_of_a_first_read(
+    kind: str, steps: Any
+) -> None:
+    def of(parts: Any, stamp: int) -> Any:
+        made = {name: dict.fromkeys(items, 1) if "counter" in kind else items for name, items in parts}
+        return delta(made, kind, "c1", stamp)
+
+    lattice = of([(name, list(range(0, 8 * name, 8))[:5]) for name in range(64)], 1)
+    for stamp, step in enumerate(steps, 2):
+        lattice = lub(lattice, of([step], stamp))
+        for _ in range(3):
+            found = reveal(lattice)
+            assert repr(found) == repr(reveal(sent(lattice)))
+            for each in found.values():
+                each.clear()
+
+
+ATOMS = st.none() | st.booleans() | st.integers() | st.floats() | st.text("as", max_size=1) | st.just(b"a")
+PARTS = st.sampled_from([0, 1.5, math.nan, frozenset({1}), frozenset({2}), frozenset({1, 2})])
+
+
+@given(
+    st.lists(ATOMS | st.tuples(ATOMS, ATOMS))
+    | st.lists(st.tuples(st.integers(0, 1), PARTS))
+    | st.lists(PARTS)
+)
+def test_an_ordered_set_is_in_the_order_of_ranks_whatever_python_says_of_its_elements(
+    items: list[Any],
+) -> None:
+    ranks = list(map(rank, reveal(delta(items, "ordered-set", "c1", 1))))
+    assert ranks == sorted(ranks)
+
+
 def test_who_asks_for_bytes_gets_bytes() -> None:
     lattice = delta(COUNTS, "map", "c1", 1)
     for _ in range(3):
@@ -96,7 +159,7 @@ def test_any_version_after_any_other_is_read_as_if_it_were_the_first(
     assert told(versions[0]) == told(versions[0])
     for stamp, (names, back) in enumerate(steps, 2):
         versions.append(lub(versions[-back:][0], of(names, stamp)))
-        assert told(versions[-1]) == told(unpack(pack(Put(1, "k", versions[-1]))).lattice)
+        assert told(versions[-1]) == told(sent(versions[-1]))
 
 
 @pytest.mark.parametrize("kind", [kind for kind, _ in KINDS])

@@ -118,6 +118,18 @@ def all_from_canonical(many: Collection[bytes]) -> list[Any]:
         return [from_canonical(data) for data in many]  # which says what is wrong
 
 
+def may_be_unordered(many: Iterable[bytes]) -> bool:
+    """Whether there may be a nan or a frozenset in these, of which ``<`` says neither less nor more.
+
+    Examples
+    --------
+    >>> [may_be_unordered([canonical(each)]) for each in [(1.5, "a"), (1, math.nan), (frozenset(),)]]
+    [False, True, True]
+    """
+    joined = b"".join(many)
+    return _canonical_encoder.encode(math.nan) in joined or _canonical_encoder.encode("s") in joined
+
+
 def _tagged(value: object) -> Any:
     if type(value) is str or value is None or isinstance(value, bool):
         return value

@@ -116,7 +116,7 @@ class CacheCore:
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
         bytes_max = config.within_memory_limit(config.cache_bytes_max) if caching else config.cache_bytes_max
-        self._shelf = shelf = Shelf(bytes_max, config.memory_bytes_max, not caching)
+        self._shelf = shelf = Shelf(bytes_max, config.memory_bytes_max)
         self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""

@@ -14,6 +14,7 @@ from typing import Any
 from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices import AnyLattice, lub
 from cloudburst_runtime.lattices.compound import ITEM_BYTES, count_items
+from cloudburst_runtime.lattices.reread import ITEM_BYTES_MAX
 from cloudburst_runtime.lattices.wrap import lighten, private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import NOTHING, covers, joined
@@ -43,14 +44,14 @@ GENERATIONS_MAX = 4096
 class Shelf:
     """Entries by key, the least recently used first.
 
+    A set or map counts also as the objects that it is and is read as; these for half of the room at most.
+
     Parameters
     ----------
     bytes_max
         How much it may hold after `evict`.
     shared_bytes_max
         And how much in shared memory, where what came first goes first; None: any amount.
-    counts_items
-        Whether a set or map counts as the objects that it is; these for half of the room at most.
 
     Examples
     --------
@@ -61,10 +62,7 @@ class Shelf:
     (Max(value=3), [])
     """
 
-    def __init__(
-        self, bytes_max: int, shared_bytes_max: int | None = None, counts_items: bool = False
-    ) -> None:
-        self._counts_items = counts_items
+    def __init__(self, bytes_max: int, shared_bytes_max: int | None = None) -> None:
         self.entries: OrderedDict[str, Entry] = OrderedDict()
         self.unread: dict[str, int] = {}
         """How often keys have changed since they were read; who reads one takes it out, from any thread."""
@@ -82,11 +80,10 @@ class Shelf:
 
     def put(self, key: str, entry: Entry) -> None:
         """Hold this entry from now on."""
-        size = (
-            ENTRY_OVERHEAD_BYTES + len(key) + (0 if entry.lattice is None else private_bytes(entry.lattice))
-        )
-        if self._counts_items:
-            size += min(ITEM_BYTES * count_items(entry.lattice), self._bytes_max // 2)
+        size = _fetched_bytes(key, entry)
+        if items := count_items(entry.lattice):
+            objects = ITEM_BYTES * items + min(size, ITEM_BYTES_MAX * items)
+            size += min(objects, self._bytes_max // 2)
         self.nbytes += size - self._sizes.get(key, 0)
         self._sizes[key] = size
         if self._shared_max is not None:
@@ -133,7 +130,9 @@ class Shelf:
     def changed(self, key: str) -> bool:
         """A store tells of a change to a key that is held; whether to go on holding it."""
         count = self.unread[key] = self.unread.get(key, 0) + 1
-        return count < UNREAD_MAX + self._sizes[key] // UNREAD_BYTES
+        return (
+            count < UNREAD_MAX or count < UNREAD_MAX + _fetched_bytes(key, self.entries[key]) // UNREAD_BYTES
+        )
 
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""
@@ -182,6 +181,10 @@ class Shelf:
             self._generations[key] = generation
             if len(self._generations) > GENERATIONS_MAX:
                 self._generations.popitem(last=False)
+
+
+def _fetched_bytes(key: str, entry: Entry) -> int:
+    return ENTRY_OVERHEAD_BYTES + len(key) + (0 if entry.lattice is None else private_bytes(entry.lattice))
 
 
 def includes(mine: Entry | None, theirs: Entry) -> bool:

@@ -28,7 +28,7 @@ class Unwatched:
 
     def __init__(self, bytes_max: int) -> None:
         self._interest = Interest()
-        self._shelf = Shelf(bytes_max, counts_items=True)
+        self._shelf = Shelf(bytes_max)
         self.entries = self._shelf.entries
 
     def note(self, key: str, entry: Entry) -> None:

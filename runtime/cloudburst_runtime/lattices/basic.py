@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, Self, TypeAlias
 
-from cloudburst_runtime.canonical import all_from_canonical
+from cloudburst_runtime.canonical import all_from_canonical, may_be_unordered
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices.reread import pass_on, reread
 from cloudburst_runtime.values import Value
@@ -114,8 +115,12 @@ class SetLattice(_Elements, tag="set", frozen=True, array_like=True):
     name: ClassVar[str] = "set"
 
     def reveal(self) -> set[Any]:
+        return set(self.listed())
+
+    def listed(self) -> list[Any]:
+        """Its elements, in the order in which a reader's set is given them; not to be changed."""
         elements = self.elements
-        return set(reread(self, elements, _decoded) if len(elements) > COUNTED_MIN else _decoded(elements))
+        return reread(self, elements, _decoded) if len(elements) > COUNTED_MIN else _decoded(elements)
 
 
 class OrderedSet(_Elements, tag="ordered-set", frozen=True, array_like=True):
@@ -139,8 +144,10 @@ def _decoded(elements: Iterable[bytes]) -> list[Any]:
 
 def _in_order(elements: Iterable[bytes]) -> list[Any]:
     values = set(_decoded(elements))  # to Python 1, 1.0 and True are one
-    is_plain = set(map(type, values)) in ({int}, {str})  # these are in that order by themselves
-    return sorted(values, key=None if is_plain else rank)
+    if not may_be_unordered(elements):  # what Python can compare, it compares as `rank` does
+        with contextlib.suppress(TypeError):
+            return sorted(values)
+    return sorted(values, key=rank)
 
 
 def rank(element: object) -> tuple[Any, ...]:

@@ -32,8 +32,8 @@ _nbytes = attrgetter("nbytes")
 class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
     """Keys are canonical bytes, values any lattices.
 
-    How many bytes a large one has, the latest stamp in it, and the type of its values, is found once, and
-    goes on from map to map.
+    How many bytes and items a large one has, the latest stamp in it, and the type of its values, is found
+    once, and goes on from map to map.
     """
 
     name: ClassVar[str] = "map"
@@ -64,15 +64,17 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
 
     def _tally_on(self, merged: MapLattice, changed: Iterable[bytes]) -> None:
         """Tell what has become of this map, and of these entries in it, what it comes to."""
-        nbytes, latest = self.tally
+        nbytes, latest, inner = self.tally
         for key in changed:
             before, after = self.entries.get(key), merged.entries[key]
             nbytes += after.nbytes + (len(key) if before is None else -before.nbytes)
+            if type(after) in _COLLECTIONS or type(before) in _COLLECTIONS:
+                inner += count_items(after) - count_items(before)
             stamp = newest(after)
             if stamp < latest == newest(before):  # what has a higher priority may be older
                 return
             latest = max(latest, stamp)
-        merged.__dict__["told"] = nbytes, latest
+        merged.__dict__["told"] = nbytes, latest, inner
 
     def __le__(self, other: MapLattice) -> bool:
         return _all_below(self.entries, other.entries)
@@ -81,12 +83,12 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         return {key: entry.reveal() for key, entry in by_key(self).items()}
 
     @property
-    def tally(self) -> tuple[int, Micros]:
-        """How many bytes it has, and the latest stamp in it."""
-        told: tuple[int, Micros] | None = self.__dict__.get("told")
+    def tally(self) -> tuple[int, Micros, int]:
+        """How many bytes it has, the latest stamp in it, and how many items the sets and maps in it have."""
+        told: tuple[int, Micros, int] | None = self.__dict__.get("told")
         if told is None:
             stamped = () if self.sole_type in WITHOUT_VALUES else self.entries.values()
-            told = self._count(), max(map(newest, stamped), default=0)
+            told = self._count(), max(map(newest, stamped), default=0), self._count_inner()
             if len(self.entries) > COUNTED_MIN:
                 self.__dict__["told"] = told
         return told
@@ -94,6 +96,16 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
     @property
     def nbytes(self) -> int:
         return self.tally[0] if len(self.entries) > COUNTED_MIN else self._count()
+
+    @property
+    def item_count(self) -> int:
+        """See `count_items`."""
+        count = len(self.entries)
+        return count + (self.tally[2] if count > COUNTED_MIN else self._count_inner())
+
+    def _count_inner(self) -> int:
+        is_flat = self.sole_type is not None and self.sole_type not in _COLLECTIONS
+        return 0 if is_flat else sum(map(count_items, self.entries.values()))
 
     def _count(self) -> int:
         entries = flat(self.entries)
@@ -195,6 +207,8 @@ Stamped: TypeAlias = LWW | Atomic | Priority
 WITHOUT_VALUES = frozenset((Counter, Grow, SetLattice, OrderedSet, Max, Min, Bool, VectorClock))
 """Types whose elements have no pickled value in them, and no stamp. Any two of one type merge."""
 
+_COLLECTIONS = frozenset((SetLattice, OrderedSet, MapLattice))
+
 _above = {above for _, above in LIFTS}
 FAMILIES = {above.name: least.name for least, above in LIFTS if least not in _above}
 """Types that merge with another one, by the name of the least that they merge with."""
@@ -205,9 +219,9 @@ ITEM_BYTES = 200
 
 
 def count_items(held: object) -> int:
-    """How many a set or a map has; 0 of all else."""
+    """How many a set or a map has, with those of the sets and maps in it; 0 of all else."""
     if type(held) is MapLattice:
-        return len(held.entries)
+        return held.item_count
     return len(held.elements) if type(held) is SetLattice or type(held) is OrderedSet else 0
 
 

@@ -8,25 +8,25 @@ that was read last; only a version to which a reader comes back, such as a snaps
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
-from itertools import chain
+from collections.abc import Callable, Iterable, Mapping
+from operator import call
 from typing import Any, TypeAlias, TypeVar
 
-from cloudburst_runtime.canonical import BARE, canonical
+from cloudburst_runtime.canonical import canonical
 from cloudburst_runtime.lattices.base import Lattice
 from cloudburst_runtime.lattices.layers import changes_of
 
 Decoded = TypeVar("Decoded", list[Any], dict[Any, Any])
 Entries: TypeAlias = Mapping[bytes, Any]
 SortKey: TypeAlias = Callable[[Any], Any]
+Values: TypeAlias = dict[Any, Any] | Iterable[tuple[Any, Any]]
+Maker: TypeAlias = Callable[[], Any]
 
-ITEM_BYTES_MAX = 256
-"""Longer items are not kept: caches would not know of that memory, and to decode them is mostly to copy."""
+ITEM_BYTES_MAX = 4096
+"""Items that are longer, on average, are not kept: to decode them is mostly to copy."""
 
 ITEMS_PER_CHANGE = 64
 """So many are decoded in the time that it takes to find the place of one."""
-
-_COPIED = frozenset((list, dict))
 
 
 class Memo:
@@ -38,13 +38,31 @@ class Memo:
         self.last: tuple[Entries, Any] | None = None
 
 
-class _Nested(dict[Any, Any]):
-    """One with lists or dicts among its values, whose items nobody can change."""
+class Kept(dict[Any, Any]):
+    """What a map has come to (`copies`); ``makers`` make those of its values that a reader may change.
 
-    __slots__ = ()
+    ``first``: the same as a whole, if it is there anyway; one reader gets it.
+    """
+
+    __slots__ = ("_first", "makers")
+
+    def __init__(self, values: Values, makers: dict[Any, Maker], first: dict[Any, Any] | None = None) -> None:
+        super().__init__(values)
+        self.makers = makers
+        self._first = {} if first is None else {0: first}  # of two threads, only one takes it out
 
     def copy(self) -> dict[Any, Any]:
-        return {name: each.copy() if type(each) in _COPIED else each for name, each in self.items()}
+        if (own := self._first.pop(0, None)) is None:
+            own = super().copy()
+            own.update(zip(self.makers, map(call, self.makers.values()), strict=True))
+        return own
+
+    def makers_with(self, fresh: Kept) -> dict[Any, Maker]:
+        """Those of the map in which these entries are new, or changed."""
+        makers = self.makers | fresh.makers
+        for name in fresh.keys() - fresh.makers.keys():
+            makers.pop(name, None)
+        return makers
 
 
 def pass_on(before: Lattice, after: Lattice) -> None:
@@ -54,11 +72,16 @@ def pass_on(before: Lattice, after: Lattice) -> None:
 
 
 def reread(
-    lattice: Lattice, entries: Entries, decode: Callable[[Entries], Decoded], key: SortKey = canonical
+    lattice: Lattice,
+    entries: Entries,
+    decode: Callable[[Entries], Decoded],
+    key: SortKey = canonical,
+    keep: Callable[[Entries], Decoded] | None = None,
 ) -> Decoded:
     """What ``decode`` makes of the entries of a lattice; whoever hands it to a reader is to use its ``copy``.
 
-    That is canonical values in a list, or as the keys of a dict, sorted by ``key``.
+    That is canonical values in a list, or as the keys of a dict, sorted by ``key``. Of a dict, ``keep`` gives
+    the same as `Kept`.
     """
     notes = lattice.__dict__
     memo: Memo | None = notes.get("memo")
@@ -66,39 +89,23 @@ def reread(
     if memo is None:
         notes["memo"] = Memo()
         return decode(entries)
-    decoded: Decoded | None = None
     if (last := memo.last) is not None:
         kept: Decoded = last[1]
         if last[0] is entries:
             return kept
         if was_read:
             memo = notes["memo"] = Memo()
-        changes = changes_of(last[0], entries, len(entries) // ITEMS_PER_CHANGE)
-        if changes is not None and (fresh := _keepable(decode(changes))) is not None:
-            decoded = _patched(kept, fresh, key)
-            if isinstance(decoded, dict) and _Nested in (type(kept), type(fresh)):
-                decoded = _Nested(decoded)
-    is_short = lattice.nbytes <= ITEM_BYTES_MAX * len(entries)
-    if decoded is not None and len(decoded) == len(entries):  # else some are one to Python, as 1 and 1.0
-        memo.last = (entries, decoded) if is_short else None
-        return decoded
-    decoded = decode(entries)
-    keepable = _keepable(decoded) if is_short else None
-    memo.last = None if keepable is None else (entries, keepable)
-    return decoded if keepable is None else keepable
-
-
-def _keepable(decoded: Decoded) -> Decoded | None:
-    """The same with a ``copy`` that shares nothing which can be changed; None if it is too deep for that."""
-    if isinstance(decoded, list) or not (kinds := set(map(type, decoded.values())) - BARE):
-        return decoded
-    if not kinds <= {tuple, *_COPIED}:
-        return None
-    parts = (each for each in decoded.values() if type(each) in kinds)
-    items = chain.from_iterable(chain(each, each.values()) if type(each) is dict else each for each in parts)
-    if not all(map(BARE.__contains__, map(type, items))):
-        return None
-    return decoded if kinds == {tuple} else _Nested(decoded)
+    if lattice.nbytes > ITEM_BYTES_MAX * len(entries):
+        memo.last = None
+        return decode(entries)
+    keep, decoded = keep or decode, None
+    changes = None if last is None else changes_of(last[0], entries, len(entries) // ITEMS_PER_CHANGE)
+    if changes is not None:
+        decoded = _patched(kept, keep(changes), key)
+    if decoded is None or len(decoded) != len(entries):  # some are one to Python, as 1 and 1.0
+        decoded = keep(entries)
+    memo.last = entries, decoded
+    return decoded
 
 
 def _patched(kept: Decoded, fresh: Decoded, key: SortKey) -> Decoded | None:
@@ -106,14 +113,15 @@ def _patched(kept: Decoded, fresh: Decoded, key: SortKey) -> Decoded | None:
     if isinstance(kept, list):
         places = _places(kept, fresh, key)
         return None if places is None else _spliced(kept, fresh, places)
-    new = [name for name in fresh if name not in kept]
-    if not new:
-        return kept | fresh
-    names = list(kept)
-    if (places := _places(names, new, key)) is None:
-        return None
-    values = _spliced(list(kept.values()), [None] * len(new), places)
-    patched = dict(zip(_spliced(names, new, places), values, strict=True))
+    assert isinstance(kept, Kept)
+    assert isinstance(fresh, Kept)
+    before: Values = kept
+    if new := [name for name in fresh if name not in kept]:
+        if (places := _places(names := list(kept), new, key)) is None:
+            return None
+        values = _spliced(list(kept.values()), [None] * len(new), places)
+        before = zip(_spliced(names, new, places), values, strict=True)
+    patched = Kept(before, kept.makers_with(fresh))
     patched.update(fresh)
     return patched
 

@@ -22,7 +22,7 @@ from cloudburst_runtime import values
 from cloudburst_runtime.canonical import all_canonical, canonical
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.ids import Micros, PeerName
-from cloudburst_runtime.lattices import AnyLattice
+from cloudburst_runtime.lattices import AnyLattice, copies
 from cloudburst_runtime.lattices.atomic import RESULT, Atomic
 from cloudburst_runtime.lattices.base import Lattice
 from cloudburst_runtime.lattices.basic import (
@@ -148,20 +148,29 @@ def reveal(
         return lattice.priority, decode(lattice.value.readable(is_part))
     if isinstance(lattice, MapLattice):
         if len(lattice.entries) > COUNTED_MIN and decode is values.decode:
-            return reread(lattice, lattice.entries, partial(_revealed_entries, lattice, key)).copy()
-        return _revealed_map(lattice, decode, key)
+            read, keep = (partial(_revealed_entries, lattice, key, keeps) for keeps in (False, True))
+            return reread(lattice, lattice.entries, read, keep=keep).copy()
+        return _revealed_parts(lattice, by_key(lattice), decode, key)
     assert isinstance(lattice, Mixed), lattice
     raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
 
 
-def _revealed_entries(lattice: MapLattice, key: str, entries: Entries) -> dict[Any, Any]:
-    return _revealed_map(lattice if entries is lattice.entries else MapLattice(entries), values.decode, key)
+def _revealed_entries(lattice: MapLattice, key: str, keeps: bool, entries: Entries) -> dict[Any, Any]:
+    lattice = lattice if entries is lattice.entries else MapLattice(entries)
+    revealed = _revealed_parts(lattice, parts := by_key(lattice), values.decode, key)
+    return copies.kept(revealed, parts, _revealed_again) if keeps else revealed
 
 
-def _revealed_map(lattice: MapLattice, decode: Callable[[Value], Any], key: str) -> dict[Any, Any]:
+def _revealed_again(part: AnyLattice) -> Any:
+    return reveal(part, values.decode, "", True)
+
+
+def _revealed_parts(
+    lattice: MapLattice, parts: dict[Any, AnyLattice], decode: Callable[[Value], Any], key: str
+) -> dict[Any, Any]:
     if lattice.sole_type in WITHOUT_VALUES:
-        return lattice.reveal()
-    return {name: _part(name, part, decode, key) for name, part in by_key(lattice).items()}
+        return {name: part.reveal() for name, part in parts.items()}
+    return {name: _part(name, part, decode, key) for name, part in parts.items()}
 
 
 def _part(name: Any, part: AnyLattice, decode: Callable[[Value], Any], key: str) -> Any:
