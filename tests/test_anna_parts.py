@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
+from cloudburst_runtime.anna.capacity import KEY_BYTES, Capacity
+from cloudburst_runtime.anna.dots import Dots
 from cloudburst_runtime.anna.freshness import Freshness
 from cloudburst_runtime.anna.outbox import Change, Outbox, Reading, Request
 from cloudburst_runtime.anna.shelf import GENERATIONS_MAX, Shelf
@@ -18,7 +21,7 @@ from cloudburst_runtime.values import Value
 
 
 def test_totals_continue_under_another_name_when_tallies_were_dropped() -> None:
-    totals = Totals("w", tallies_max=2)
+    totals = Totals("w", Capacity(2, bytes_max=0))
     put: dict[str, AnyLattice] = {}
     for key in ("a", "b", "c", "a", "c"):
         draft = totals.draft(key, 0, Counter({"w": (1, 0)}))
@@ -26,6 +29,33 @@ def test_totals_continue_under_another_name_when_tallies_were_dropped() -> None:
         put[key] = put.get(key, Counter()).merge(draft.lattice)  # type: ignore[arg-type]
     assert {key: reveal(lattice) for key, lattice in put.items()} == {"a": 2, "b": 1, "c": 2}
     assert put["a"] == Counter({"w": (1, 0), "w~1": (1, 0)})
+
+
+def naming(kind: str, capacity: Capacity) -> Callable[[str, int], str]:
+    """What writes a key in a generation, and says under which name."""
+    totals, dots = Totals("w", capacity), Dots("w", capacity)
+
+    def add(key: str, generation: int) -> str:
+        totals.commit(key, draft := totals.draft(key, generation, Counter({"w": (1, 0)})))
+        return draft.tally.writer
+
+    return add if kind == "counter" else lambda key, generation: dots.next(key, generation).writer
+
+
+@pytest.mark.parametrize("kind", ["counter", "causal"])
+def test_a_writer_that_goes_round_many_keys_soon_takes_no_more_names(kind: str) -> None:
+    write = naming(kind, Capacity(1_000))
+    laps = [[write(f"k{number}", 0) for number in range(5_000)] for _ in range(5)]
+    assert laps[0] != laps[2] == laps[3] == laps[4]
+
+
+@pytest.mark.parametrize("kind", ["counter", "causal"])
+def test_a_writer_keeps_no_more_for_keys_that_were_deleted_nor_more_than_its_memory(kind: str) -> None:
+    write = naming(kind, capacity := Capacity(1_000, bytes_max=2_000 * KEY_BYTES))
+    for generation, keys_max in [(0, 1_000), (1, 1_000), (2, 1_000), (2, 2_000), (2, 2_000)]:
+        for number in range(2_500):
+            write(f"k{number}", generation)
+        assert capacity.keys_max == keys_max
 
 
 def count_words(

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.anna.dots import Dots
 from cloudburst_runtime.errors import LatticeMismatch
 from cloudburst_runtime.lattices import LWW, Causal, Custom, Max, below, join
@@ -183,7 +184,7 @@ def test_a_context_without_gaps_takes_one_number_per_writer():
 
 
 def test_a_writer_numbers_its_writes_per_key_and_generation():
-    dots = Dots("e1", keys_max=4)
+    dots = Dots("e1", Capacity(4, bytes_max=0))
     assert [dots.next("a", 0), dots.next("a", 0), dots.next("b", 0)] == [("e1", 1), ("e1", 2), ("e1", 1)]
     assert (dots.next("a", 7), dots.generation("a"), dots.generation("x")) == (("e1", 1), 7, 0)
     dots.abandon("b")
@@ -192,7 +193,7 @@ def test_a_writer_numbers_its_writes_per_key_and_generation():
 
 
 def test_a_dot_is_given_out_once_though_tallies_are_dropped():
-    dots = Dots("e1", keys_max=4)
+    dots = Dots("e1", Capacity(4, bytes_max=0))
     given = [(key, dots.next(key, 0)) for _ in range(3) for key in "abcdef"]
     assert len(set(given)) == len(given)
 

@@ -24,6 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container
 from typing import Any
 
+from cloudburst_runtime.anna import capacity
 from cloudburst_runtime.anna.interest import Interest
 from cloudburst_runtime.anna.outbox import (
     NO_TERMS,
@@ -123,7 +124,8 @@ class CacheCore:
         self._held, self._unread = shelf.entries, shelf.unread
         self.derived = shelf.derived
         self._subscription = Subscription(shelf, sources, outbox, clock, next_req, config.resend_ms)
-        self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription)
+        numbers_max = config.within_memory_limit(capacity.BYTES_MAX) if caching else capacity.BYTES_MAX
+        self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription, numbers_max)
         self.own = self._writes.own
         self._handlers: dict[type, Callable[[Any, PeerName, Millis], list[Effect]]] = {
             GetReply: self._got,

@@ -9,10 +9,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.ids import Micros, PeerName
-
-DOTS_MAX = 100_000
-"""Keys whose numbers one writer keeps."""
 
 
 class Dot(NamedTuple):
@@ -29,6 +27,8 @@ class Dots:
     ----------
     writer
         The writer's name; no other process may ever write to the same store under it.
+    capacity
+        For how many keys.
 
     Examples
     --------
@@ -40,10 +40,10 @@ class Dots:
     Dot(writer='e1~1', number=1)
     """
 
-    def __init__(self, writer: PeerName, keys_max: int = DOTS_MAX) -> None:
+    def __init__(self, writer: PeerName, capacity: Capacity | None = None) -> None:
         self._writer = writer
         self._lives = 0
-        self._keys_max = keys_max
+        self._capacity = capacity or Capacity()
         self._last: dict[str, tuple[Micros, Dot]] = {}
 
     def generation(self, key: str) -> Micros:
@@ -54,11 +54,13 @@ class Dots:
         """The dot of another write of the key in that generation."""
         known, last = self._last.pop(key, (generation, None))
         if last is None or known != generation:
+            self._capacity.begun(key, generation)
             last = Dot(f"{self._writer}~{self._lives}" if self._lives else self._writer, 0)
         dot = Dot(last.writer, last.number + 1)
         self._last[key] = (generation, dot)
-        if len(self._last) > self._keys_max:
-            self._last = dict(list(self._last.items())[self._keys_max // 2 :])  # half at once: names are few
+        if len(self._last) > self._capacity.keys_max:
+            for old in self._capacity.oldest(self._last, self.generation):
+                del self._last[old]
             self._lives += 1
         return dot
 

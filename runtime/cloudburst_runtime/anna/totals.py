@@ -4,8 +4,8 @@ Law: the only place that turns an amount to add into a total. A put of a total m
 a later one, and still counts once; a put of an amount may not.
 
 A total belongs to a key, its generation, and for counters inside maps to the path of map keys that leads
-there. It becomes part of the tally only when the store has acknowledged it, so a refused put leaves no
-trace. A tally is dropped when there are too many, and when a store had no room for a put, of which a
+there. It becomes part of the tally only when the store has acknowledged it, so a refused put leaves no trace.
+A tally is dropped when there are too many (`capacity`), and when a store had no room for a put, of which a
 repetition may find some: the next total would be hidden by that one. One that was dropped cannot be
 continued, so from then on new tallies are kept under a fresh writer's name; the counter sums over names, and
 nothing is lost.
@@ -19,18 +19,15 @@ from __future__ import annotations
 
 import math
 from collections import OrderedDict
-from itertools import islice
 from typing import NamedTuple, TypeAlias
 
+from cloudburst_runtime.anna.capacity import KEYS_MIN, Capacity
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice, Counter, Grow, MapLattice, Number
 
-TALLIES_MAX = 100_000
-"""Counters whose totals one writer keeps."""
-
 SUMS_MAX = 100_000
-"""Totals that it keeps at first, besides one for each key."""
+"""Totals that a writer keeps at first, besides one for each key."""
 
 TOTAL_MAX = 2**63 - 1
 
@@ -72,6 +69,8 @@ class Totals:
     ----------
     writer
         The writer's name; no other process may ever write to the same store under it.
+    capacity
+        For how many keys.
 
     Examples
     --------
@@ -81,11 +80,11 @@ class Totals:
     Counter(totals={'c1': (3, 0)})
     """
 
-    def __init__(self, writer: PeerName, tallies_max: int = TALLIES_MAX, sums_max: int = SUMS_MAX) -> None:
+    def __init__(self, writer: PeerName, capacity: Capacity | None = None, sums_max: int = SUMS_MAX) -> None:
         self._writer = writer
         self._lives = 0
         self._tallies: dict[str, Tally] = {}
-        self._tallies_max = tallies_max
+        self._capacity = capacity or Capacity()
         self._count, self._room = 0, sums_max
         self._went: OrderedDict[str, _Dropped] = OrderedDict()
 
@@ -117,11 +116,13 @@ class Totals:
         elif (went := self._went.pop(key, None)) is not None and went.generation == tally.generation:
             self._room += 2 * went.size
             tally.came_back = True
+        else:
+            self._capacity.begun(key, tally.generation)
         tally.sums.update(draft.sums)
         self._count += len(tally.sums)
         self._tallies[key] = tally
-        if len(self._tallies) > self._tallies_max:  # half at once: names are few
-            self._drop(list(islice(self._tallies, self._tallies_max // 2)))
+        if len(self._tallies) > self._capacity.keys_max:
+            self._drop(self._capacity.oldest(self._tallies, self.generation))
         elif self._count - len(self._tallies) > self._room:
             self._drop_maps(key)
 
@@ -141,7 +142,7 @@ class Totals:
                 keys.append(key)
                 excess -= len(tally.sums) - 1
                 self._went[key] = _Dropped(tally.generation, len(tally.sums))
-        while len(self._went) > self._tallies_max:
+        while len(self._went) > KEYS_MIN:
             self._went.popitem(last=False)
         self._drop(keys)
 

@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
 
+from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.anna.dots import Dots
 from cloudburst_runtime.anna.outbox import UNMARKED, Answer, Change, Effect, Outbox, Terms, Writing
 from cloudburst_runtime.anna.own import Own
@@ -45,6 +46,8 @@ class Writes:
         As of the cache.
     shelf, sources, outbox, subscription
         Of the cache.
+    numbers_bytes_max
+        For its totals, and as much for its dots (`capacity`).
 
     Attributes
     ----------
@@ -63,6 +66,7 @@ class Writes:
         sources: Sources,
         outbox: Outbox,
         subscription: Subscription,
+        numbers_bytes_max: int,
     ) -> None:
         self._clock = clock
         self._next_req = next_req
@@ -70,8 +74,8 @@ class Writes:
         self._sources = sources
         self._outbox = outbox
         self._subscription = subscription
-        self._totals = Totals(name)
-        self._dots = Dots(name)
+        self._totals = Totals(name, Capacity(bytes_max=numbers_bytes_max))
+        self._dots = Dots(name, Capacity(bytes_max=numbers_bytes_max))
         self.own = Own(self._totals, shelf, outbox, clock, next_req)
         self.queues: dict[str, deque[_Wish]] = {}
 
