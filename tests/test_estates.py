@@ -392,5 +392,5 @@ def test_versions_that_lay_beside_others_count_for_nobody_under_the_new_name(
 
 def copy(found: Recovered) -> Recovered:
     other = Recovered()
-    other.versions = {key: dict(versions) for key, versions in found.versions.items()}
+    other.versions.update(found.versions)
     return other

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import tracemalloc
 from random import Random
 
@@ -10,8 +11,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from cloudburst_runtime.anna import durable
+from cloudburst_runtime.anna.inherit import begin_anew
 from cloudburst_runtime.anna.packed import Packed
 from cloudburst_runtime.anna.records import Records
+from cloudburst_runtime.anna.recovery import recover
+from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.anna.stored import Cold, Stored
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.lattices import LWW, AnyLattice, Max
@@ -143,3 +148,41 @@ def test_an_earlier_version_of_a_small_key_takes_under_a_hundred_bytes() -> None
         tracemalloc.stop()
     assert len(records.versions(keys[0])) == 8
     assert (last - first) / len(keys) / 7 < 100
+
+
+def on_disk(keys: list[str], count: int, others: dict[str, int] | None = None) -> list[tuple[bytes, bytes]]:
+    """So many versions of each, in the order of their places."""
+    records = []
+    for seq, (turn, key) in enumerate(itertools.product(range(count), keys), 1):
+        put, place = LWW(seq, "c1", encode((key, turn))), durable.version_place(key, seq)
+        records.append(
+            (place, bytes(durable.pack(place, Stored(put, 0, seq, others, seq, "c1", put.nbytes))))
+        )
+    return sorted(records)
+
+
+@pytest.mark.parametrize("others", [None, {"s2": 3}])
+def test_what_is_found_on_disk_is_the_same_whether_it_is_packed_or_not(others: dict[str, int] | None) -> None:
+    keys, begun = ["a", "a" + "\0" * 7 + "\5", "b"], []  # the second lies amid the versions of the first
+    for most in (0, 9):
+        config = Config(pasts_unpacked_max=most)
+        begin_anew(found := recover(on_disk(keys, 5, others), config=config))
+        records = ReplicaCore(config, "node", found).records
+        begun.append([fields([*records.past[key], records.live[key]]) for key in keys])
+    assert begun[0] == begun[1]
+    assert [[(each.seq, each.others) for each in versions] for versions in begun[0]] == [
+        [(seq, None) for seq in range(first, 16, 3)] for first in (1, 2, 3)
+    ]
+
+
+def test_a_store_needs_little_more_to_begin_than_it_keeps() -> None:
+    config, records = Config(pasts_unpacked_max=10), on_disk([f"key{each}" for each in range(1_000)], 8)
+    ReplicaCore(config, "node", recover(records[:200], config=config))  # the decoders are made
+    tracemalloc.start()
+    try:
+        replica = ReplicaCore(config, "node", recover(records, config=config))
+        kept, most = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert len(replica.records.versions("key7")) == 8
+    assert most < 1.5 * kept

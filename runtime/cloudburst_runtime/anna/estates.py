@@ -32,6 +32,7 @@ from cloudburst_runtime.messages import Estate, Ring
 
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered
+    from cloudburst_runtime.anna.stored import Stored
 
 ESTATES_MAX = 256
 """Stores with a disk of their own that may be known: each is waited for until it is given up."""
@@ -278,10 +279,14 @@ def come_back(found: Recovered, name: PeerName, estate: Estate | None, anew: boo
         begin_anew(found)
         if found.here is not None:  # all of it counts under the new name
             found.here = msgspec.structs.replace(found.here, name=name)
-    for versions in found.versions.values():
-        for seq in [seq for seq in versions if seq >= BESIDE]:  # which is no number of this store's changes
-            others = {} if anew else versions[seq].others or {}
-            versions[seq] = msgspec.structs.replace(versions[seq], others={**others, name: 0})
+
+    def renamed(version: Stored) -> Stored:
+        if version.seq < BESIDE:  # from there on it is no number of this store's changes
+            return version
+        others = {} if anew else version.others or {}
+        return msgspec.structs.replace(version, others={**others, name: 0})
+
+    found.versions.change(renamed)
     held = Held(Estate() if estate is None else estate)
     gone: list[bytes] = []
     for key in [key for key in found.versions if not held.has(key)]:

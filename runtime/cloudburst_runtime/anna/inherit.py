@@ -34,11 +34,15 @@ Read = Callable[[bytes], Stored | None]
 
 def begin_anew(found: Recovered) -> None:
     """Forget what other stores' numbers were included."""
-    for versions in found.versions.values():
-        for seq, version in versions.items():
-            if version.others or version.deps:
-                others = {NODE: 0} if seq >= BESIDE else None  # such a number is of no store's changes
-                versions[seq] = msgspec.structs.replace(version, others=others, deps=None)
+    if found.versions.names_others:
+        found.versions.change(_alone)
+
+
+def _alone(version: Stored) -> Stored:
+    if not (version.others or version.deps):
+        return version
+    others = {NODE: 0} if version.seq >= BESIDE else None  # such a number is of no store's changes
+    return msgspec.structs.replace(version, others=others, deps=None)
 
 
 def whole(key: str, record: Stored, read: Read) -> Stored:

@@ -95,8 +95,10 @@ class Keeper:
             records.deletions.forgotten = found.here.forgotten
         for key, places in self.logs.recover(found).items():
             found.damaged.setdefault(key, []).extend(places)
-        for key, versions in found.versions.items():
-            for version in records.recall(key, in_order(versions)):
+        self.unreadable = {key: f"key {key!r} is damaged on disk" for key in found.damaged}
+        for key in list(found.versions):
+            self.unreadable.pop(key, None)
+            for version in records.recall(key, in_order(found.versions.pop(key))):
                 self._begun.append(Persist(version_place(key, version.seq), None))
             self._weigh(key)
         for places in found.damaged.values():  # a place is never used again while something else lies there
@@ -106,10 +108,8 @@ class Keeper:
         if found.here is not None:
             records.succeed(found.here.name)
         self._damaged = found.damaged
-        self.unreadable = {key: f"key {key!r} is damaged on disk" for key in found.damaged}
-        for key in found.versions:
-            self.unreadable.pop(key, None)
-        found.versions, found.pieces = {}, {}  # shells keep the rest, and would keep each value in memory
+        found.versions.clear()  # shells keep the rest, and would keep these tables in memory
+        found.pieces = {}
 
     def begin(self) -> list[Persist]:
         """What is written first: whose store this is."""

@@ -7,7 +7,8 @@ A node without a ``state_dir`` does not import this.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator, MutableMapping
+from operator import is_
 
 from cloudburst_runtime.anna.durable import (
     HERE,
@@ -24,12 +25,78 @@ from cloudburst_runtime.anna.durable import (
     piece_of,
     unpack,
 )
+from cloudburst_runtime.anna.packed import Packed
 from cloudburst_runtime.anna.stored import Cold, Stored, type_of
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.messages import DagSpec, Estate, FunctionSpec
 
 WARM_BYTES_MAX = 65_536
 """A value larger than this stays on disk until it is asked for."""
+
+
+class Versions(MutableMapping[str, dict[int, Stored]]):
+    """By key, the versions by their numbers: a new dict each time, which has to be put back if it is changed.
+
+    Small earlier ones are `packed` as they come, as in the store: else it would need twice the memory to
+    begin that it had before, and keep that.
+
+    Attributes
+    ----------
+    names_others
+        Whether any has had numbers of other stores.
+    """
+
+    def __init__(self, config: Config) -> None:
+        self.names_others = False
+        self._config = config
+        self.clear()
+
+    def clear(self) -> None:
+        """As of a dict, which gives its table back only then."""
+        self._last: dict[str, Stored] = {}
+        self._before = Packed(self._config.pasts_unpacked_max, self._config.cold_bytes_min)
+        self._open = ""
+
+    def add(self, key: str, version: Stored) -> None:
+        """One more of a key; those of one key come together, as a rule."""
+        if key in self._last:
+            if key != self._open:
+                self._before.pack(self._open)
+                self._open = key
+            self._before.unpacked(key).append(self._last[key])
+        self._last[key] = version
+        if version.others or version.deps:
+            self.names_others = True
+
+    def change(self, changed: Callable[[Stored], Stored]) -> None:
+        """Replace each version by what this makes of it."""
+        for key in list(self):
+            versions = self[key]
+            after = {seq: changed(version) for seq, version in versions.items()}
+            if not all(map(is_, versions.values(), after.values())):
+                self[key] = after
+
+    def __getitem__(self, key: str) -> dict[int, Stored]:
+        return {version.seq: version for version in (*self._before.get(key, ()), self._last[key])}
+
+    def __setitem__(self, key: str, versions: dict[int, Stored]) -> None:
+        self.names_others |= any(version.others or version.deps for version in versions.values())
+        *before, self._last[key] = versions.values()
+        self._before[key] = before
+        self._before.pack(key)
+        if not before:
+            del self._before[key]
+
+    def __delitem__(self, key: str) -> None:
+        del self._last[key]
+        if key in self._before:
+            del self._before[key]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._last)
+
+    def __len__(self) -> int:
+        return len(self._last)
 
 
 class Recovered:
@@ -57,10 +124,10 @@ class Recovered:
         A line for people on each record that is damaged.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, config: Config | None = None) -> None:
         self.here: Here | None = None
         self.life = 1
-        self.versions: dict[str, dict[int, Stored]] = {}
+        self.versions = Versions(config or Config())
         self.pieces: dict[str, dict[tuple[int, int], int]] = {}
         self.functions: dict[str, FunctionSpec] = {}
         self.dags: dict[str, DagSpec] = {}
@@ -124,25 +191,19 @@ def recover(
     >>> recover([(place, b"something else")]).said
     ["key 'k', change 7: it is cut off"]
     """
-    recovered = Recovered()
+    recovered = Recovered(config)
     room = _Room(config)
-    keys: list[str] = []
-    versions: list[Stored] = []
     for place, data in found:
         try:
             if is_piece(place):
                 _note_piece(recovered, place, data)
             elif isinstance(record := unpack(place, data, warm_bytes_max), Stored):
-                keys.append(key_of(place))
-                versions.append(record)
                 room.admit(record)
+                recovered.versions.add(key_of(place), record)
             else:
                 _take(recovered, record)
         except Damaged as damage:
             _say(recovered, place, str(damage))
-    # Last of all: these tables are dropped again, and amid what stays their memory could not be given back.
-    for key, version in zip(keys, versions, strict=True):
-        recovered.versions.setdefault(key, {})[version.seq] = version
     return recovered
 
 

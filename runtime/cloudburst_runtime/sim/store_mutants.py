@@ -98,9 +98,11 @@ def _unhurried(persist: Persist) -> Persist:
 
 class _Backward(ReplicaCore):
     def __init__(self, config: Config, name: PeerName, found: Recovered | None = None) -> None:
-        for versions in [] if found is None else found.versions.values():
-            if len(versions) > 1:
-                del versions[max(versions)]
+        if found is not None:
+            for key, versions in list(found.versions.items()):
+                if len(versions) > 1:
+                    del versions[max(versions)]
+                    found.versions[key] = versions
         super().__init__(config, name, found)
 
 
