@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import signal
+
 import pytest
 
 import cloudburst_nb as cb
@@ -69,3 +72,29 @@ def test_a_function_that_waits_for_a_message_is_cancelled():
         with pytest.raises(CallCancelled):
             future.get(LIMIT)
         assert cb.function(lambda: 1, name="one")().get(LIMIT) == 1
+
+
+def test_a_receiver_that_is_stopped_keeps_no_sender_and_gets_everything_afterwards():
+    with cb.up(executors=2):
+
+        @cb.function
+        def listen(cloudburst, count):
+            cloudburst.put("listen", (cloudburst.getid(), os.getpid()))
+            heard = []
+            while len(heard) < count:
+                heard += [len(message) for _, message in cloudburst.recv(timeout=None)]
+            return heard
+
+        @cb.function
+        def talk(cloudburst, to, pid, sizes):
+            cloudburst.send(to, bytes(sizes[0]))
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                return all(cloudburst.send(to, bytes(size)) for size in sizes[1:])
+            finally:
+                os.kill(pid, signal.SIGCONT)
+
+        sizes = list(range(20_000, 22_000))
+        listener = listen(len(sizes))
+        assert talk(*eventually(lambda: cb.get("listen", None)), sizes).get(LIMIT)
+        assert listener.get(LIMIT) == sizes

@@ -553,7 +553,9 @@ class ReplicaCore:
     def _park(self, peer: PeerName, get: Get, index: int) -> list[Effect]:
         if self.watches.park(peer, get, index):
             return []
-        text = f"{PARKED_MAX} reads of {peer} wait for keys that do not exist; no more may"
+        text = (
+            f"{PARKED_MAX} reads of {peer} wait for keys that do not exist, for all its clients; no more may"
+        )
         return [Send(peer, Failed(get.req, Failure("NoResources", text)))]
 
     def _keys(self, peer: PeerName, keys: Keys) -> list[Effect]:

@@ -242,7 +242,7 @@ class Operations:
 
     def _send_mail(self, task: Task, to: str, body: Value, now: Millis) -> Effects:
         mail = Mail(to, self.mail_id(task), body, self._clock.last)
-        place = to.partition("/")[0]
+        place = place_of(to)
         return self.on_mail(mail, now) if place == self._name else [Send(place, mail)]
 
     def on_mail(self, message: Mail, now: Millis) -> Effects:
@@ -252,3 +252,8 @@ class Operations:
             if self.mail_id(task) == message.to:
                 task.mailbox.append((message.sender, message.body))
         return []
+
+
+def place_of(mail_id: str) -> PeerName:
+    """The executor that has the call with this address."""
+    return mail_id.partition("/")[0]

@@ -30,6 +30,7 @@ from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.decodings import Decodings
 from cloudburst_runtime.executor.library import AFTERWARDS, UserLibrary
 from cloudburst_runtime.executor.loading import with_imports
+from cloudburst_runtime.executor.operations import place_of
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.progress import Throttle
 from cloudburst_runtime.executor.rounds import Tallied, Tally
@@ -73,6 +74,7 @@ from cloudburst_runtime.shell.imports import ImportClock
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.lending import Lending, StoredLending
 from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
+from cloudburst_runtime.shell.mailing import Mailing
 from cloudburst_runtime.shell.memory import check, places, total
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
@@ -212,6 +214,7 @@ class ExecutorProcess:
         self._precedence = Precedence(lambda: self.sandbox.in_user_code)
         self.loop.with_precedence = self._precedence.take
         self._polling = Polling(self.loop, FRESH_MS)
+        self._mailing = Mailing(self.hub)
         self._sentry = Sentry(self.loop)
         self._calling = Calling(
             self.core, self.sandbox, self.loop, slate, board, self._catch_up, self._run_inline
@@ -485,7 +488,8 @@ class ExecutorProcess:
             return self._perform_amid(task, kind, arguments)
         if inplace.answers != self._calling.heard:
             self._in_between(self._calling.hear)
-        return self._outside(self._write if kind == "write" else self._ask, task, kind, arguments)
+        act = self._write if kind == "write" else self._send if kind == "send" else self._ask
+        return self._outside(act, task, kind, arguments)
 
     def _outside(self, act: Callable[[Task, A, B], T], task: Task, first: A, second: B) -> T:
         """Meanwhile the main thread is in the runtime, not in user code: it is not interrupted, and an alarm
@@ -514,6 +518,12 @@ class ExecutorProcess:
             self.core.operations.left(task)
             return None
         return self._ask(task, kind, (key, lattice, *waits))
+
+    def _send(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
+        answer = self._ask(task, kind, arguments)
+        if self.hub.backlogs:
+            self._mailing.see_off(place_of(arguments[0]), partial(self._serve, task))
+        return answer
 
     def _announce_write(self, key: str) -> None:
         self.loop.announce(self.core.cache.store_of(key))
