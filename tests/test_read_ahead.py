@@ -65,6 +65,18 @@ def test_few_values_are_here_at_a_time_and_all_calls_run_in_order(fit):
     assert not bench.core.waiting.ahead.windows
 
 
+def test_clients_share_the_room():
+    bench, ran, most = Reading(fit=40), 0, 0
+    for number in range(4 * CALLS):
+        bench.refer(number, client=f"c{number % 4}")
+    while bench.core.running:
+        ran += len(bench.core.running)
+        most = max(most, len(bench.asked) - ran)
+        bench.ran()
+    assert ran == 4 * CALLS
+    assert 30 <= most <= 40 + WIDTH
+
+
 def test_calls_that_wait_for_keys_hold_nobody_back():
     bench = Reading()
     for number in range(CALLS):

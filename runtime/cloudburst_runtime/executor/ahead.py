@@ -5,6 +5,8 @@ a map over all keys is not to have the whole store sent at once. Only reads that
 count, so no call is held back by another that waits for a key. Calls that have begun, or pass others in the
 `queue`, are not held back at all; nor one that a function would run itself (`inlining`).
 
+Clients share that room: a single call of another one has to wait for all that is on its way.
+
 Nobody knows how large values are before some have come. So a window begins narrow, and is one wider with each
 answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988).
 """
@@ -93,8 +95,8 @@ class ReadAhead:
         window.reading.remove(task.id)
         nbytes = sum(private_bytes(each) + self._shared_weight * shared_bytes(each) for each in found if each)
         window.bytes_each += (nbytes - window.bytes_each) / window.width_min
-        fit = int(self._bytes_max / max(1.0, window.bytes_each))
-        window.width = max(window.width_min, min(window.width + 1, fit, WIDTH_MAX))
+        fit = min(int(self._bytes_max / max(1.0, window.bytes_each)), WIDTH_MAX)
+        window.width = max(window.width_min, min(window.width + 1, fit // len(self.windows)))
 
     def note_queued(self, task: Task) -> None:
         """One that has read ahead counts again, until it leaves the queue."""
