@@ -185,6 +185,10 @@ class Contender:
         """The sum of ten arrays of so many bytes by a function; ``"cold"``: new ones each time."""
         return None
 
+    def over_stored(self, count: int, size: int) -> Probe | None:
+        """A call sums each of so many arrays of so many bytes, which have just been stored."""
+        return None
+
     def there_and_back(self, size: int, as_bytes: bool = False) -> Probe | None:
         """A call that is given an array of so many bytes, or these themselves, and returns it."""
         return None

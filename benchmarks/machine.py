@@ -213,6 +213,11 @@ for child in children:
         """Half of the time that the whole takes in this process, where no part has to be moved."""
         return timed(lambda: programs.shuffle_by(map, width, size), each=2)
 
+    def half_of_sums(self, count: int, size: int) -> Probe:
+        """Half of the time that it takes to sum so many arrays in this process."""
+        arrays = work.new_data(count, size)
+        return timed(lambda: list(map(work.total, arrays)), expect=work.sums_of_data(count, size), each=2)
+
     def in_process(self, size: int, state: str) -> Probe:
         """The sum of ten arrays in this process: kept ones, or ones in memory that is mapped for each sum."""
         expected = work.sum_of_arrays(size)

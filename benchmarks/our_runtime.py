@@ -10,12 +10,17 @@ import itertools
 import shutil
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from typing import Any, ClassVar
+from unittest import mock
 
 from benchmarks import store_stages, stores, work
 from benchmarks.clients import close_all
 from benchmarks.contender import Contender
 from benchmarks.measure import Probe
+from cloudburst_runtime.config import Config
+
+BALLAST_BYTES = 4 << 20
 
 Call = Callable[[], Any]
 """Makes a call, and returns its future."""
@@ -40,6 +45,8 @@ class Runtime(Contender):
         Whether the client comes over TCP, as from another host.
     stamped
         Whether client and store take the stamps of `benchmarks.store_stages`.
+    full
+        So many bytes of shared memory it may have, and all are taken; 0: as usual.
     only_for
         Which cases a runtime is kept for, where what one leaves behind would disturb others.
     """
@@ -73,7 +80,9 @@ cb.down()
         grows: bool = False,
         far: bool = False,
         stamped: bool = False,
+        full: int = 0,
     ) -> None:
+        self._full = full
         self._stamped = stamped
         self._stamps: Any = None
         self._far = far
@@ -94,7 +103,12 @@ cb.down()
         import cloudburst_nb as cb
 
         self.cb = cb
-        with store_stages.stamping_node() if self._stamped else contextlib.nullcontext():
+        with contextlib.ExitStack() as stack:
+            if self._stamped:
+                stack.enter_context(store_stages.stamping_node())
+            if self._full:  # as a small /dev/shm has it, which only root could mount
+                small = partial(Config, arena_bytes_max=self._full)
+                stack.enter_context(mock.patch("cloudburst_nb.starting.Config", small))
             self.client = cb.up(
                 executors=self._executors,
                 policy=self._policy,
@@ -111,6 +125,8 @@ cb.down()
             self._owner, self.client = self.client, cb.connect(str(self.client.key_file))
         if self._stores > 1:
             stores.wait_for(self.client, self._stores)
+        for number in range(self._full // BALLAST_BYTES):
+            cb.put(f"ballast/{number}", work.value_of(BALLAST_BYTES))
         self.same = cb.function(work.same, name="same")
         self.same(1).get(timeout=60)
 

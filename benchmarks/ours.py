@@ -1,7 +1,7 @@
 """This project as a contender: two executors, as any user would use it.
 
-Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put`, `store_stages`, `start` and
-`key_memory` do.
+Law: public names of `cloudburst_nb` only, but for what `writers`, `large_put`, `store_stages`, `start`,
+`key_memory` and a runtime that is ``full`` do.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import Any
 from benchmarks import key_memory, large_put, noop_stages, pauses, start, store_stages, work
 from benchmarks.clients import amid_map, shared
 from benchmarks.measure import Probe, timed
+from benchmarks.our_data import Data
 from benchmarks.our_deaths import Deaths
 from benchmarks.our_notebook import Notebook
 from benchmarks.our_programs import Programs
@@ -24,7 +25,7 @@ from benchmarks.processes import children_of, cpu_seconds
 from benchmarks.travelling import Define, Mapper
 
 
-class Cloudburst(Programs, State, Deaths, Notebook):
+class Cloudburst(Programs, State, Data, Deaths, Notebook):
     """This project: its probes of calls, and all others."""
 
     def noop(self) -> Probe:

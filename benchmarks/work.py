@@ -147,9 +147,19 @@ def data_of(kind: str, size: int) -> Any:
 
 def new_arrays(size: int) -> list[Any]:
     """Ten arrays of so many bytes, whose sum is `sum_of_arrays`."""
-    return [numpy.full(size // 8, float(index)) for index in range(ARRAYS)]
+    return new_data(ARRAYS, size)
 
 
 def sum_of_arrays(size: int) -> float:
     """What `total` of `new_arrays` is."""
     return float(size // 8 * sum(range(ARRAYS)))
+
+
+def new_data(count: int, size: int) -> list[Any]:
+    """So many arrays of so many bytes, whose sums are `sums_of_data`."""
+    return [numpy.full(size // 8, float(number)) for number in range(count)]
+
+
+def sums_of_data(count: int, size: int) -> list[float]:
+    """What `total` of each of `new_data` is."""
+    return [float(size // 8 * number) for number in range(count)]

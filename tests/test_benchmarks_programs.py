@@ -59,6 +59,19 @@ def test_code_travels_to_a_real_runtime_and_a_pool_that_cannot_take_it_is_left_o
     assert report.CODE_NOTE in report.page(result)
 
 
+@pytest.mark.processes
+def test_a_stored_data_set_is_summed_also_without_shared_memory_and_after_a_restart() -> None:
+    wanted = []
+    for case in chosen(FULL, "A stored data set"):
+        options = {**case.options, "full": 16 << 20} if "full" in case.options else case.options
+        args, limit = (3, 200_000, *case.args[2:]), ("half_of_sums", (3, 200_000))
+        wanted.append(dataclasses.replace(case, args=args, limit=limit, options=options, rounds=1))
+    result = run.Bench(TINY, [], lambda line: None).run(wanted)
+    assert [([row["role"] for row in case["rows"]], case["notes"]) for case in result["cases"]] == [
+        (["limit", "ours"], {})
+    ] * 5
+
+
 def test_a_shuffle_sorts_all_numbers_of_all_map_tasks() -> None:
     outputs = [programs.split(seed, 800, 3) for seed in range(3)]
     numbers = sorted(number for output in outputs for part in output for number in part)

@@ -14,4 +14,5 @@ from benchmarks.cases import levels as levels
 from benchmarks.cases import growth as growth
 from benchmarks.cases import code as code
 from benchmarks.cases import programs as programs
+from benchmarks.cases import data as data
 from benchmarks.cases import notebook as notebook

@@ -238,6 +238,19 @@ cluster.close()
             before=scatter if state == "cold" else None,
         )
 
+    def over_stored(self, count: int, size: int) -> Probe:
+        """They are scattered to the workers beforehand, so none has to move."""
+        client, arrays, kept = self.client, work.new_data(count, size), list[Any]()
+
+        def scatter() -> None:
+            kept[:] = client.scatter(arrays, direct=True, hash=False)
+
+        return timed(
+            lambda: client.gather(client.map(work.total, kept, pure=False)),
+            expect=work.sums_of_data(count, size),
+            before=scatter,
+        )
+
     def counter(self) -> Probe:
         count = self.client.submit(Count, actor=True).result()
         return timed(lambda: count.increment().result())

@@ -346,6 +346,24 @@ ray.shutdown()
             before=store if state == "cold" else None,
         )
 
+    def over_stored(self, count: int, size: int) -> Probe:
+        """The actors take turns."""
+        return self._over_stored([actor.total for actor in self.actors], count, size)
+
+    def over_stored_tasks(self, count: int, size: int) -> Probe:
+        return self._over_stored([self.ray.remote(work.total)], count, size)
+
+    def _over_stored(self, totals: list[Any], count: int, size: int) -> Probe:
+        arrays, kept = work.new_data(count, size), list[Any]()
+
+        def store() -> None:
+            kept[:] = map(self.ray.put, arrays)
+
+        def once() -> Any:
+            return self.ray.get([totals[at % len(totals)].remote(each) for at, each in enumerate(kept)])
+
+        return timed(once, expect=work.sums_of_data(count, size), before=store)
+
     def counter(self) -> Probe:
         actor = self.actors[0]
         return timed(lambda: self.ray.get(actor.bump.remote()))
