@@ -46,7 +46,7 @@ class Runtime(Contender):
     stamped
         Whether client and store take the stamps of `benchmarks.store_stages`.
     full
-        So many bytes of shared memory it may have, and all are taken; 0: as usual.
+        Limit shared memory to so many bytes, and fill it; 0: neither.
     only_for
         Which cases a runtime is kept for, where what one leaves behind would disturb others.
     """

@@ -14,6 +14,7 @@ from random import Random
 from typing import Any
 
 from cloudburst_runtime.anna.cache import CacheCore
+from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.anna.outbox import Answer, Effect
 from cloudburst_runtime.anna.replica import ReplicaCore
 from cloudburst_runtime.config import Config
@@ -108,7 +109,7 @@ class World:
     def join(self, name: str) -> None:
         self.clocks[name] = HybridClock(self.work.choice([0, 1000, 500_000]))
         self.caches[name] = self.cache_kind(self.config, name, self.clocks[name], True, count(1).__next__)
-        self.caches[name]._writes._totals._tallies_max = self.work.choice([2, 100])
+        self.caches[name]._writes._totals._capacity = Capacity(self.work.choice([2, 100]), bytes_max=0)
         self.known[name] = Knowledge()
 
     def at(self, delay: float, who: str, what: Any) -> None:

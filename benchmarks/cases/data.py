@@ -8,7 +8,7 @@ GROUP = "A stored data set"
 MANY, FEW = (2_000, 50_000), (16, 8_000_000)
 """So many arrays, of so many bytes."""
 SHARED_BYTES = 512 << 20
-"""That fills quickly; a third as much may lie on disk."""
+"""The shared memory of the runtime that is ``full``; a third as much may lie on disk."""
 
 
 @cases_of

@@ -22,6 +22,8 @@ _canonical_encoder = msgspec.msgpack.Encoder()
 _canonical_decoder = msgspec.msgpack.Decoder()
 BARE = frozenset((type(None), bool, int, float, str, bytes))
 """Types that are decoded as they are; all others have a tag."""
+_FROZENSET = "s"
+"""Its tag."""
 _FEW = 4
 """To look at so many values first takes longer than it saves."""
 _UNDECODED = (msgspec.MsgspecError, ValueError, TypeError, RecursionError)
@@ -127,7 +129,7 @@ def may_be_unordered(many: Iterable[bytes]) -> bool:
     [False, True, True]
     """
     joined = b"".join(many)
-    return _canonical_encoder.encode(math.nan) in joined or _canonical_encoder.encode("s") in joined
+    return _canonical_encoder.encode(math.nan) in joined or _canonical_encoder.encode(_FROZENSET) in joined
 
 
 def _tagged(value: object) -> Any:
@@ -144,7 +146,7 @@ def _tagged(value: object) -> Any:
     if isinstance(value, tuple):
         return ["t", *map(_tagged, value)]
     if isinstance(value, frozenset):
-        return ["s", *sorted(canonical(part) for part in value)]
+        return [_FROZENSET, *sorted(canonical(part) for part in value)]
     return _tagged(_scalar(value))
 
 
@@ -172,7 +174,7 @@ def _untagged(tagged: Any) -> Any:
             if type(part) not in BARE:
                 return tuple(_all_untagged(parts))
         return tuple(parts)
-    if kind == "s":
+    if kind == _FROZENSET:
         return frozenset(from_canonical(part) for part in parts)
     raise ValueError(kind)
 

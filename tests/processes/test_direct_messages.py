@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 
@@ -9,6 +10,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import CallCancelled
+from cloudburst_runtime.shell import mailing
 from tests.processes.watching import (
     eventually,
 )
@@ -98,3 +100,25 @@ def test_a_receiver_that_is_stopped_keeps_no_sender_and_gets_everything_afterwar
         listener = listen(len(sizes))
         assert talk(*eventually(lambda: cb.get("listen", None)), sizes).get(LIMIT)
         assert listener.get(LIMIT) == sizes
+
+
+def test_a_long_message_arrives_though_its_sender_keeps_the_interpreter_afterwards(tmp_path):
+    os.mkfifo(gate := tmp_path / "gate")
+    with cb.up(executors=2):
+
+        @cb.function
+        def listen(cloudburst):
+            cloudburst.put("listen", cloudburst.getid())
+            [(_, message)] = cloudburst.recv(timeout=None)
+            gate.write_bytes(b"")
+            return len(message)
+
+        @cb.function(retries=0)
+        def talk(cloudburst, to):
+            mailing.STALLED_MS = 1_000 * LIMIT  # however busy the machine is
+            cloudburst.send(to, bytes(8_000_000))
+            os.close(ctypes.PyDLL(None).open(os.fsencode(gate), os.O_RDONLY))
+
+        listener = listen()
+        talker = talk(eventually(lambda: cb.get("listen", None)))
+        assert cb.gather([listener, talker], timeout=LIMIT) == [8_000_000, None]

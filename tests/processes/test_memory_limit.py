@@ -15,6 +15,7 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost
 from cloudburst_runtime import messages
+from cloudburst_runtime.shell import shortage
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from tests.processes.watching import PATIENCE, eventually
 
@@ -130,19 +131,28 @@ def test_what_an_executor_keeps_of_references_leaves_its_functions_room(pid, kin
 
 
 def holds_all(place):
-    """Take all memory there is, and keep it until somebody has had the time to send something."""
-    taken, sent = os.fsencode(place / "taken"), os.fsencode(place / "sent")
-    kept, count, size = [None] * 100_000, 0, 1 << 20
+    """Take all but a little of the memory, and keep it until the runtime has found that there is no room."""
+    taken, check, refused = os.fsencode(place / "taken"), shortage.SHORTAGE.check, [False]
+
+    def noting():
+        try:
+            check()
+        except MemoryError:
+            refused[0] = True
+            raise
+
+    shortage.SHORTAGE.check = noting
+    kept, count, size, little = [None] * 100_000, 0, 1 << 20, mmap.mmap(-1, 1 << 19, mmap.MAP_PRIVATE)
     while size > 4_096:
         try:
             kept[count] = bytes(size)
             count += 1
         except MemoryError:
             size //= 2
+    little.close()  # or the supervisor would give more
     os.mkdir(taken)
-    while not os.access(sent, os.F_OK):
+    while not refused[0]:
         time.sleep(0.01)
-    time.sleep(0.3)
     kept.clear()
 
 
@@ -152,7 +162,6 @@ def test_calls_that_come_while_a_function_has_all_memory_are_not_lost(pid, tmp_p
     held = cb.function(holds_all, retries=0)(tmp_path)
     eventually((tmp_path / "taken").exists)
     calls = [length(bytes(30_000 + number)) for number in range(200)]
-    (tmp_path / "sent").touch()
     assert cb.gather(calls, timeout=PATIENCE) == list(range(30_000, 30_200))
     assert held.get(PATIENCE) is None
     assert pid().get(PATIENCE) == before

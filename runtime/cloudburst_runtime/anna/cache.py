@@ -116,16 +116,16 @@ class CacheCore:
         self._next_req = next_req
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
-        bytes_max = config.within_memory_limit(config.cache_bytes_max) if caching else config.cache_bytes_max
-        self._shelf = shelf = Shelf(bytes_max, config.memory_bytes_max)
+        within: Callable[[int], int] = config.within_memory_limit if caching else int  # a client has no limit
+        self._shelf = shelf = Shelf(within(config.cache_bytes_max), config.memory_bytes_max)
         self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""
         self._held, self._unread = shelf.entries, shelf.unread
         self.derived = shelf.derived
         self._subscription = Subscription(shelf, sources, outbox, clock, next_req, config.resend_ms)
-        numbers_max = config.within_memory_limit(capacity.BYTES_MAX) if caching else capacity.BYTES_MAX
-        self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription, numbers_max)
+        each_bytes = within(2 * capacity.BYTES_MAX) // 2  # totals and dots
+        self._writes = Writes(name, clock, next_req, shelf, sources, outbox, self._subscription, each_bytes)
         self.own = self._writes.own
         self._handlers: dict[type, Callable[[Any, PeerName, Millis], list[Effect]]] = {
             GetReply: self._got,

@@ -33,7 +33,7 @@ class Capacity:
     Examples
     --------
     >>> capacity = Capacity(keys_min=2)
-    >>> capacity.oldest("abc", lambda key: 0)
+    >>> capacity.evict("abc", lambda key: 0)
     ['a']
     >>> for key in "da":
     ...     capacity.begun(key, 0)
@@ -47,7 +47,7 @@ class Capacity:
         self._ceiling = max(keys_min, bytes_max // KEY_BYTES)
         self._went: OrderedDict[str, Micros] = OrderedDict()
 
-    def oldest(self, table: Iterable[str], generation: Callable[[str], Micros]) -> list[str]:
+    def evict(self, table: Iterable[str], generation: Callable[[str], Micros]) -> list[str]:
         """The keys that are to go from a table that has too many; half at once, so that names are few."""
         keys = list(islice(table, self.keys_max // 2))
         self._went.update((key, generation(key)) for key in keys[::SAMPLED])
@@ -56,6 +56,6 @@ class Capacity:
         return keys
 
     def begun(self, key: str, generation: Micros) -> None:
-        """A key is written that the table does not have."""
+        """A key's numbers begin anew. One of the sample stands for many; twice that, as half go at once."""
         if self._went.pop(key, None) == generation:
             self.keys_max = min(self.keys_max + 2 * SAMPLED, self._ceiling)

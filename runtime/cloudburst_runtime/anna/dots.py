@@ -59,7 +59,7 @@ class Dots:
         dot = Dot(last.writer, last.number + 1)
         self._last[key] = (generation, dot)
         if len(self._last) > self._capacity.keys_max:
-            for old in self._capacity.oldest(self._last, self.generation):
+            for old in self._capacity.evict(self._last, self.generation):
                 del self._last[old]
             self._lives += 1
         return dot

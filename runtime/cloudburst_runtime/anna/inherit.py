@@ -34,7 +34,7 @@ Read = Callable[[bytes], Stored | None]
 
 def begin_anew(found: Recovered) -> None:
     """Forget what other stores' numbers were included."""
-    if found.versions.names_others:
+    if found.versions.mentions_others:
         found.versions.change(_alone)
 
 

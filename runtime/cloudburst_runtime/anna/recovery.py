@@ -37,22 +37,22 @@ WARM_BYTES_MAX = 65_536
 class Versions(MutableMapping[str, dict[int, Stored]]):
     """By key, the versions by their numbers: a new dict each time, which has to be put back if it is changed.
 
-    Small earlier ones are `packed` as they come, as in the store: else it would need twice the memory to
-    begin that it had before, and keep that.
+    Small earlier ones are `packed` as they come, as in the store: else it would need twice as much memory
+    to begin as to run, and never give it back.
 
     Attributes
     ----------
-    names_others
+    mentions_others
         Whether any has had numbers of other stores.
     """
 
     def __init__(self, config: Config) -> None:
-        self.names_others = False
+        self.mentions_others = False
         self._config = config
         self.clear()
 
     def clear(self) -> None:
-        """As of a dict, which gives its table back only then."""
+        """Drop the tables, too: ``pop`` leaves a dict at its size."""
         self._last: dict[str, Stored] = {}
         self._before = Packed(self._config.pasts_unpacked_max, self._config.cold_bytes_min)
         self._open = ""
@@ -66,7 +66,7 @@ class Versions(MutableMapping[str, dict[int, Stored]]):
             self._before.unpacked(key).append(self._last[key])
         self._last[key] = version
         if version.others or version.deps:
-            self.names_others = True
+            self.mentions_others = True
 
     def change(self, changed: Callable[[Stored], Stored]) -> None:
         """Replace each version by what this makes of it."""
@@ -80,11 +80,12 @@ class Versions(MutableMapping[str, dict[int, Stored]]):
         return {version.seq: version for version in (*self._before.get(key, ()), self._last[key])}
 
     def __setitem__(self, key: str, versions: dict[int, Stored]) -> None:
-        self.names_others |= any(version.others or version.deps for version in versions.values())
+        self.mentions_others |= any(version.others or version.deps for version in versions.values())
         *before, self._last[key] = versions.values()
-        self._before[key] = before
-        self._before.pack(key)
-        if not before:
+        if before:
+            self._before[key] = before
+            self._before.pack(key)
+        elif key in self._before:
             del self._before[key]
 
     def __delitem__(self, key: str) -> None:

@@ -44,7 +44,7 @@ GENERATIONS_MAX = 4096
 class Shelf:
     """Entries by key, the least recently used first.
 
-    A set or map counts also as the objects that it is and is read as; these for half of the room at most.
+    A set or map also counts for its objects and its decoded copy (`reread`): for half of the room at most.
 
     Parameters
     ----------
@@ -130,9 +130,9 @@ class Shelf:
     def changed(self, key: str) -> bool:
         """A store tells of a change to a key that is held; whether to go on holding it."""
         count = self.unread[key] = self.unread.get(key, 0) + 1
-        return (
-            count < UNREAD_MAX or count < UNREAD_MAX + _fetched_bytes(key, self.entries[key]) // UNREAD_BYTES
-        )
+        if count < UNREAD_MAX:  # mostly; the size takes longer to find
+            return True
+        return count < UNREAD_MAX + _fetched_bytes(key, self.entries[key]) // UNREAD_BYTES
 
     def drop(self, key: str) -> None:
         """Hold this entry no longer."""

@@ -21,13 +21,16 @@ import math
 from collections import OrderedDict
 from typing import NamedTuple, TypeAlias
 
-from cloudburst_runtime.anna.capacity import KEYS_MIN, Capacity
+from cloudburst_runtime.anna.capacity import Capacity
 from cloudburst_runtime.effects import Record
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices import AnyLattice, Counter, Grow, MapLattice, Number
 
 SUMS_MAX = 100_000
 """Totals that a writer keeps at first, besides one for each key."""
+
+WENT_MAX = 100_000
+"""Maps of which it remembers that they were dropped."""
 
 TOTAL_MAX = 2**63 - 1
 
@@ -122,7 +125,7 @@ class Totals:
         self._count += len(tally.sums)
         self._tallies[key] = tally
         if len(self._tallies) > self._capacity.keys_max:
-            self._drop(self._capacity.oldest(self._tallies, self.generation))
+            self._drop(self._capacity.evict(self._tallies, self.generation))
         elif self._count - len(self._tallies) > self._room:
             self._drop_maps(key)
 
@@ -142,7 +145,7 @@ class Totals:
                 keys.append(key)
                 excess -= len(tally.sums) - 1
                 self._went[key] = _Dropped(tally.generation, len(tally.sums))
-        while len(self._went) > KEYS_MIN:
+        while len(self._went) > WENT_MAX:
             self._went.popitem(last=False)
         self._drop(keys)
 

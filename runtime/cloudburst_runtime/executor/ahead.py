@@ -5,7 +5,8 @@ a map over all keys is not to have the whole store sent at once. Only reads that
 count, so no call is held back by another that waits for a key. Calls that have begun, or pass others in the
 `queue`, are not held back at all; nor one that a function would run itself (`inlining`).
 
-Clients share that room: a single call of another one has to wait for all that is on its way.
+Clients divide that room equally, down to ``ahead_min`` calls each: else a single call of another one would
+wait behind a full window of each.
 
 Nobody knows how large values are before some have come. So a window begins narrow, and is one wider with each
 answer, as in the slow start of TCP (V. Jacobson, "Congestion avoidance and control", SIGCOMM 1988).

@@ -14,13 +14,13 @@ from typing import Any
 from cloudburst_runtime.canonical import BARE
 from cloudburst_runtime.lattices.basic import SetLattice
 from cloudburst_runtime.lattices.compound import AnyLattice
-from cloudburst_runtime.lattices.reread import Kept
+from cloudburst_runtime.lattices.reread import KeptMap
 
 DEPTH_MAX = 8
 """Tuples in tuples are looked into so far."""
 
 
-def kept(values: dict[Any, Any], parts: dict[Any, AnyLattice], reveal: Callable[[Any], Any]) -> Kept:
+def kept(values: dict[Any, Any], parts: dict[Any, AnyLattice], reveal: Callable[[Any], Any]) -> KeptMap:
     """Of the values that ``reveal`` has made of these parts; the next reader gets ``values`` itself.
 
     Examples
@@ -42,7 +42,7 @@ def kept(values: dict[Any, Any], parts: dict[Any, AnyLattice], reveal: Callable[
                 makers[name] = value.copy().copy
             else:
                 makers[name] = MethodType(reveal, part)
-    return Kept(values | dict.fromkeys(makers), makers, values)
+    return KeptMap(values | dict.fromkeys(makers), makers, values)
 
 
 def _doubtful(items: Iterable[Any]) -> set[type]:

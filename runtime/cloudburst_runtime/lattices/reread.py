@@ -30,7 +30,7 @@ ITEMS_PER_CHANGE = 64
 
 
 class Memo:
-    """The entries that were read last, and what they came to. Neither is ever changed: no lock."""
+    """The entries that were read last, and what they came to. Neither changes its items: no lock."""
 
     __slots__ = ("last",)
 
@@ -38,10 +38,10 @@ class Memo:
         self.last: tuple[Entries, Any] | None = None
 
 
-class Kept(dict[Any, Any]):
+class KeptMap(dict[Any, Any]):
     """What a map has come to (`copies`); ``makers`` make those of its values that a reader may change.
 
-    ``first``: the same as a whole, if it is there anyway; one reader gets it.
+    ``first``: a complete dict that is at hand anyway; the first `copy` gives it away.
     """
 
     __slots__ = ("_first", "makers")
@@ -57,7 +57,7 @@ class Kept(dict[Any, Any]):
             own.update(zip(self.makers, map(call, self.makers.values()), strict=True))
         return own
 
-    def makers_with(self, fresh: Kept) -> dict[Any, Maker]:
+    def makers_with(self, fresh: KeptMap) -> dict[Any, Maker]:
         """Those of the map in which these entries are new, or changed."""
         makers = self.makers | fresh.makers
         for name in fresh.keys() - fresh.makers.keys():
@@ -80,8 +80,8 @@ def reread(
 ) -> Decoded:
     """What ``decode`` makes of the entries of a lattice; whoever hands it to a reader is to use its ``copy``.
 
-    That is canonical values in a list, or as the keys of a dict, sorted by ``key``. Of a dict, ``keep`` gives
-    the same as `Kept`.
+    That is canonical values in a list, or as the keys of a dict, sorted by ``key``. A dict needs ``keep``,
+    which is like ``decode`` but returns a `KeptMap`.
     """
     notes = lattice.__dict__
     memo: Memo | None = notes.get("memo")
@@ -113,15 +113,15 @@ def _patched(kept: Decoded, fresh: Decoded, key: SortKey) -> Decoded | None:
     if isinstance(kept, list):
         places = _places(kept, fresh, key)
         return None if places is None else _spliced(kept, fresh, places)
-    assert isinstance(kept, Kept)
-    assert isinstance(fresh, Kept)
+    assert isinstance(kept, KeptMap)
+    assert isinstance(fresh, KeptMap)
     before: Values = kept
     if new := [name for name in fresh if name not in kept]:
         if (places := _places(names := list(kept), new, key)) is None:
             return None
         values = _spliced(list(kept.values()), [None] * len(new), places)
         before = zip(_spliced(names, new, places), values, strict=True)
-    patched = Kept(before, kept.makers_with(fresh))
+    patched = KeptMap(before, kept.makers_with(fresh))
     patched.update(fresh)
     return patched
 

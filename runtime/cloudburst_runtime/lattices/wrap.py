@@ -148,17 +148,22 @@ def reveal(
         return lattice.priority, decode(lattice.value.readable(is_part))
     if isinstance(lattice, MapLattice):
         if len(lattice.entries) > COUNTED_MIN and decode is values.decode:
-            read, keep = (partial(_revealed_entries, lattice, key, keeps) for keeps in (False, True))
+            read, keep = partial(_revealed_entries, lattice, key), partial(_kept_entries, lattice, key)
             return reread(lattice, lattice.entries, read, keep=keep).copy()
         return _revealed_parts(lattice, by_key(lattice), decode, key)
     assert isinstance(lattice, Mixed), lattice
     raise LatticeMismatch(lattice.told(f"key {key!r}" if key else "this key"))
 
 
-def _revealed_entries(lattice: MapLattice, key: str, keeps: bool, entries: Entries) -> dict[Any, Any]:
+def _revealed_entries(lattice: MapLattice, key: str, entries: Entries) -> dict[Any, Any]:
     lattice = lattice if entries is lattice.entries else MapLattice(entries)
-    revealed = _revealed_parts(lattice, parts := by_key(lattice), values.decode, key)
-    return copies.kept(revealed, parts, _revealed_again) if keeps else revealed
+    return _revealed_parts(lattice, by_key(lattice), values.decode, key)
+
+
+def _kept_entries(lattice: MapLattice, key: str, entries: Entries) -> dict[Any, Any]:
+    lattice = lattice if entries is lattice.entries else MapLattice(entries)
+    parts = by_key(lattice)
+    return copies.kept(_revealed_parts(lattice, parts, values.decode, key), parts, _revealed_again)
 
 
 def _revealed_again(part: AnyLattice) -> Any:

@@ -157,7 +157,7 @@ class Loop:
                 if self._posted:
                     self._catch_up()
             except MemoryError as error:
-                SHORTAGE.cut_short(error)
+                SHORTAGE.exit_if_cause_of(error)
                 raise
         self.settle()
 
@@ -171,10 +171,14 @@ class Loop:
                 self.post(event)
             return
         with self.lock:
-            for event in events:
-                self.perform(self.core.handle(event, now_ms()))
-            if self._posted:
-                self._catch_up()
+            try:
+                for event in events:
+                    self.perform(self.core.handle(event, now_ms()))
+                if self._posted:
+                    self._catch_up()
+            except MemoryError as error:
+                SHORTAGE.exit_if_cause_of(error)
+                raise
         self.settle()
 
     def known(self, look: Callable[[], Any], peer: PeerName) -> Any:
@@ -275,13 +279,14 @@ class Loop:
 
     def fire_due(self) -> None:
         """Fire the timers that are due, from any thread."""
-        SHORTAGE.check()
+        if SHORTAGE.is_watched:
+            SHORTAGE.check()
         with self.lock:
             try:
                 if not self.closed:
                     self._fire_timers()
             except MemoryError as error:
-                SHORTAGE.cut_short(error)
+                SHORTAGE.exit_if_cause_of(error)
                 raise
         self.settle()
 
@@ -343,7 +348,7 @@ class Loop:
                 else:
                     self._handle(ready, self.read_at)
         except BaseException as error:  # of a handler that is not put off; a ring is not told again by itself
-            SHORTAGE.cut_short(error)
+            SHORTAGE.exit_if_cause_of(error)
             self.hub.break_off()
             raise
         if self.afterwards:

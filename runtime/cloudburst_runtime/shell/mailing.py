@@ -23,12 +23,12 @@ class Mailing:
 
     def __init__(self, hub: Hub) -> None:
         self._hub = hub
-        self._stalled: WeakValueDictionary[PeerName, memoryview] = WeakValueDictionary()
+        self._waited_at: WeakValueDictionary[PeerName, memoryview] = WeakValueDictionary()
 
     def see_off(self, peer: PeerName, wait: Callable[[Callable[[], bool], Millis], bool]) -> None:
-        """``wait`` serves the sockets until a condition holds or a deadline, and says whether to end."""
-        while (head := self._next_for(peer)) is not None and head is not self._stalled.get(peer):
-            self._stalled[peer] = head  # each piece that is sent leaves another in its place
+        """``wait`` serves the sockets until a condition or a deadline; True: it holds, or after a cancel."""
+        while (head := self._next_for(peer)) is not None and head is not self._waited_at.get(peer):
+            self._waited_at[peer] = head  # each piece that is sent leaves another in its place
             if wait(lambda: self._next_for(peer) is None, now_ms() + STALLED_MS):
                 return
 

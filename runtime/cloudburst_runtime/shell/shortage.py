@@ -31,7 +31,6 @@ class Shortage:
 
     def __init__(self) -> None:
         self.is_watched = False
-        self._in_user_code: Callable[[], bool] = bool
 
     def watch(self, in_user_code: Callable[[], bool]) -> None:
         """This is an executor with a limit."""
@@ -41,7 +40,7 @@ class Shortage:
         self.is_watched, self._in_user_code = True, in_user_code
 
     def check(self) -> None:
-        """Before a transition, while all is still in order.
+        """If it `is_watched`: before a transition, while all is still in order.
 
         Raises
         ------
@@ -53,9 +52,13 @@ class Shortage:
                 raise MemoryError
             self._give_back(room)
 
-    def cut_short(self, error: BaseException) -> None:
-        """That has ended a transition before its end."""
-        if self.is_watched and isinstance(error, MemoryError):
+    def explains(self, error: BaseException) -> bool:
+        """Whether an error is to be expected at the limit."""
+        return self.is_watched and isinstance(error, MemoryError)
+
+    def exit_if_cause_of(self, error: BaseException) -> None:
+        """End the process if this error, which has broken a transition off, is for want of memory."""
+        if self.explains(error):
             os._exit(EXIT_MEMORY)
 
 

@@ -2,7 +2,8 @@
 
 Law: it is told, and the thread goes on. Without that thread a process would seem well, and hear nothing while
 user code runs. Nor does the process end: the cause may be that user code has taken all memory or mocked
-something for a while, and other calls wait there. But see `shortage`.
+something for a while, and other calls wait there. Only where memory runs out amid a transition does an
+executor with a limit end (`shortage`); that it has no room to begin one is no fault, and is not told.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ import itertools
 import sys
 import time
 from collections.abc import Callable
+
+from cloudburst_runtime.shell.shortage import SHORTAGE
 
 PAUSE_SECONDS = 1.0
 """After a fault, which may come again at once."""
@@ -36,6 +39,6 @@ def attempt(work: Callable[[], None]) -> None:
     except Exception as error:
         time.sleep(PAUSE_SECONDS)  # first: whatever was short is needed to tell of it, too
         with contextlib.suppress(Exception):
-            if next(_faults) < TOLD_MAX:
+            if not SHORTAGE.explains(error) and next(_faults) < TOLD_MAX:
                 error.add_note("in a background thread of cloudburst-nb, which goes on")
                 tell(error)
