@@ -76,6 +76,8 @@ Traceback (most recent call last):
     ...
 cloudburst_runtime.errors.NoResources: ...
 
+(`OutOfMemory` is one of these, and a ``MemoryError``: a value of the store is too large for its reader.)
+
 A disk without room:
 
 >>> cb.down()
@@ -112,6 +114,7 @@ from cloudburst_runtime.errors import (
     KeyNotFound,
     LatticeMismatch,
     NoResources,
+    OutOfMemory,
     RemoteTraceback,
     RuntimeUnavailable,
     SerializationError,
@@ -134,6 +137,7 @@ __all__ = [
     "KeyNotFound",
     "LatticeMismatch",
     "NoResources",
+    "OutOfMemory",
     "RemoteTraceback",
     "RuntimeUnavailable",
     "SerializationError",

@@ -79,7 +79,7 @@ def test_a_set_that_grows_by_much_is_let_go_soon_and_for_a_while() -> None:
 @pytest.mark.parametrize("who", ["a client that is informed", "another client", "an executor"])
 def test_sets_take_room_as_the_objects_that_they_are(who: str, kind: str) -> None:
     reader = Reader(
-        "executor" in who, Interest() if "informed" in who else None, cache_bytes_max=100 * len(MANY)
+        "executor" in who, Interest() if "informed" in who else None, cache_bytes_max=60 * len(MANY)
     )
     value = MANY if kind == "set" else {"all": MANY}
     for key in "ab":
@@ -88,6 +88,15 @@ def test_sets_take_room_as_the_objects_that_they_are(who: str, kind: str) -> Non
     before = reader.fetched
     assert (reader.get("b"), reader.fetched) == (value, before), "one always fits"
     assert (reader.get("a"), reader.fetched) == (value, before + 1)
+
+
+@pytest.mark.parametrize("caching", [True, False])
+def test_a_map_that_nearly_fills_the_room_stays_beside_small_keys(caching: bool) -> None:
+    reader = Reader(caching, None if caching else Interest(), cache_bytes_max=1_000_000)
+    reader.bench.put("e1", dict.fromkeys(range(1000), "x" * 900), "map[lww]")
+    reader.bench.put("e1", 1, key="small")
+    fetched = [(reader.get("k"), reader.get("small"), reader.fetched)[2] for _ in range(6)]
+    assert fetched[-1] == fetched[2]
 
 
 def test_a_map_of_a_few_long_sets_is_held_while_it_is_added_to() -> None:

@@ -7,7 +7,14 @@ from collections.abc import Callable
 from types import SimpleNamespace
 from typing import Any
 
-from cloudburst_runtime.shell.mailing import Mailing
+import pytest
+
+from cloudburst_runtime.shell import mailing
+from cloudburst_runtime.shell.connection import LARGE_BYTES
+from cloudburst_runtime.shell.mailing import BEHIND_BYTES_MAX, BUSY_MS, HEAD_BYTES, STALLED_MS, Mailing
+
+SHORT = LARGE_BYTES // 2
+FIT = BEHIND_BYTES_MAX // (SHORT + HEAD_BYTES)
 
 
 class Sender:
@@ -16,43 +23,51 @@ class Sender:
     def __init__(self) -> None:
         self.out: deque[memoryview] = deque()
         hub: Any = SimpleNamespace(peers={"e2": SimpleNamespace(out=self.out)})
-        self.mailing, self.reads, self.waits = Mailing(hub), 0, 0
+        self.mailing, self.reads, self.is_cancelled = Mailing(hub), 0, False
+        self._waits: list[float] = []
 
-    def send(self, size: int) -> int:
-        """How often it has waited."""
+    def send(self, size: int, to: str = "e2") -> list[float]:
+        """For how long it was ready to wait, each time."""
         self.out.append(memoryview(bytes(size)))
-        self.waits = 0
-        self.mailing.see_off("e2", self.wait)
-        return self.waits
+        self._waits = []
+        self.mailing.see_off(to, size, self._wait)
+        return self._waits
 
-    def wait(self, done: Callable[[], bool], deadline: float) -> bool:
-        self.waits += 1
+    def _wait(self, done: Callable[[], bool], deadline: float) -> bool:
+        self._waits.append(deadline)
         self.read()
-        return done()
+        return done() or self.is_cancelled
 
     def read(self) -> None:
         if self.reads and len(rest := self.out.popleft()[self.reads :]):
             self.out.appendleft(rest)
 
 
-def test_it_waits_for_as_long_as_its_receiver_reads() -> None:
-    sender = Sender()
-    sender.reads = 10
-    assert (sender.send(50), len(sender.out)) == (5, 0)
+@pytest.fixture
+def sender(monkeypatch: pytest.MonkeyPatch) -> Sender:
+    monkeypatch.setattr(mailing, "now_ms", float)
+    return Sender()
 
 
-def test_one_that_does_not_read_is_waited_for_once_and_again_when_it_has_gone_on() -> None:
-    sender = Sender()
-    assert [sender.send(20) for _ in range(3)] == [1, 0, 0]
-    sender.reads = 10
+def test_a_long_message_is_waited_for_while_its_receiver_reads_at_once(sender: Sender) -> None:
+    sender.reads = SHORT
+    assert (sender.send(5 * SHORT), len(sender.out)) == ([BUSY_MS] * 5, 0)
+
+
+def test_short_ones_only_when_many_have_not_left(sender: Sender) -> None:
+    sender.reads = SHORT // 2
+    assert not any(sender.send(SHORT) for _ in range(FIT))
+    assert [sender.send(SHORT) for _ in range(3)] == [[STALLED_MS] * 2] * 3
+    assert len(sender.out) == FIT
+
+
+def test_one_that_does_not_read_is_waited_for_once_and_again_when_it_has_gone_on(sender: Sender) -> None:
+    assert [len(sender.send(2 * SHORT)) for _ in range(3)] == [1, 0, 0]
+    sender.reads = SHORT
     sender.read()
-    assert (sender.send(20), len(sender.out)) == (7, 0)
+    assert (len(sender.send(2 * SHORT)), len(sender.out)) == (7, 0)
 
 
-def test_nobody_waits_for_one_that_is_gone_or_after_a_cancel() -> None:
-    sender = Sender()
-    sender.reads = 10
-    sender.out.append(memoryview(bytes(50)))
-    sender.mailing.see_off("e3", sender.wait)
-    sender.mailing.see_off("e2", lambda done, deadline: sender.wait(done, deadline) or True)
-    assert sender.waits == 1
+def test_nobody_waits_for_one_that_is_gone_or_after_a_cancel(sender: Sender) -> None:
+    sender.reads, sender.is_cancelled = SHORT, True
+    assert [len(sender.send(5 * SHORT, to)) for to in ("e3", "e2")] == [0, 1]

@@ -130,6 +130,25 @@ def test_an_ordered_set_is_in_the_order_of_ranks_whatever_python_says_of_its_ele
     assert ranks == sorted(ranks)
 
 
+@pytest.mark.parametrize("kind", ["map[lww]", "ordered-set"])
+@pytest.mark.parametrize("is_text", [True, False])
+def test_long_items_are_kept_if_they_are_texts_and_not_if_they_are_many_numbers(
+    kind: str, is_text: bool
+) -> None:
+    items = [(word, "x" * 1_000 if is_text else tuple(range(300, 600))) for word in WORDS]
+    lattice = delta(dict(enumerate(items)) if "map" in kind else items, kind, "c1", 1)
+    reads = [reveal(lattice)[0] for _ in range(3)]
+    assert (reads[2], reads[1] is reads[2]) == (items[0], is_text)
+
+
+def test_a_short_value_that_has_its_parts_very_often_is_not_looked_through() -> None:
+    item: tuple[Any, ...] = ()
+    for _ in range(40):
+        item = (item, item)
+    lattice = delta(COUNTS | {"deep": item}, "map[lww]", "c1", 1)
+    assert [len(reveal(lattice)["deep"]) for _ in range(3)] == [2] * 3
+
+
 def test_who_asks_for_bytes_gets_bytes() -> None:
     lattice = delta(COUNTS, "map", "c1", 1)
     for _ in range(3):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from itertools import chain, repeat
 from operator import add
 from typing import Any
@@ -22,8 +22,6 @@ _canonical_encoder = msgspec.msgpack.Encoder()
 _canonical_decoder = msgspec.msgpack.Decoder()
 BARE = frozenset((type(None), bool, int, float, str, bytes))
 """Types that are decoded as they are; all others have a tag."""
-_FROZENSET = "s"
-"""Its tag."""
 _FEW = 4
 """To look at so many values first takes longer than it saves."""
 _UNDECODED = (msgspec.MsgspecError, ValueError, TypeError, RecursionError)
@@ -120,16 +118,19 @@ def all_from_canonical(many: Collection[bytes]) -> list[Any]:
         return [from_canonical(data) for data in many]  # which says what is wrong
 
 
-def may_be_unordered(many: Iterable[bytes]) -> bool:
-    """Whether there may be a nan or a frozenset in these, of which ``<`` says neither less nor more.
+def levels(values: list[Any]) -> Iterator[tuple[list[Any], set[type]]]:
+    """These, then the parts of the tuples and frozensets among them, and so on; each time with their types.
 
     Examples
     --------
-    >>> [may_be_unordered([canonical(each)]) for each in [(1.5, "a"), (1, math.nan), (frozenset(),)]]
-    [False, True, True]
+    >>> [level for level, _ in levels([1, (2, (3,))])]
+    [[1, (2, (3,))], [2, (3,)], [3]]
     """
-    joined = b"".join(many)
-    return _canonical_encoder.encode(math.nan) in joined or _canonical_encoder.encode(_FROZENSET) in joined
+    while values:
+        yield values, (kinds := set(map(type, values)))
+        if not (kinds := kinds & {tuple, frozenset}):
+            return
+        values = [part for each in values if type(each) in kinds for part in each]
 
 
 def _tagged(value: object) -> Any:
@@ -146,7 +147,7 @@ def _tagged(value: object) -> Any:
     if isinstance(value, tuple):
         return ["t", *map(_tagged, value)]
     if isinstance(value, frozenset):
-        return [_FROZENSET, *sorted(canonical(part) for part in value)]
+        return ["s", *sorted(canonical(part) for part in value)]
     return _tagged(_scalar(value))
 
 
@@ -174,7 +175,7 @@ def _untagged(tagged: Any) -> Any:
             if type(part) not in BARE:
                 return tuple(_all_untagged(parts))
         return tuple(parts)
-    if kind == _FROZENSET:
+    if kind == "s":
         return frozenset(from_canonical(part) for part in parts)
     raise ValueError(kind)
 

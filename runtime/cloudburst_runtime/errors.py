@@ -14,6 +14,7 @@
     ├── CallCancelled           the call was cancelled
     ├── ExecutorLost            the executor died, and the retries are spent
     ├── NoResources             nothing here can run this (a GPU function, and no GPU)
+    │   └── OutOfMemory         (a MemoryError) what was read from the store does not fit into memory
     ├── ConsistencyError        the level is unknown, or cannot be kept
     ├── LatticeMismatch         (a TypeError) a put with another lattice type than the key has
     ├── StorageError            what is on disk cannot be written or read
@@ -97,6 +98,10 @@ class NoResources(CloudburstError):
     """No executor here has what the function needs."""
 
 
+class OutOfMemory(NoResources, MemoryError):
+    """What was read from the store does not fit into the reader's memory, or its ``memory_limit``."""
+
+
 class ConsistencyError(CloudburstError):
     """The consistency level is unknown or cannot be kept."""
 
@@ -158,6 +163,7 @@ class ErrorKinds:
             CallCancelled,
             ExecutorLost,
             NoResources,
+            OutOfMemory,
             ConsistencyError,
             LatticeMismatch,
             StorageError,

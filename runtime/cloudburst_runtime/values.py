@@ -296,7 +296,8 @@ def encode_by_value(value: object, series: Series | None = None) -> Value:
             raise  # a signal handler's
         if isinstance(error, RecursionError) or isinstance(error.__cause__, RecursionError):
             raise SerializationError(f"{type_name(value)} is nested too deeply to be sent") from error
-        raise SerializationError(f"{type_name(value)} cannot be sent to another process: {error}") from error
+        why = str(error) or type(error).__name__  # a MemoryError has not a word
+        raise SerializationError(f"{type_name(value)} cannot be sent to another process: {why}") from error
 
 
 def _encoded_by_value(value: object, series: Series | None = None) -> Value:

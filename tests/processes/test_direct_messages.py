@@ -115,7 +115,7 @@ def test_a_long_message_arrives_though_its_sender_keeps_the_interpreter_afterwar
 
         @cb.function(retries=0)
         def talk(cloudburst, to):
-            mailing.STALLED_MS = 1_000 * LIMIT  # however busy the machine is
+            mailing.STALLED_MS = mailing.BUSY_MS = 1_000 * LIMIT  # however busy the machine is
             cloudburst.send(to, bytes(8_000_000))
             os.close(ctypes.PyDLL(None).open(os.fsencode(gate), os.O_RDONLY))
 

@@ -10,6 +10,7 @@ import resource
 import sys
 import time
 
+import numpy as np
 import pytest
 
 import cloudburst_nb as cb
@@ -200,3 +201,32 @@ def test_an_executor_that_has_no_memory_for_what_it_has_read_ends_and_that_call_
     eventually((tmp_path / "spoilt").exists)
     assert pid().get(PATIENCE) != before
     assert spoiling.get(PATIENCE) is None
+
+
+def test_a_set_that_is_too_large_to_be_read_fails_its_reader_alone(pid):
+    def reads(cloudburst):
+        with pytest.raises(MemoryError, match="memory_limit"):
+            cloudburst.get("large")
+        return cloudburst.get("small")
+
+    before = pid().get(PATIENCE)
+    cb.put("large", set(range(1_500_000)), lattice="set")
+    cb.put("small", {1}, lattice="set")
+    assert cb.function(reads, retries=0)().get(PATIENCE) == {1}
+    with pytest.raises(MemoryError, match="memory_limit"):
+        cb.function(len, name="length", retries=0)(cb.ref("large")).get(PATIENCE)
+    assert pid().get(PATIENCE) == before
+
+
+@pytest.mark.parametrize("how", ["put", "put by a client", "send"])
+def test_what_is_too_large_to_be_packed_fails_its_writer_alone(pid, how):
+    def writes(cloudburst):
+        if how == "send":
+            cloudburst.send("e99/c0.1.0.0", np.zeros(20_000_000, np.uint8))
+        parts = {number: os.urandom(10_000) for number in range(1_800)}
+        (cloudburst if how == "put" else cb).put("k", parts, lattice="map")
+
+    before = pid().get(PATIENCE)
+    with pytest.raises(MemoryError, match="more than this process may have"):
+        cb.function(writes, retries=0)().get(PATIENCE)
+    assert pid().get(PATIENCE) == before

@@ -37,7 +37,7 @@ from cloudburst_runtime.anna.outbox import (
     Request,
     Terms,
 )
-from cloudburst_runtime.anna.shelf import Shelf
+from cloudburst_runtime.anna.shelf import EXECUTOR_WEIGHT, LIMITED_WEIGHT, Shelf
 from cloudburst_runtime.anna.sources import Sources
 from cloudburst_runtime.anna.subscription import Subscription
 from cloudburst_runtime.anna.unwatched import Unwatched
@@ -117,7 +117,8 @@ class CacheCore:
         self._sources = sources = Sources(name)
         self._outbox = outbox = Outbox(config.resend_ms, is_amid)
         within: Callable[[int], int] = config.within_memory_limit if caching else int  # a client has no limit
-        self._shelf = shelf = Shelf(within(config.cache_bytes_max), config.memory_bytes_max)
+        weight = 1.0 if not caching else LIMITED_WEIGHT if config.executor_memory_bytes else EXECUTOR_WEIGHT
+        self._shelf = shelf = Shelf(within(config.cache_bytes_max), config.memory_bytes_max, weight)
         self._unwatched = Unwatched(config.cache_bytes_max)
         self._waits: dict[int, list[int]] = {}
         """The requests of each read that waits for its keys: there may be thousands, to be cancelled."""

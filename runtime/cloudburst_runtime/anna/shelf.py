@@ -14,7 +14,7 @@ from typing import Any
 from cloudburst_runtime.ids import Micros
 from cloudburst_runtime.lattices import AnyLattice, lub
 from cloudburst_runtime.lattices.compound import ITEM_BYTES, count_items
-from cloudburst_runtime.lattices.reread import ITEM_BYTES_MAX
+from cloudburst_runtime.lattices.reread import WHOLE_BYTES_MAX
 from cloudburst_runtime.lattices.wrap import lighten, private_bytes, shared_bytes
 from cloudburst_runtime.messages import Entry
 from cloudburst_runtime.vectors import NOTHING, covers, joined
@@ -37,6 +37,10 @@ UNREAD_BYTES = 1024
 """A key that has changed so often without being read, and once more for each so many bytes that would have to
 be fetched again, is not worth holding: its writer waits for the store only because it is held."""
 
+EXECUTOR_WEIGHT, LIMITED_WEIGHT = 1 / 4, 1 / 2
+"""For an executor, and one with a ``memory_limit``: who goes round more sets than fit finds none of them, and
+to fetch one takes fifteen times as long as to read it."""
+
 GENERATIONS_MAX = 4096
 """Keys, deleted at some time, whose generation is kept while they are not held: saves a round trip."""
 
@@ -44,7 +48,7 @@ GENERATIONS_MAX = 4096
 class Shelf:
     """Entries by key, the least recently used first.
 
-    A set or map also counts for its objects and its decoded copy (`reread`): for half of the room at most.
+    A set or map also counts for its objects and its decoded copy (`reread`), but not so that it has no room.
 
     Parameters
     ----------
@@ -52,6 +56,8 @@ class Shelf:
         How much it may hold after `evict`.
     shared_bytes_max
         And how much in shared memory, where what came first goes first; None: any amount.
+    weight
+        What each byte of those objects and that copy counts.
 
     Examples
     --------
@@ -62,7 +68,8 @@ class Shelf:
     (Max(value=3), [])
     """
 
-    def __init__(self, bytes_max: int, shared_bytes_max: int | None = None) -> None:
+    def __init__(self, bytes_max: int, shared_bytes_max: int | None = None, weight: float = 1.0) -> None:
+        self._weight = weight
         self.entries: OrderedDict[str, Entry] = OrderedDict()
         self.unread: dict[str, int] = {}
         """How often keys have changed since they were read; who reads one takes it out, from any thread."""
@@ -82,8 +89,8 @@ class Shelf:
         """Hold this entry from now on."""
         size = _fetched_bytes(key, entry)
         if items := count_items(entry.lattice):
-            objects = ITEM_BYTES * items + min(size, ITEM_BYTES_MAX * items)
-            size += min(objects, self._bytes_max // 2)
+            objects = int(self._weight * (ITEM_BYTES * items + (size if size <= WHOLE_BYTES_MAX else 0)))
+            size = max(size, min(size + objects, self._bytes_max * 3 // 4))
         self.nbytes += size - self._sizes.get(key, 0)
         self._sizes[key] = size
         if self._shared_max is not None:

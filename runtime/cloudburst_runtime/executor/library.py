@@ -202,8 +202,8 @@ class UserLibrary:
     def send(self, id: str, msg: object) -> bool:
         """Send a message to the call of that id. If that call has ended, the message is dropped.
 
-        Until then its executor keeps all that it has not received, however much that is. This waits until
-        the message has left, unless that executor has not read anything for 50 ms.
+        Until then its executor keeps all that it has not received, however much that is. A sender that
+        is some 20 MB ahead of that executor waits for it, unless it has not read anything for 50 ms.
         """
         if not isinstance(id, str) or "/" not in id or sendable(id) != id:
             raise ValueError(f"{id!r} is no id: use what cloudburst.getid() gave the receiver")

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Mapping
+from operator import ne
 from typing import Any, ClassVar, Self, TypeAlias
 
-from cloudburst_runtime.canonical import all_from_canonical, may_be_unordered
+from cloudburst_runtime.canonical import all_from_canonical, levels
 from cloudburst_runtime.ids import Micros, PeerName
 from cloudburst_runtime.lattices.reread import pass_on, reread
 from cloudburst_runtime.values import Value
@@ -143,11 +144,16 @@ def _decoded(elements: Iterable[bytes]) -> list[Any]:
 
 
 def _in_order(elements: Iterable[bytes]) -> list[Any]:
-    values = set(_decoded(elements))  # to Python 1, 1.0 and True are one
-    if not may_be_unordered(elements):  # what Python can compare, it compares as `rank` does
-        with contextlib.suppress(TypeError):
+    values = list(set(_decoded(elements)))  # to Python 1, 1.0 and True are one
+    if not any(_is_unordered(*level) for level in levels(values)):
+        with contextlib.suppress(TypeError):  # what Python can compare, it compares as `rank` does
             return sorted(values)
     return sorted(values, key=rank)
+
+
+def _is_unordered(values: list[Any], kinds: set[type]) -> bool:
+    """Of a nan or a frozenset, ``<`` may say neither less nor more."""
+    return frozenset in kinds or (float in kinds and any(map(ne, values, values)))
 
 
 def rank(element: object) -> tuple[Any, ...]:

@@ -6,18 +6,15 @@ time, not that of the whole map.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from numbers import Number
 from types import MethodType
 from typing import Any
 
-from cloudburst_runtime.canonical import BARE
+from cloudburst_runtime.canonical import BARE, levels
 from cloudburst_runtime.lattices.basic import SetLattice
 from cloudburst_runtime.lattices.compound import AnyLattice
-from cloudburst_runtime.lattices.reread import KeptMap
-
-DEPTH_MAX = 8
-"""Tuples in tuples are looked into so far."""
+from cloudburst_runtime.lattices.reread import PARTS_MAX, SHORT_BYTES_MAX, KeptMap, Maker
 
 
 def kept(values: dict[Any, Any], parts: dict[Any, AnyLattice], reveal: Callable[[Any], Any]) -> KeptMap:
@@ -31,30 +28,36 @@ def kept(values: dict[Any, Any], parts: dict[Any, AnyLattice], reveal: Callable[
     >>> one == other, [one[name] is other[name] for name in "abc"]
     (True, [True, False, False])
     """
-    makers: dict[Any, Callable[[], Any]] = {}
-    if doubtful := _doubtful(values.values()):
+    makers: dict[Any, Maker] = {}
+    if doubtful := _doubtful(set(map(type, values.values()))):
         for name, value in values.items():
-            if (kind := type(value)) not in doubtful or (kind is tuple and _are_fixed(value)):
-                continue
-            if type(part := parts[name]) is SetLattice:  # the copy of a set may have another order
-                makers[name] = MethodType(set, part.listed())  # a third of the size of a `partial`
-            elif kind in (list, dict) and _are_fixed(value) and (kind is list or _are_fixed(value.values())):
-                makers[name] = value.copy().copy
-            else:
-                makers[name] = MethodType(reveal, part)
+            if type(value) in doubtful and (maker := _maker(value, parts[name], reveal)) is not None:
+                makers[name] = maker
     return KeptMap(values | dict.fromkeys(makers), makers, values)
 
 
-def _doubtful(items: Iterable[Any]) -> set[type]:
-    """Their types, but for those of which nothing can be changed."""
-    kinds = set(map(type, items)) - BARE
+def _maker(value: Any, part: AnyLattice, reveal: Callable[[Any], Any]) -> Maker | None:
+    """None if it may be shared. A method takes a third of the memory of a ``partial``."""
+    kind = type(value)
+    if kind in (tuple, list, dict):
+        items = [*value, *value.values()] if kind is dict else list(value)
+        if _are_fixed(items, SHORT_BYTES_MAX if part.nbytes <= SHORT_BYTES_MAX else PARTS_MAX):
+            return None if kind is tuple else value.copy().copy
+    if type(part) is SetLattice and part.nbytes <= SHORT_BYTES_MAX:  # a set's copy may have another order
+        return MethodType(set, part.listed())
+    return MethodType(reveal, part)
+
+
+def _doubtful(kinds: set[type]) -> set[type]:
+    """Without the types of which nothing can be changed."""
+    kinds = kinds - BARE
     return kinds and {kind for kind in kinds if not (kind.__module__ == "numpy" and issubclass(kind, Number))}
 
 
-def _are_fixed(items: Iterable[Any], depth: int = DEPTH_MAX) -> bool:
-    """Whether nobody can change any of them."""
-    if not (kinds := _doubtful(items)):
-        return True
-    if not depth or not kinds <= {tuple, frozenset}:
-        return False
-    return _are_fixed([part for item in items if type(item) in kinds for part in item], depth - 1)
+def _are_fixed(items: list[Any], count_max: int) -> bool:
+    """Whether nobody can change any of them, and they are no more than so many with all their parts."""
+    for level, kinds in levels(items):
+        count_max -= len(level)
+        if count_max < 0 or not _doubtful(kinds) <= {tuple, frozenset}:
+            return False
+    return True

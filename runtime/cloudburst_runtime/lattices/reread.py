@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from operator import call
 from typing import Any, TypeAlias, TypeVar
 
-from cloudburst_runtime.canonical import canonical
+from cloudburst_runtime.canonical import canonical, levels
 from cloudburst_runtime.lattices.base import Lattice
 from cloudburst_runtime.lattices.layers import changes_of
 
@@ -22,8 +22,13 @@ SortKey: TypeAlias = Callable[[Any], Any]
 Values: TypeAlias = dict[Any, Any] | Iterable[tuple[Any, Any]]
 Maker: TypeAlias = Callable[[], Any]
 
-ITEM_BYTES_MAX = 4096
-"""Items that are longer, on average, are not kept: to decode them is mostly to copy."""
+SHORT_BYTES_MAX = 256
+"""Items up to here are kept whatever is in them; a list of numbers takes ten times as much, decoded."""
+ITEM_BYTES_MAX, WHOLE_BYTES_MAX = 4096, 32 << 20
+"""Longer ones are kept up to this length on average, and in all, if they have no more than `PARTS_MAX`."""
+PARTS_MAX = 16
+SAMPLED = 64
+"""So many of a list are looked at for that."""
 
 ITEMS_PER_CHANGE = 64
 """So many are decoded in the time that it takes to find the place of one."""
@@ -95,7 +100,8 @@ def reread(
             return kept
         if was_read:
             memo = notes["memo"] = Memo()
-    if lattice.nbytes > ITEM_BYTES_MAX * len(entries):
+    is_short = lattice.nbytes <= SHORT_BYTES_MAX * len(entries)
+    if not is_short and lattice.nbytes > min(ITEM_BYTES_MAX * len(entries), WHOLE_BYTES_MAX):
         memo.last = None
         return decode(entries)
     keep, decoded = keep or decode, None
@@ -104,8 +110,16 @@ def reread(
         decoded = _patched(kept, keep(changes), key)
     if decoded is None or len(decoded) != len(entries):  # some are one to Python, as 1 and 1.0
         decoded = keep(entries)
-    memo.last = entries, decoded
+    is_kept = (
+        is_short or isinstance(decoded, dict) or _have_few_parts(decoded[:: len(decoded) // SAMPLED + 1])
+    )
+    memo.last = (entries, decoded) if is_kept else None
     return decoded
+
+
+def _have_few_parts(items: list[Any]) -> bool:
+    """Whether these are long for their texts, which take little more when they are decoded."""
+    return sum(len(level) for level, _ in levels(items)) <= PARTS_MAX * len(items)
 
 
 def _patched(kept: Decoded, fresh: Decoded, key: SortKey) -> Decoded | None:

@@ -212,7 +212,13 @@ class Connection:
                 return None
             self.filled += count
             self.read += count
-        message = unpack(self.large)
+        try:
+            message = unpack(self.large)
+        except MemoryError:
+            from cloudburst_runtime.shell.unsendable import too_large
+
+            if (message := too_large(self.large)) is None:
+                raise
         self.large = None
         return [message]
 

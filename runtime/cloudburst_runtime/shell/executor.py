@@ -82,7 +82,7 @@ from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.rows import LOOK_MS, SILENT_MS, Rows
 from cloudburst_runtime.shell.sentry import Sentry
-from cloudburst_runtime.shell.shortage import SHORTAGE
+from cloudburst_runtime.shell.shortage import SHORTAGE, check_put
 from cloudburst_runtime.shell.slate import Slate
 from cloudburst_runtime.shell.spill import Spilling
 from cloudburst_runtime.shell.stopwatch import Stopwatch
@@ -513,6 +513,8 @@ class ExecutorProcess:
         key, lattice, waits = arguments[0], arguments[1], arguments[2:]
         if is_view(lattice):
             lattice = self.arena.moved(lattice, partial(self._announce_write, key))
+        if SHORTAGE.is_watched:
+            check_put(lattice)
         known = partial(Levels.known, task, key)
         if task.session is None and not any(waits) and self._leaving.write(key, lattice, known):
             self.core.operations.left(task)
@@ -520,9 +522,12 @@ class ExecutorProcess:
         return self._ask(task, kind, (key, lattice, *waits))
 
     def _send(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> Any:
+        place, nbytes = place_of(arguments[0]), arguments[1].nbytes
+        if SHORTAGE.is_watched and place != self.core.name:
+            check(nbytes)
         answer = self._ask(task, kind, arguments)
         if self.hub.backlogs:
-            self._mailing.see_off(place_of(arguments[0]), partial(self._serve, task))
+            self._mailing.see_off(place, nbytes, partial(self._serve, task))
         return answer
 
     def _announce_write(self, key: str) -> None:

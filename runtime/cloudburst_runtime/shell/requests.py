@@ -29,6 +29,7 @@ from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.interrupts import Interrupts
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.loop import AMID, Loop
+from cloudburst_runtime.shell.shortage import SHORTAGE, check_put
 from cloudburst_runtime.wire import check_readable
 
 
@@ -128,6 +129,8 @@ class Requests:
     ) -> None:
         store = self._core.requests.store
         moved = self._arena.moved(lattice, lambda: self._loop.announce(store.store_of(key)))
+        if SHORTAGE.is_watched:
+            check_put(moved)
         known = partial(self._core.requests.sights.of, key)
         if session is None and not any(waits) and self._leaving.write(key, moved, known):
             return

@@ -13,11 +13,16 @@ import ctypes
 import os
 from collections.abc import Callable
 
+from cloudburst_runtime.lattices.compound import AnyLattice, count_items
+from cloudburst_runtime.lattices.wrap import private_bytes
+from cloudburst_runtime.shell import memory
 from cloudburst_runtime.shell.libc import KEEPING
 
 EXIT_MEMORY = 71
 ROOM_BYTES = 1 << 20
 """Enough for what one read brings, as a rule."""
+SENT_ITEM_BYTES = 32
+"""What an item of a set or map takes in a message besides its bytes, roughly."""
 
 
 class Shortage:
@@ -63,3 +68,8 @@ class Shortage:
 
 
 SHORTAGE = Shortage()
+
+
+def check_put(lattice: AnyLattice) -> None:
+    """Raise a ``MemoryError`` now, if there is no room to pack this: afterwards it would end the process."""
+    memory.check(private_bytes(lattice) + SENT_ITEM_BYTES * count_items(lattice))
