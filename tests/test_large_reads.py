@@ -79,7 +79,7 @@ def test_a_set_that_grows_by_much_is_let_go_soon_and_for_a_while() -> None:
 @pytest.mark.parametrize("who", ["a client that is informed", "another client", "an executor"])
 def test_sets_take_room_as_the_objects_that_they_are(who: str, kind: str) -> None:
     reader = Reader(
-        "executor" in who, Interest() if "informed" in who else None, cache_bytes_max=60 * len(MANY)
+        "executor" in who, Interest() if "informed" in who else None, cache_bytes_max=100 * len(MANY)
     )
     value = MANY if kind == "set" else {"all": MANY}
     for key in "ab":

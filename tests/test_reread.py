@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from cloudburst_runtime.lattices import lub
 from cloudburst_runtime.lattices.basic import rank
-from cloudburst_runtime.lattices.reread import ITEM_BYTES_MAX
+from cloudburst_runtime.lattices.reread import ITEM_BYTES_MAX, WHOLE_BYTES_MAX
 from cloudburst_runtime.lattices.wrap import delta, reveal
 from cloudburst_runtime.messages import Put
 from cloudburst_runtime.values import as_bytes
@@ -139,6 +139,13 @@ def test_long_items_are_kept_if_they_are_texts_and_not_if_they_are_many_numbers(
     lattice = delta(dict(enumerate(items)) if "map" in kind else items, kind, "c1", 1)
     reads = [reveal(lattice)[0] for _ in range(3)]
     assert (reads[2], reads[1] is reads[2]) == (items[0], is_text)
+
+
+def test_long_texts_are_not_kept_if_they_are_too_much_in_all() -> None:
+    length = ITEM_BYTES_MAX // 2
+    lattice = delta(dict.fromkeys(range(WHOLE_BYTES_MAX // length), "x" * length), "map[lww]", "c1", 1)
+    reads = [reveal(lattice)[0] for _ in range(3)]
+    assert reads[1] is not reads[2]
 
 
 def test_a_short_value_that_has_its_parts_very_often_is_not_looked_through() -> None:

@@ -87,8 +87,7 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         """How many bytes it has, the latest stamp in it, and how many items the sets and maps in it have."""
         told: tuple[int, Micros, int] | None = self.__dict__.get("told")
         if told is None:
-            stamped = () if self.sole_type in WITHOUT_VALUES else self.entries.values()
-            told = self._count(), max(map(newest, stamped), default=0), self._count_inner()
+            told = self._count(), self._find_latest(), self._count_inner()
             if len(self.entries) > COUNTED_MIN:
                 self.__dict__["told"] = told
         return told
@@ -103,9 +102,17 @@ class MapLattice(Lattice, tag="map", frozen=True, array_like=True, dict=True):
         count = len(self.entries)
         return count + (self.tally[2] if count > COUNTED_MIN else self._count_inner())
 
+    @property
+    def latest(self) -> Micros:
+        """See `newest`."""
+        return self.tally[1] if len(self.entries) > COUNTED_MIN else self._find_latest()
+
+    def _find_latest(self) -> Micros:
+        return 0 if self.sole_type in WITHOUT_VALUES else max(map(newest, self.entries.values()), default=0)
+
     def _count_inner(self) -> int:
-        is_flat = self.sole_type is not None and self.sole_type not in _COLLECTIONS
-        return 0 if is_flat else sum(map(count_items, self.entries.values()))
+        sole = self.sole_type
+        return sum(map(count_items, self.entries.values())) if sole is None or sole in _COLLECTIONS else 0
 
     def _count(self) -> int:
         entries = flat(self.entries)
@@ -236,7 +243,7 @@ def newest(lattice: AnyLattice | None) -> Micros:
     if isinstance(lattice, Custom):
         return lattice.parts.newest
     if isinstance(lattice, MapLattice):
-        return 0 if lattice.sole_type in WITHOUT_VALUES else lattice.tally[1]
+        return 0 if lattice.sole_type in WITHOUT_VALUES else lattice.latest
     if isinstance(lattice, Mixed):
         return max(map(newest, lattice.parts.values()))
     return 0

@@ -38,12 +38,13 @@ def kept(values: dict[Any, Any], parts: dict[Any, AnyLattice], reveal: Callable[
 
 def _maker(value: Any, part: AnyLattice, reveal: Callable[[Any], Any]) -> Maker | None:
     """None if it may be shared. A method takes a third of the memory of a ``partial``."""
-    kind = type(value)
-    if kind in (tuple, list, dict):
+    kind, is_short = type(value), part.nbytes <= SHORT_BYTES_MAX
+    count_max = SHORT_BYTES_MAX if is_short else PARTS_MAX
+    if kind in (tuple, list, dict) and len(value) <= count_max:
         items = [*value, *value.values()] if kind is dict else list(value)
-        if _are_fixed(items, SHORT_BYTES_MAX if part.nbytes <= SHORT_BYTES_MAX else PARTS_MAX):
+        if _are_fixed(items, count_max):
             return None if kind is tuple else value.copy().copy
-    if type(part) is SetLattice and part.nbytes <= SHORT_BYTES_MAX:  # a set's copy may have another order
+    if type(part) is SetLattice and is_short:  # a set's copy may have another order
         return MethodType(set, part.listed())
     return MethodType(reveal, part)
 
