@@ -13,6 +13,7 @@ from cloudburst_runtime.executor.arrears import Arrears
 from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.launch.zygote import Supervisor
 from cloudburst_runtime.messages import Peek
+from cloudburst_runtime.shell.catching_up import CatchingUp
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import SILENT_MS
@@ -46,7 +47,7 @@ def test_calls_are_taken_only_from_an_executor_that_will_read_first() -> None:
 def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(took_ms, reads, todo):
     process = ExecutorProcess.__new__(ExecutorProcess)
     process.todo, process.counter, process.loop = deque(todo), NOBODY_COUNTS, Reads()
-    process.core, process._slate = SimpleNamespace(arrears=Arrears(tuple)), Slate()
+    process._catching_up = CatchingUp(process.loop, Slate(), Arrears(tuple))
     now = now_ms()
     task = SimpleNamespace(function=None, cancelled=False)
     process._count([task], [Outcome(None, None, now - took_ms, now)])
@@ -75,11 +76,9 @@ def test_it_reads_on_up_to_the_reclaim_that_a_client_has_told_the_supervisor_of(
     supervisor, slate, arrears = Supervisor.__new__(Supervisor), Slate(), Arrears(lambda: ["c1"])
     supervisor.slates, arrears.announced = {"e1": slate}, slate.announced
     supervisor._peek(Peek("e1", "c1", 0.0, 1, serial))
-    process = ExecutorProcess.__new__(ExecutorProcess)
-    process.core, process.loop = SimpleNamespace(arrears=arrears), Backlog(arrears)
-    process._slate = slate
-    process._look(now_ms(), now_ms() - 2 * SILENT_MS)
-    assert process.loop.pieces == unread
+    loop = Backlog(arrears)
+    CatchingUp(loop, slate, arrears).look(now_ms(), now_ms() - 2 * SILENT_MS)
+    assert loop.pieces == unread
 
 
 def told_of_a_reclaim(monkeypatch) -> ExecutorProcess:
@@ -89,6 +88,7 @@ def told_of_a_reclaim(monkeypatch) -> ExecutorProcess:
     process.core, process.loop = SimpleNamespace(arrears=arrears), Backlog(arrears)
     process.todo, process.counter, process._slate = deque(), NOBODY_COUNTS, Slate()
     process.hub, arrears.announced = SimpleNamespace(backlogs=()), process._slate.announced
+    process._catching_up = CatchingUp(process.loop, process._slate, arrears)
     process._slate.announce("c1", 7)
     return process
 

@@ -24,7 +24,7 @@ from cloudburst_runtime import inplace, messages
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, Send, SetTimer
 from cloudburst_runtime.errors import RuntimeUnavailable
-from cloudburst_runtime.executor import arrears, fusion, runner, stealing, suspension
+from cloudburst_runtime.executor import fusion, runner, stealing, suspension
 from cloudburst_runtime.executor.catalog import FunctionKey
 from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.decodings import Decodings
@@ -52,7 +52,6 @@ from cloudburst_runtime.executor.tasks import (
     Outcome,
     Ran,
     Reply,
-    StillRunning,
     TakeBack,
     Task,
     TooDeep,
@@ -67,18 +66,20 @@ from cloudburst_runtime.shell.alarm import Alarm
 from cloudburst_runtime.shell.board import Board
 from cloudburst_runtime.shell.calling import Calling
 from cloudburst_runtime.shell.cancelling import Cancelling
+from cloudburst_runtime.shell.catching_up import CatchingUp
 from cloudburst_runtime.shell.clock import RuntimeClock, now_ms
 from cloudburst_runtime.shell.courtesy import Courtesy, Turns
 from cloudburst_runtime.shell.holding import HOLDING
 from cloudburst_runtime.shell.imports import ImportClock
 from cloudburst_runtime.shell.leaving import Leaving
 from cloudburst_runtime.shell.lending import Lending, StoredLending
-from cloudburst_runtime.shell.loop import AMID, REPORT_MS, Loop
+from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.mailing import Mailing
 from cloudburst_runtime.shell.memory import check, places, total
 from cloudburst_runtime.shell.names import LOG_NAME
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
+from cloudburst_runtime.shell.reporting import Reporting
 from cloudburst_runtime.shell.roaming import EXECUTOR_TURNS_MAX
 from cloudburst_runtime.shell.rows import LOOK_MS, SILENT_MS, Rows
 from cloudburst_runtime.shell.sentry import Sentry
@@ -95,9 +96,6 @@ from cloudburst_runtime.values import Value
 A = TypeVar("A")
 B = TypeVar("B")
 T = TypeVar("T")
-
-LIVE_CHARACTERS_MAX = 10_000
-"""How much of a long call's output is shown while it runs; all that is kept comes with the result."""
 
 SWITCH_SECONDS = 0.001
 """After how long user code that computes lets another thread run, which has results to send or a cancel to
@@ -178,7 +176,6 @@ class ExecutorProcess:
         self.sandbox.on_unloaded = self._garbage.give_back_if_grown
         self._cancelling = Cancelling(self.sandbox, slate.dial)
         self._throttle = Throttle()
-        self._shown: tuple[Any, ...] = ()
         self._usage = Usage(in_memory=not (config.state_dir or config.listen))
         self._courtesy = Courtesy()
         self._turns = Turns()
@@ -189,7 +186,6 @@ class ExecutorProcess:
         """How often it has written something, or told of its progress."""
         self._polls = Polls()
         inplace.asks = self._on_client_asks
-        self._reported_at = 0.0
         carry: dict[type, Callable[[Any], None]] = {
             Execute: self._execute,
             Nest: lambda effect: self._calling.nested.append(effect),
@@ -216,8 +212,10 @@ class ExecutorProcess:
         self._polling = Polling(self.loop, FRESH_MS)
         self._mailing = Mailing(self.hub)
         self._sentry = Sentry(self.loop)
+        self._reporting = Reporting(self.core, self.loop, self.streams)
+        self._catching_up = CatchingUp(self.loop, slate, self.core.arrears)
         self._calling = Calling(
-            self.core, self.sandbox, self.loop, slate, board, self._catch_up, self._run_inline
+            self.core, self.sandbox, self.loop, slate, board, self._catching_up.catch_up, self._run_inline
         )
         self._leaving = Leaving(self.loop, self.core.cache.own)
         self._store = StoreSide(self.core.endings, self.loop, self._leaving, self._usage)
@@ -292,7 +290,7 @@ class ExecutorProcess:
 
     def _take_next(self) -> list[Task]:
         """The next run after a `Reclaim` was announced: only in `todo` may it be given back."""
-        self._catch_up()
+        self._catching_up.catch_up()
         return self.todo.popleft()
 
     def _run_next(self, tasks: list[Task]) -> None:
@@ -421,39 +419,7 @@ class ExecutorProcess:
             self._tell_if_due(now)
         began = outcomes[0].started if outcomes else now
         if now > began + SILENT_MS or (self.todo and now > self.loop.read_at + LOOK_MS):
-            self._look(now, began)
-
-    def _look(self, now: Millis, began: Millis) -> None:
-        """Read before another task begins.
-
-        If C code has kept the interpreter for long, that task may have been made elsewhere (`client.relief`).
-        So then it waits for the background thread, should that be about to read. What that has read just now
-        may be only what had come before the interpreter was kept: how long the code ran counts as well.
-        """
-        read_at = self.loop.read_at
-        self.loop.glance()
-        if now > min(read_at, began) + SILENT_MS:
-            self._catch_up()
-
-    def _catch_up(self) -> None:
-        """Read up to each `Reclaim` that the slate names. Who was stopped learns only there that it was."""
-        self._slate.news[0] = 0
-        for _ in range(3):  # the last two: who has connected meanwhile, and what it wants
-            self._read()
-        while not self.loop.wait(self._has_caught_up, now_ms() + arrears.LOOK_MS):
-            pass
-
-    def _has_caught_up(self) -> bool:
-        with self.loop.lock:  # another thread may be amid a `Reclaim`, or ask the same for an order
-            return not self.core.arrears.are_left(now_ms())
-
-    def _read(self) -> None:
-        """Have what is there read by whoever reads."""
-        loop, now = self.loop, now_ms()
-        loop.glance()
-        loop.wait(lambda: loop.read_at >= now, now + SILENT_MS)
-        with loop.lock:  # by now what was read is handled, too
-            pass
+            self._catching_up.look(now, began)
 
     def _rest(self, now: Millis) -> None:
         """There is no call: see to what has waited for that."""
@@ -552,7 +518,7 @@ class ExecutorProcess:
             self._sentry.resume()
         finally:
             self._usage.asked_store(began)
-        self._report_if_due()
+        self._reporting.report_if_due()
         return self._replies.pop(number, CANCELLED)
 
     def _perform_amid(self, task: Task, kind: str, arguments: tuple[Any, ...]) -> None:
@@ -591,7 +557,7 @@ class ExecutorProcess:
         """Do once what the background thread does, which seldom gets its turn between many looks."""
         self._polling.look(now)
         if now > self.core.runner.since + UNREPORTED_MS:
-            self._report_if_due()
+            self._reporting.report_if_due()
 
     def _pump(self, done: Callable[[], bool], timeout: float | None) -> bool:
         task = self._asking()
@@ -606,7 +572,7 @@ class ExecutorProcess:
 
     def _serve(self, task: Task, done: Callable[[], bool], deadline: Millis | None) -> bool:
         while True:
-            due = self._report_if_due()
+            due = self._reporting.report_if_due()
             until = deadline if due is None or (deadline is not None and deadline < due) else due
             self._sentry.pause()
             finished = self.loop.wait(lambda: done() or self.sandbox.is_unwanted(task), until)
@@ -635,29 +601,9 @@ class ExecutorProcess:
         tallied = Tallied(self._usage.total_ms(), places(), effect.for_rounds)
         self.loop.perform(self.core.handle(tallied, now_ms()))
 
-    def _report_if_due(self) -> float | None:
-        """Report in the main thread, which a function that often asks for something leaves no time to
-        the background thread to do; returns when to come again, None if all is told."""
-        now = now_ms()
-        if now < self._reported_at + REPORT_MS:
-            return self._reported_at + REPORT_MS
-        self._reported_at = now
-        with self.loop.lock:
-            self.loop.perform(self._report())
-        return None
-
     def _on_away(self) -> list[Any]:
         self._cancelling.insist()
-        return self._report()
-
-    def _report(self) -> list[Any]:
-        """Tell the caller that its call still runs, with its progress and output, when that changed."""
-        running = self.core.running
-        if not running or (len(running) > 1 and not running[0].batching):  # a row: soon it is known which
-            return []
-        printed = [stream.last(LIVE_CHARACTERS_MAX) for stream in (self.streams.stdout, self.streams.stderr)]
-        before, self._shown = self._shown, (running[0].id, running[0].progress, printed)
-        return [] if before == self._shown else self.core.handle(StillRunning(*printed), now_ms())
+        return self._reporting.effects()
 
     def _after_fork(self) -> None:
         """A child that user code forked is no executor."""
