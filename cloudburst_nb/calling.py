@@ -49,8 +49,8 @@ ByNode = dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]]
 """Arguments by position and by keyword, by the name of the function; None stands for the only source."""
 
 KINDS = ("function", "dag")
-TOGETHER_MIN, TOGETHER_MAX = 32, 128
-"""So many calls of a ``map`` are sent in one piece: few at first, or the executors would wait for them."""
+TOGETHER_MIN = 32
+"""So few calls of a ``map`` are sent in one piece at first, or the executors would wait for them."""
 _NO_NODES: list[str] = []
 _AT_HAND = frozenset(
     map(
@@ -206,7 +206,7 @@ class Caller(Connection):
         count = TOGETHER_MIN
         while made := self._call_together(name, islice(rows, count), session, series):
             futures += made
-            count = min(2 * count, TOGETHER_MAX)
+            count = min(2 * count, self._shell.core.dispatcher.volley_max)
         return futures
 
     def _call_together(

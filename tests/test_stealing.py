@@ -325,3 +325,44 @@ def test_whatever_holds_short_calls_up_for_long_they_are_offered():
     bench = lagging()
     bench.now += OFFER_MS
     assert told(bench) == [backlog(4, ["f"])]
+
+
+def with_idle(count):
+    """A broker to whom all but ``e0`` have said in vain that they are free."""
+    names = [f"e{number}" for number in range(count + 1)]
+    broker = Broker(lambda name: names, resend_ms=1000.0)
+    for name in names[1:]:
+        broker.on_free(name, FREE)
+    return broker
+
+
+def questions(effects):
+    """How many are asked, and whether more will be."""
+    return sum(type(each) is Send for each in effects), any(type(each) is SetTimer for each in effects)
+
+
+def test_few_idle_executors_are_woken_for_a_backlog():
+    """Among 32, ten were woken for each theft: more than the calls took."""
+    broker = with_idle(20)
+    assert questions(broker.on_backlog("e0", backlog(3, ["f"]), 0.0)) == (2, True)
+    assert [send.peer for send in broker.on_free("e1", FREE)] == ["e0"]
+    assert broker.on_timer(3.0) == []
+
+
+@pytest.mark.parametrize("answer", [None, Free(["c2"])], ids=["busy by now", "of no use"])
+def test_all_are_asked_in_the_end_and_each_once(answer):
+    broker = with_idle(20)
+    effects, seen = broker.on_backlog("e0", backlog(3, ["f"]), 0.0), []
+    for now in range(1, 6):
+        seen.append(questions(effects))
+        for send in effects if answer else ():
+            assert type(send) is SetTimer or broker.on_free(send.peer, answer) == []
+        effects = broker.on_timer(3.0 * now)
+    assert seen == [(2, True), (4, True), (8, True), (6, False), (0, False)]
+
+
+def test_an_idle_executor_that_has_left_is_not_asked():
+    broker = with_idle(3)
+    broker.on_backlog("e0", backlog(3, ["f"]), 0.0)
+    broker.forget("e3")
+    assert broker.on_timer(3.0) == []

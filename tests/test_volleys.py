@@ -336,3 +336,11 @@ def test_calls_that_have_waited_for_their_lease_leave_together_and_in_order():
     assert [some for _, _, some in shapes(bench.place(asked))] == [numbers[:20], [21], numbers[21:]]
     assert {call.retries for call in bench.core.calls.values()} == {1}
     assert sent(bench.tick(60)), "they are asked after"
+
+
+@pytest.mark.parametrize(("executors", "most"), [(1, 128), (2, 128), (8, 512), (40, 2_048)])
+def test_a_map_goes_in_larger_volleys_the_more_executors_share_it(executors, most):
+    """Each of 32 got four calls in a message, and the client hardly had a processor to make more."""
+    client = client_at(*(f"e{number}" for number in range(executors)))
+    client.core.handle(mixed(["f"] * 32), 0.0)
+    assert client.core.dispatcher.volley_max == most

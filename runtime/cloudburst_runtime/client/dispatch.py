@@ -39,6 +39,10 @@ REMINDER_MS = 1.0
 TOGETHER_MAX = 32
 """So many calls do not wait for more."""
 
+SHARE_MAX = 64
+"""Of a map's calls, so many go to an executor in one message, once it is under way."""
+VOLLEY_MAX = 2_048
+
 BRIEF_MS = 0.02
 """Functions that run no longer: one executor gets as many done as its client makes calls in that time, and to
 wake another one up only costs some."""
@@ -85,6 +89,9 @@ class Dispatcher:
         How many tasks of unfinished calls each executor has.
     waiting
         Calls that are to leave together: they would have to wait where they go.
+    volley_max
+        How many calls are best sent at once: a share for each executor that the last volley could go to.
+        Else each is woken for a few calls, and takes the processor from the client that makes the next.
     """
 
     def __init__(
@@ -103,6 +110,7 @@ class Dispatcher:
         self._riding_bytes_max = config.riding_bytes_max
         self._since: Millis = 0.0
         self.waiting = Gathered()
+        self.volley_max = _volley_for(1)
         self._uniform = uniform
         self._turn = 0
         self.load: dict[PeerName, int] = {}
@@ -384,6 +392,7 @@ class Dispatcher:
         if self._callers is not None:
             near = self._callers.at_home(held, now) or self._callers.passed_over(held, near, len(calls))
         near = self._crew(held, near, now)
+        self.volley_max = _volley_for(len(near))
         loads = self._loads_for(held, near, now) if len(calls) <= BEHIND_MAX else self.load
         one = self._one_for(held, near, len(calls), loads)
         if one is None and held.brief >= BRIEF_MIN and len(calls) <= BEHIND_MAX:
@@ -491,6 +500,10 @@ class Dispatcher:
         """Assert what must hold between events."""
         assert all(count >= 0 for count in self.load.values()), self.load
         assert all(number in calls and calls[number].header for number in self._light), self._light
+
+
+def _volley_for(executors: int) -> int:
+    return min(SHARE_MAX * max(2, executors), VOLLEY_MAX)
 
 
 def _floor_of(call: OwnedCall, floor: Vector) -> Vector:

@@ -13,7 +13,8 @@ from cloudburst_runtime.executor.fusion import Fused
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.messages import FunctionSpec
 
-_kind = attrgetter("header.plan", "id.node")
+kind_of = attrgetter("header.plan", "id.node")
+"""Tasks that have this in common run the same functions."""
 
 
 def name_of(task: Task) -> str:
@@ -50,7 +51,7 @@ def has_one_chance(task: Task) -> bool:
 
 def one_of_each(tasks: list[Task]) -> list[Task]:
     """The last of those that are the same node of the same plan: of many tasks, most are alike."""
-    return [*dict(zip(map(_kind, tasks), tasks, strict=True)).values()]
+    return [*dict(zip(map(kind_of, tasks), tasks, strict=True)).values()]
 
 
 def function_names(tasks: Iterable[Task]) -> list[str]:
@@ -71,7 +72,7 @@ class Ahead:
 
     def __init__(self, tasks: Iterable[Task]) -> None:
         self.tasks = list(tasks)
-        kinds = list(map(_kind, self.tasks))
+        kinds = list(map(kind_of, self.tasks))
         self.kinds = [*dict(zip(kinds, self.tasks, strict=True)).values()]
         self.counts: Counter[str] = Counter()
         for task, count in zip(self.kinds, Counter(kinds).values(), strict=True):

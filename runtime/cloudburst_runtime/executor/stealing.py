@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor.functions import function_names, one_of_each
+from cloudburst_runtime.executor.functions import function_names, kind_of, one_of_each
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import Task
@@ -109,13 +109,14 @@ class Stealing:
             return [], self._tell(Backlog(runner.queue.count, [], []), now) + self._look_again(now)
         if now > self._holds_until:
             return [], self._tell(self._backlog(runner, now), now)
-        allowed = set(message.functions)
-        tasks = [
-            task
-            for task in self._movable(runner, now)
-            if task.id.client in message.clients and allowed.issuperset(function_names([task]))
+        allowed, movable = set(message.functions), self._movable(runner, now)
+        kinds = {
+            kind_of(task)
+            for task in one_of_each(movable)
+            if allowed.issuperset(function_names([task]))
             if self._load.loading.slow_among([task]).items() <= message.loaded.items()
-        ]
+        }
+        tasks = [task for task in movable if task.id.client in message.clients and kind_of(task) in kinds]
         kept = [task for task in tasks if task.opens or not runner.is_quick(task)][1::2]
         share = set(map(id, tasks)).difference(map(id, kept))
         stolen = runner.queue.take(len(share), lambda task: id(task) in share)

@@ -85,6 +85,7 @@ from cloudburst_runtime.scheduler.replies import Replies, refusal
 from cloudburst_runtime.scheduler.retention import TIMER as RETENTION_TIMER
 from cloudburst_runtime.scheduler.retention import Retention
 from cloudburst_runtime.scheduler.standstill import StandstillWatch
+from cloudburst_runtime.scheduler.stealing import TIMER as THIEVES_TIMER
 from cloudburst_runtime.scheduler.stealing import Broker
 
 if TYPE_CHECKING:
@@ -243,6 +244,8 @@ class SchedulerCore:
             return self.bequest.offer(now)
         if what == RETENTION_TIMER:
             return self.retention.look(now, again=True)
+        if what == THIEVES_TIMER:
+            return self.broker.on_timer(now)
         if what == "retell":
             return self._tell_again(now)
         if what == "avoid":

@@ -1,7 +1,10 @@
 """Work stealing, the scheduler's side: an executor that is free is sent to the one with the longest backlog.
 
 Law: tasks go only where their functions are placed anyway, so no lease changes and nobody is started. Calls
-do not pass here: who was free a moment ago may be busy now, so that is never remembered, but asked.
+do not pass here: who was free a moment ago may be busy now, so that is never relied on, but asked.
+
+A backlog is good for one thief, and each who is asked wakes up to answer. So of those that were free in vain
+the last time only a few are asked at first, and twice as many whenever that has not helped for a moment.
 
 ::
 
@@ -13,10 +16,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cloudburst_runtime.effects import Send
+from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Backlog, Free, Steal, WhenFree
 from cloudburst_runtime.scheduler.events import Effect
+
+TIMER = "thieves"
+
+FIRST_ASKED = 2
+PATIENCE_MS = 3.0
 
 
 class Broker:
@@ -36,16 +44,36 @@ class Broker:
         self._backlogs: dict[PeerName, Backlog] = {}
         """Each is good for one theft: its executor then says what is left, once it reads."""
         self._asked_until: dict[PeerName, Millis] = {}
+        self._idle: set[PeerName] = set()
+        """Those that were free in vain, and have not been asked since."""
+        self._spared: list[PeerName] = []
+        """Those of them that are yet to be asked since the last backlog was told; `_count` at a time."""
+        self._count = FIRST_ASKED
 
     def on_backlog(self, victim: PeerName, message: Backlog, now: Millis) -> list[Effect]:
-        """Ask all who could help with a backlog, unless they are going to say when they are free."""
+        """Ask who could help with a backlog, unless they are going to say when they are free."""
         self._backlogs[victim] = message
         self._asked_until[victim] = now + self._resend_ms
+        self._idle.discard(victim)
         functions = dict.fromkeys(name for each in self._backlogs.values() for name in each.functions)
         able = dict.fromkeys(executor for name in functions for executor in self._places(name))
         unasked = [executor for executor in able if self._asked_until.get(executor, now) <= now]
-        self._asked_until.update(dict.fromkeys(unasked, now + self._resend_ms))
-        return [Send(executor, WhenFree()) for executor in unasked]
+        self._spared, self._count = [executor for executor in unasked if executor in self._idle], FIRST_ASKED
+        return self._ask([executor for executor in unasked if executor not in self._idle], now)
+
+    def on_timer(self, now: Millis) -> list[Effect]:
+        """Ask more, if there still is a backlog."""
+        return self._ask([], now) if any(each.functions for each in self._backlogs.values()) else []
+
+    def _ask(self, executors: list[PeerName], now: Millis) -> list[Effect]:
+        """These, and the next of the spared ones."""
+        spared = [executor for executor in self._spared if executor in self._idle]
+        executors, self._spared = executors + spared[: self._count], spared[self._count :]
+        self._count *= 2
+        self._idle.difference_update(executors)
+        self._asked_until.update(dict.fromkeys(executors, now + self._resend_ms))
+        effects: list[Effect] = [Send(executor, WhenFree()) for executor in executors]
+        return [*effects, SetTimer(TIMER, now + PATIENCE_MS)] if self._spared else effects
 
     def on_free(self, thief: PeerName, message: Free) -> list[Send]:
         """An executor has nothing to do."""
@@ -58,9 +86,11 @@ class Broker:
             if functions and not set(backlog.clients).isdisjoint(message.clients):
                 del self._backlogs[victim]
                 return [Send(victim, Steal(thief, functions, message.clients, message.loaded))]
+        self._idle.add(thief)
         return []
 
     def forget(self, executor: PeerName) -> None:
         """It has no backlog and owes no answer: it is free, or gone."""
         self._backlogs.pop(executor, None)
         self._asked_until.pop(executor, None)
+        self._idle.discard(executor)
