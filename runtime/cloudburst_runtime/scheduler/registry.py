@@ -31,7 +31,7 @@ from cloudburst_runtime.scheduler.names import suggest
 if TYPE_CHECKING:
     from cloudburst_runtime.anna.recovery import Recovered
 
-VERSIONS_KEPT_MAX = {32 << 20: inf, 1 << 30: 8}
+VERSIONS_KEPT_MAX = {32 << 20: inf, 256 << 20: 8}
 """Of one function, by how many bytes these have at most: to look at, and to roll back to."""
 VERSIONS_KEPT_MIN = 2
 """However large they are: the newest, and the one that is the newest again if that is withdrawn."""
