@@ -38,6 +38,7 @@ from cloudburst_runtime.messages import Ref
 from cloudburst_runtime.seconds import limit
 from cloudburst_runtime.series import Series
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.repeats import unchanging
 from cloudburst_runtime.values import Value
 
 if TYPE_CHECKING:
@@ -204,9 +205,10 @@ class Caller(Connection):
         futures: list[CloudburstFuture] = []
         series = Series()
         count = TOGETHER_MIN
-        while made := self._call_together(name, islice(rows, count), session, series):
-            futures += made
-            count = min(2 * count, self._shell.core.dispatcher.volley_max)
+        with unchanging():
+            while made := self._call_together(name, islice(rows, count), session, series):
+                futures += made
+                count = min(2 * count, self._shell.core.dispatcher.volley_max)
         return futures
 
     def _call_together(

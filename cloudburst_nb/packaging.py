@@ -413,8 +413,15 @@ def _report_large(label: str, name: str, raw: Any, captured: list[Captured]) -> 
         if variable.startswith("args["):  # of a partial
             key = "data" + variable.removeprefix("args").strip("[]")
             what += f", say `{key}`"
-        ref = f"cb.ref({key!r})" if kind == "numpy.ndarray" else f"cb.ref({key!r}, copy=False)"
-        _warn_if_large(what, kind, nbytes, f"cb.put({key!r}, {key}), and pass {ref}")
+        ref = (
+            f"cb.ref({key!r})"
+            if kind in ("numpy.ndarray", "numpy.memmap")
+            else f"cb.ref({key!r}, copy=False)"
+        )
+        advice = f"cb.put({key!r}, {key}), and pass {ref}"
+        if kind == "numpy.memmap":
+            advice += "; or open its file inside the function, which reads only what is used"
+        _warn_if_large(what, kind, nbytes, advice)
 
 
 def _report_object(label: str, name: str, raw: Any, nbytes: int) -> None:

@@ -15,7 +15,7 @@ import pytest
 from IPython.core.autocall import ZMQExitAutocall
 
 from cloudburst_nb.capturing import survey
-from cloudburst_nb.packaging import CapturedGenerator, CapturedLargeValue, pack
+from cloudburst_nb.packaging import CAPTURED_LARGE_BYTES, CapturedGenerator, CapturedLargeValue, pack
 from cloudburst_runtime.errors import SerializationError
 from cloudburst_runtime.values import encode
 from tests.packing import MODEL, Cloud, cell, elsewhere, forget_modules, refused
@@ -519,3 +519,9 @@ def test_exit_and_the_streams_of_a_kernel_become_those_of_the_executor(
     text = "import sys\ndef f(file=sys.stdout): return exit is sys.exit, file is sys.stdout"
     payload = pack(cell(text, exit=ZMQExitAutocall(kernel))["f"]).spec.payload
     assert elsewhere(payload, "f()", tmp_path) == (True, True)
+
+
+def test_a_large_mapped_file_is_better_opened_where_the_function_runs(tmp_path):
+    table = np.memmap(tmp_path / "table", "u1", "w+", shape=2 * CAPTURED_LARGE_BYTES)
+    with pytest.warns(CapturedLargeValue, match=r"cb.ref\('table'\); or open its file inside the function"):
+        pack(lambda: table[0], "first")

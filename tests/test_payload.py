@@ -3,6 +3,7 @@
 import pickle
 
 import numpy as np
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -69,3 +70,19 @@ def test_a_registration_with_such_an_array_can_be_read_again():
     spec = pack(lambda: table[-1], "last").spec
     assert payload.has_buffers(spec.payload)
     assert unpack(spec).raw() == SHARED_BYTES_MIN - 1
+
+
+def test_one_that_is_read_only_lies_behind_the_pickle_too():
+    """As ``to_numpy()`` of pandas gives: each executor had a copy."""
+    table = np.arange(SHARED_BYTES_MIN)
+    table.flags.writeable = False
+    spec = pack(lambda: table, "table").spec
+    assert [len(buffer) for buffer in payload.parts(spec.payload)[1]] == [table.nbytes]
+    assert not unpack(spec).raw().flags.writeable
+
+
+def test_so_do_the_buffers_of_arrow():
+    table = pytest.importorskip("pyarrow").table({"texts": ["text"] * SHARED_BYTES_MIN})
+    spec = pack(lambda: table, "table").spec
+    assert len(payload.parts(spec.payload)[0]) < SHARED_BYTES_MIN
+    assert unpack(spec).raw() == table

@@ -118,3 +118,11 @@ def test_what_a_user_has_registered_goes_first(around: str, monkeypatch: pytest.
     monkeypatch.setitem(copyreg.dispatch_table, np.ndarray, lambda array: (str, ("his",)))
     wrap, find = AROUND[around]
     assert find(decode(encode(wrap(ARRAYS["columns"])))) == "his"
+
+
+def test_a_file_that_is_mapped_for_reading_is_not_copied_to_be_encoded(tmp_path) -> None:
+    np.save(tmp_path / "table.npy", TABLE)
+    mapped = np.load(tmp_path / "table.npy", mmap_mode="r")
+    sent = encode(mapped)
+    assert np.shares_memory(np.asarray(sent.buffers[0]), mapped)
+    assert facts(decode_own(sent.copied())) == facts(decode_own(pickled(mapped).copied()))

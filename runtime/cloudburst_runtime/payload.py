@@ -1,6 +1,7 @@
-"""The payload of a registered function: its pickle, and behind that the large arrays that it captures.
+"""The payload of a registered function: its pickle, and behind that its large arrays, NumPy's and Arrow's.
 
-Law: whoever loads one gets arrays of his own, which he may write to. Without large ones it is a plain pickle.
+Law: whoever loads one gets arrays of his own, which he may write to if their owner could. Without large ones
+it is a plain pickle.
 
 Within the pickle, each executor would have a copy of each array. Behind it they can be mapped privately where
 the payload lies in shared memory (`shell.payloads`): a page is copied only if the function writes to it.
@@ -41,10 +42,10 @@ class Beside:
         self._buffers: list[memoryview] = []
 
     def __call__(self, buffer: pickle.PickleBuffer) -> bool:
-        """Whether it stays in the pickle. One that is read-only does: it would pass for one of the store.
-        So does one of no array, whose owner may count on a bytearray."""
+        """Whether it stays in the pickle. One of no array does, whose owner may count on a bytearray."""
         raw = buffer.raw()
-        if raw.readonly or raw.nbytes < SHARED_BYTES_MIN or not hasattr(raw.obj, "__array_interface__"):
+        is_of_array = hasattr(raw.obj, "__array_interface__") or type(raw.obj).__module__ == "pyarrow.lib"
+        if raw.nbytes < SHARED_BYTES_MIN or not is_of_array:
             return True
         self._buffers.append(raw)
         return False

@@ -83,8 +83,10 @@ _BY_NAME |= dict.fromkeys(("memmap", "matrix", "recarray"), _derived)
 def _plain(array: Any) -> Any:
     """Of no derived class, in one piece, and writable, as NumPy has such an argument."""
     plain = sys.modules["numpy"].asarray(array)
+    if not plain.flags.forc:
+        return plain.copy("A")
     is_read_only = plain.__array_interface__["data"][1]  # the flag may warn
-    return plain.copy("A") if is_read_only or not plain.flags.forc else plain
+    return as_if_writable(plain) if is_read_only else plain
 
 
 def _is_worth_it(array: Any) -> bool:

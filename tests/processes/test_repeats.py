@@ -10,7 +10,8 @@ import pytest
 import cloudburst_nb as cb
 from cloudburst_nb.records.record import read
 from cloudburst_nb.records.replaying import args_of
-from cloudburst_runtime.shell.repeats import CROWD_MIN, REPEATS_MIN
+from cloudburst_runtime.shell import repeats
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, CROWD_MIN, REPEATS_MIN
 
 CALLS = 120
 COPIES_MAX = CROWD_MIN + REPEATS_MIN
@@ -115,3 +116,27 @@ def test_arrays_that_the_first_call_got_together_are_not_copied_again_apart(alon
     assert shared_bytes(alone) == data.nbytes + labels.nbytes
     gate.touch()
     assert cb.gather(futures, timeout=60) == list(range(5))
+
+
+@pytest.fixture
+def at(alone):
+    return alone.function(lambda array, place: int(array.ravel("K")[place]), name="at")
+
+
+@pytest.mark.parametrize("order", "CF")
+def test_an_array_is_compared_once_for_a_map_and_anew_for_the_next(at, monkeypatch, order):
+    """To give 150 MB to a hundred calls took a second and a half."""
+    compared, are_equal = [], repeats._are_equal
+    monkeypatch.setattr(repeats, "_are_equal", lambda *both: compared.append(1) or are_equal(*both))
+    array = np.zeros((2, APART_BYTES_MIN), np.uint8, order)
+    first = at.map([array] * 20, [1] * 20)
+    assert len(compared) < 5
+    array.ravel("K")[1] = 7
+    assert cb.gather(first + at.map([array] * 20, [1] * 20), timeout=60) == [0] * 20 + [7] * 20
+
+
+@pytest.mark.parametrize("step", [1, 2], ids=["rows", "copies that are made in turn"])
+def test_arrays_of_one_map_that_look_alike_are_told_apart(at, step):
+    table = np.zeros((8, step * APART_BYTES_MIN), np.uint8)
+    table[:, step] = wanted = [0, 0, 0, 1, 1, 1, 0, 2]
+    assert cb.gather(at.map(table[:, ::step], [1] * 8), timeout=60) == wanted

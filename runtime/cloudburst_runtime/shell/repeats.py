@@ -1,16 +1,18 @@
 """Values that many calls get: each is in an arena, or a deposit, once, however many of these calls wait.
 
-Law: what is found has the very same bytes, for its owner may have changed an array between two calls; and
-nothing is held by being known here.
+Law: what is found has the very same bytes, for its owner may have changed an array between two calls, unless
+these are made while it is `unchanging`; and nothing is held by being known here.
 """
 
 from __future__ import annotations
 
+import threading
 import weakref
 from abc import ABC, abstractmethod
 from collections import OrderedDict
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any
 
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, in_buffers, in_one_piece, with_ends_apart
@@ -39,6 +41,21 @@ PARTS_MAX = 16
 """Arguments that would take more segments lie in one: an arena has only so many."""
 
 Section = Callable[[], AbstractContextManager[object]]
+Place = tuple["weakref.ref[Any]", int]
+"""An array that keeps some memory, and an address in that."""
+
+_THREAD = threading.local()
+_NEVER: tuple[object, list[Place]] = (None, [])
+
+
+@contextmanager
+def unchanging() -> Iterator[None]:
+    """This thread makes calls with none of their owner's code in between: an array is compared only once."""
+    try:
+        _THREAD.spell = object()
+        yield
+    finally:
+        _THREAD.spell = None
 
 
 def runs_of(buffers: list[memoryview], bytes_min: int = APART_BYTES_MIN) -> list[list[memoryview]]:
@@ -70,29 +87,38 @@ class Seen:
         Whether one was written when the last one was no longer held.
     """
 
-    __slots__ = ("_written", "recurs", "times")
+    __slots__ = ("_compared", "_written", "recurs", "times")
 
     def __init__(self) -> None:
         self.times = 0
         self.recurs = False
         self._written: weakref.ref[Shared] | None = None
+        self._compared: tuple[object, list[Place]] = _NEVER
+        """In which spell of `unchanging` the buffers at which places were found to be what was written."""
 
     def find(self, buffers: list[memoryview]) -> Shared | None:
         """Where these buffers lie, if they were written last, and somebody still holds them."""
         shared = None if self._written is None else self._written()
-        if (
-            shared is not None
-            and shared.lengths == list(map(len, buffers))
-            and all(map(_are_equal, buffers, shared.views()))
-        ):
+        if shared is not None and shared.lengths == list(map(len, buffers)) and self._has(shared, buffers):
             return shared
         self.times += 1
         return None
 
+    def _has(self, shared: Shared, buffers: list[memoryview]) -> bool:
+        spell = getattr(_THREAD, "spell", None)
+        places = _places(buffers) if spell is not None and shared.nbytes >= APART_BYTES_MIN else []
+        then, compared = self._compared
+        if places and then is spell and all(map(_is_same, places, compared)):
+            return True
+        if not all(map(_are_equal, buffers, shared.views())):
+            return False
+        self._compared = (spell, places) if places else _NEVER
+        return True
+
     def written(self, shared: Shared) -> None:
         """One of them lies there now."""
         self.recurs |= self._written is not None and self._written() is None
-        self.times, self._written = 0, weakref.ref(shared)
+        self.times, self._written, self._compared = 0, weakref.ref(shared), _NEVER
 
 
 class Repeats:
@@ -211,6 +237,23 @@ class Once(ABC):
     @abstractmethod
     def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         """The same value with a copy of its buffers there; None if they have fewer bytes, or no room."""
+
+
+def _places(buffers: list[memoryview]) -> list[Place]:
+    """Where each lies, if each is all of an array of NumPy's; else nothing."""
+    places = []
+    for buffer in buffers:
+        array: Any = buffer.obj
+        if type(array).__module__ != "numpy" or array.nbytes != len(buffer):
+            return []
+        keeper = array.base if isinstance(array.base, type(array)) else array  # a view may be made for each
+        places.append((weakref.ref(keeper), array.__array_interface__["data"][0]))
+    return places
+
+
+def _is_same(place: Place, earlier: Place) -> bool:
+    """Where an array was that is gone, another may be."""
+    return place[1] == earlier[1] and place[0]() is earlier[0]()
 
 
 def _are_equal(one: memoryview, other: memoryview) -> bool:
