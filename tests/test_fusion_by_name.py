@@ -21,7 +21,7 @@ from tests.test_fusion_client import WIDE, plans_called, settle
 @pytest.fixture
 def client(monkeypatch: pytest.MonkeyPatch) -> clients.Bench:
     monkeypatch.setitem(clients.PLANS, "wide", WIDE)
-    return clients.Bench()
+    return clients.Bench(fuse_branched_steps=0)
 
 
 GIVEN = Args(encode(((1,), {})))
@@ -40,7 +40,7 @@ def test_calls_with_arguments_by_name_go_together_with_what_each_would_take(clie
         ]
 
     settle(client)
-    settle(alone := clients.Bench())
+    settle(alone := clients.Bench(fuse_branched_steps=0))
     assert all(map(client.core.is_one_task, calls()))
     together, other = (e.message for e in client.take(SubmitAll(calls())) if isinstance(e, Send))
     assert together.numbers == [10, 12]
@@ -65,7 +65,7 @@ def test_one_with_a_reference_for_a_later_function_still_goes_by_a_window(client
 
 
 def test_a_dag_of_one_function_takes_arguments_by_name_too() -> None:
-    client = clients.Bench(first_volley_min=2)
+    client = clients.Bench(first_volley_min=2, fuse_branched_steps=0)
     calls = [by_name(number, "f", numbers={"f": (number,)}) for number in range(4)]
     effects = client.place(client.take(SubmitAll(calls[:2]))) + client.take(SubmitAll(calls[2:]))
     assert [decode(call.args.value)[0] for _, call in clients.messages(effects, Call)] == [

@@ -53,7 +53,7 @@ SLOW = [*QUICK[:4], Step(4, "e1", 0.0, 0.0, 5.0)]
 @pytest.fixture
 def client(monkeypatch: pytest.MonkeyPatch) -> clients.Bench:
     monkeypatch.setitem(clients.PLANS, "wide", WIDE)
-    return clients.Bench()
+    return clients.Bench(fuse_branched_steps=0)
 
 
 def answer(client: clients.Bench, number: int, steps: list[Step] = QUICK, **more: Any) -> list[Any]:
@@ -145,7 +145,7 @@ def test_a_large_dag_is_short_if_each_function_is(
     monkeypatch: pytest.MonkeyPatch, each_ms: float, called: int
 ) -> None:
     monkeypatch.setitem(clients.PLANS, "wide", msgspec.structs.replace(LARGE, number=5, target="wide"))
-    client = clients.Bench()
+    client = clients.Bench(fuse_branched_steps=0)
     settle(client, [Step(node, "e1", 0.0, 0.0, each_ms) for node in range(1_000)])
     assert plans_called(client.submit(10, "wide")) == [called]
 
@@ -462,3 +462,16 @@ def test_another_attempt_is_sent_in_parts(client: clients.Bench) -> None:
     effects = client.place(client.tell("node", ExecutorLost("e1", "killed")), ("e3",))
     _, call = clients.one(effects, Call)
     assert (call.header.plan, call.header.attempt, decode(call.args.value)) == (5, 1, ((10,), {}))
+
+
+@pytest.mark.parametrize(("is_chain", "needed"), [(True, 3), (False, 40)], ids=["a chain", "branches"])
+def test_branches_are_not_fused_after_a_few_trials(monkeypatch, is_chain: bool, needed: int) -> None:
+    """After three calls on small input, the first of eight long branches ran alone, or all in turn."""
+    edges = [(node, node + 1) for node in range(4)] if is_chain else WIDE.edges
+    monkeypatch.setitem(clients.PLANS, "wide", msgspec.structs.replace(WIDE, edges=edges))
+    client, call = clients.Bench(), OwnedCall(100, "dag", "wide", {}, True, True)
+    settle(client, calls=needed - 1)
+    assert not client.core.is_one_task(call)
+    client.submit(needed, "wide")
+    answer(client, needed)
+    assert client.core.is_one_task(call)

@@ -44,7 +44,8 @@ class Serving:
     def __init__(
         self, models: str, run_ms: float = 50.0, places: tuple[str, ...] = BOTH, others_ms: float = 0.01
     ) -> None:
-        self.bench, self.models, self.run_ms, self.places = clients.Bench(), models, run_ms, places
+        self.bench = clients.Bench(fuse_branched_steps=0)
+        self.models, self.run_ms, self.places = models, run_ms, places
         self.others_ms = others_ms
         self.built: list[tuple[str, str]] = []
         self.number = 0

@@ -92,7 +92,9 @@ class Fusing:
         if not lease.plan.fusible or lease.policy != "locality" or not config.fuse_ms:
             return None
         places = held.for_all()
-        streak = streaks.setdefault(lease.plan.number, Streak(config.fuse_after))
+        steps = config.fuse_branched_steps if config.fuse_after and not held.topology.is_chain else 0
+        needed = max(config.fuse_after, min(steps // len(lease.placement), CALLS_MAX))
+        streak = streaks.setdefault(lease.plan.number, Streak(needed))
         return cls(held, places, config, streak) if places else None
 
     def note(self, result: Result) -> None:
