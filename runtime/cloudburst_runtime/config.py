@@ -104,6 +104,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     executor_memory_bytes: int = 0
     """Limit on the private memory of one executor; 0: none."""
 
+    has_homes: bool = True
+    """Whether clients begin with different executors (`scheduler.homes`)."""
     steal_after_ms: float = 3.0
     """So long after a slow call has begun, executors with nothing to do may take what waits behind it."""
     pressure_after_ms: float = 100.0

@@ -370,6 +370,7 @@ class SchedulerCore:
     def _hello(self, peer: PeerName, message: Hello, now: Millis) -> list[Effect]:
         if message.role != "executor":
             self._lost_clients.pop(peer, None)
+            self.grants.homes.welcome(message)
             self.clients[peer] = None
             return []
         executor = self.pool.hello(message)

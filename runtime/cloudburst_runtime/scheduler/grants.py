@@ -15,6 +15,7 @@ from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import Lease, Place, Placed
 from cloudburst_runtime.scheduler.copies import Copier
 from cloudburst_runtime.scheduler.events import Effect
+from cloudburst_runtime.scheduler.homes import Homes
 from cloudburst_runtime.scheduler.leases import Leases, Placement
 from cloudburst_runtime.scheduler.placing import Placing
 from cloudburst_runtime.scheduler.pool import Pool
@@ -48,6 +49,7 @@ class Grants:
         self._leases = leases
         self._placing = placing
         self._retention = retention
+        self.homes = Homes(pool)
         self.waiting: OrderedDict[tuple[PeerName, int], tuple[Place, Millis]] = OrderedDict()
 
     def place(
@@ -69,7 +71,8 @@ class Grants:
         pins = self._placing.pin_plan(planned, basis)
         serial = self._leases.grant(client, planned.plan.number, basis)
         self._retention.leased(client, planned.plan.number)
-        placement = self._placing.toward(planned, basis, message.refs)
+        ordered = self.homes.ordered(client, planned.plan, basis)
+        placement = self._placing.toward(planned, ordered, message.refs)
         lease = Lease(planned.plan, placement, self._config.policy, serial, self._copier.of(planned.plan))
         return [*dropped, *pins, Send(client, Placed(message.req, lease))]
 
@@ -103,6 +106,7 @@ class Grants:
 
     def forget(self, client: PeerName) -> None:
         """The client is lost."""
+        self.homes.forget(client)
         for key in [key for key in self.waiting if key[0] == client]:
             del self.waiting[key]
 

@@ -40,8 +40,8 @@ PRINTS_MS = 2_000.0
 class Caller(Session):
     """The calls of a notebook, or of all functions of one executor."""
 
-    def __init__(self, world: World, name: PeerName) -> None:
-        super().__init__(world.start_client(name), world.random(f"workload/{name}"))
+    def __init__(self, world: World, name: PeerName, in_executor: bool = False) -> None:
+        super().__init__(world.start_client(name, in_executor), world.random(f"workload/{name}"))
         self.on_result: Callable[[], None] = lambda: None
 
     def give(self, jobs: tuple[Job, ...]) -> list[int]:
@@ -132,7 +132,7 @@ class CallingExecutor(ExecutorProcess):
     def connected(self) -> Caller:
         """Its client."""
         if self.caller is None:
-            self.caller = Caller(self.world, f"c{self.name}")
+            self.caller = Caller(self.world, f"c{self.name}", in_executor=True)
             self.caller.client.core.leases.within = self.name
             if self.world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
                 self.caller.client.core.dispatcher.mind_callers(self._is_calling)

@@ -177,6 +177,7 @@ def config(seed: int, faults: Faults) -> Config:
         fuse_ms=fusing.choice((0.0, 1.0, 3.0, 10.0)),
         fuse_after=fusing.choice((0, 0, 1, 2)),
         fuse_branched_steps=0,
+        has_homes=seed % 2 == 1,  # without, the calls of several clients meet more often
         trail_bytes_max=Random(f"{seed}/legs").choice((0, 200, 4_096)),
         unsure_max=Random(f"{seed}/unsure").choice((0, 0, 2, 32)),
         executors_min=random.choice((1, 2, 2, 3)),

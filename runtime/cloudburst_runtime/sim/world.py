@@ -190,12 +190,12 @@ class World:
         self._add(node)
         return node
 
-    def start_client(self, name: PeerName) -> ClientProcess:
-        """Start a client that is connected to the node."""
+    def start_client(self, name: PeerName, in_executor: bool = False) -> ClientProcess:
+        """Start a client that is connected to the node. All executors have the process id 1."""
         client = ClientProcess(self, name)
         self._add(client)
         self.connect(name, NODE)
-        self._deliver_later(name, NODE, pack(Hello(name, "client")), sure=True)
+        self._deliver_later(name, NODE, pack(Hello(name, "client", int(in_executor))), sure=True)
         return client
 
     def executors(self) -> list[ExecutorProcess]:
