@@ -140,3 +140,20 @@ def test_arrays_of_one_map_that_look_alike_are_told_apart(at, step):
     table = np.zeros((8, step * APART_BYTES_MIN), np.uint8)
     table[:, step] = wanted = [0, 0, 0, 1, 1, 1, 0, 2]
     assert cb.gather(at.map(table[:, ::step], [1] * 8), timeout=60) == wanted
+
+
+class Lying:
+    """Stands for the place of one buffer in an arena."""
+
+    def __init__(self, array):
+        self.lengths, self.nbytes, self.views = [array.nbytes], array.nbytes, lambda: [array.copy().data]
+
+
+def test_what_another_thread_writes_during_a_comparison_does_not_pass_for_compared(monkeypatch):
+    """The later rows of a map got the other thread's array."""
+    array, seen, are_equal = np.zeros(APART_BYTES_MIN, np.uint8), repeats.Seen(), repeats._are_equal
+    own, other = Lying(array), Lying(array + 1)
+    seen.written(own)
+    monkeypatch.setattr(repeats, "_are_equal", lambda *both: seen.written(other) or are_equal(*both))
+    with repeats.unchanging():
+        assert [seen.find([array.data]) for _ in range(2)] == [own, None]

@@ -41,16 +41,17 @@ PARTS_MAX = 16
 """Arguments that would take more segments lie in one: an arena has only so many."""
 
 Section = Callable[[], AbstractContextManager[object]]
-Place = tuple["weakref.ref[Any]", int]
+Site = tuple["weakref.ref[Any]", int]
 """An array that keeps some memory, and an address in that."""
 
 _THREAD = threading.local()
-_NEVER: tuple[object, list[Place]] = (None, [])
+_NEVER: tuple[object, object, list[Site]] = (None, None, [])
 
 
 @contextmanager
 def unchanging() -> Iterator[None]:
-    """This thread makes calls with none of their owner's code in between: an array is compared only once."""
+    """This thread makes calls with nothing in between but their pickling, which is trusted not to write to
+    the arrays that it gives: one of these is compared only once."""
     try:
         _THREAD.spell = object()
         yield
@@ -93,26 +94,30 @@ class Seen:
         self.times = 0
         self.recurs = False
         self._written: weakref.ref[Shared] | None = None
-        self._compared: tuple[object, list[Place]] = _NEVER
-        """In which spell of `unchanging` the buffers at which places were found to be what was written."""
+        self._compared = _NEVER
+        """A spell of `unchanging`, a value of `_written`, and the sites of buffers that were equal to that.
+        Another thread may write meanwhile."""
 
     def find(self, buffers: list[memoryview]) -> Shared | None:
         """Where these buffers lie, if they were written last, and somebody still holds them."""
-        shared = None if self._written is None else self._written()
-        if shared is not None and shared.lengths == list(map(len, buffers)) and self._has(shared, buffers):
+        written = self._written
+        shared = None if written is None else written()
+        if shared is not None and self._has(written, shared, buffers):
             return shared
         self.times += 1
         return None
 
-    def _has(self, shared: Shared, buffers: list[memoryview]) -> bool:
+    def _has(self, written: object, shared: Shared, buffers: list[memoryview]) -> bool:
+        if shared.lengths != list(map(len, buffers)):
+            return False
         spell = getattr(_THREAD, "spell", None)
-        places = _places(buffers) if spell is not None and shared.nbytes >= APART_BYTES_MIN else []
-        then, compared = self._compared
-        if places and then is spell and all(map(_is_same, places, compared)):
+        sites = _sites(buffers) if spell is not None and shared.nbytes >= APART_BYTES_MIN else []
+        then, there, compared = self._compared
+        if sites and then is spell and there is written and all(map(_is_same, sites, compared)):
             return True
         if not all(map(_are_equal, buffers, shared.views())):
             return False
-        self._compared = (spell, places) if places else _NEVER
+        self._compared = (spell, written, sites) if sites else _NEVER
         return True
 
     def written(self, shared: Shared) -> None:
@@ -239,21 +244,21 @@ class Once(ABC):
         """The same value with a copy of its buffers there; None if they have fewer bytes, or no room."""
 
 
-def _places(buffers: list[memoryview]) -> list[Place]:
+def _sites(buffers: list[memoryview]) -> list[Site]:
     """Where each lies, if each is all of an array of NumPy's; else nothing."""
-    places = []
+    sites = []
     for buffer in buffers:
         array: Any = buffer.obj
         if type(array).__module__ != "numpy" or array.nbytes != len(buffer):
             return []
         keeper = array.base if isinstance(array.base, type(array)) else array  # a view may be made for each
-        places.append((weakref.ref(keeper), array.__array_interface__["data"][0]))
-    return places
+        sites.append((weakref.ref(keeper), array.__array_interface__["data"][0]))
+    return sites
 
 
-def _is_same(place: Place, earlier: Place) -> bool:
+def _is_same(site: Site, earlier: Site) -> bool:
     """Where an array was that is gone, another may be."""
-    return place[1] == earlier[1] and place[0]() is earlier[0]()
+    return site[1] == earlier[1] and site[0]() is earlier[0]()
 
 
 def _are_equal(one: memoryview, other: memoryview) -> bool:
