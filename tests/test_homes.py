@@ -56,3 +56,18 @@ def test_executors_that_came_under_load_are_nobodys_first(world):
     world.core.placing.moved()
     orders = [world.lease(client, "a").placement[0] for client in ("c1", "c2", "c3")]
     assert orders == [["e1", "e2", "e3"], ["e2", "e1", "e3"], ["e1", "e2", "e3"]]
+
+
+def test_a_class_is_called_where_the_first_client_has_had_it_built(world):
+    world.register("c1", fn("m", kind="class"))
+    world.define("c1", dag("p", "am", "am"))
+    assert world.lease("c1", "m").placement == world.lease("c2", "m").placement == [["e1", "e2", "e3"]]
+    assert world.lease("c2", "p", "dag").placement == [["e1", "e2", "e3"]] * 2
+
+
+def test_the_executor_of_a_batching_function_is_nobodys_first():
+    world = World(executors_min=2)
+    world.hello("e1", "e2")
+    world.join("c1", "c2")
+    world.register("c1", fn("a"), fn("batches", batching=True))
+    assert firsts(world, "c1", "c2") == ["e1", "e1"]

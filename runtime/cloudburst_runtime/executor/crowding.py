@@ -2,9 +2,9 @@
 
 Law: decides from times that it is told, and only advises: where calls go is their client's business.
 
-A client knows of its own calls alone. So all that make one call at a time, as the workers of a web server do,
-would send them to the first executor, and take turns there while the others have nothing to do. The executor
-sees that, and tells one of them to prefer the next; two that were told would meet again there.
+A client knows of its own calls alone. So two that make one call at a time, as the workers of a web server do,
+and whose leases begin alike (`scheduler.homes`), would take turns on one executor while others have nothing
+to do. It sees that, and tells one of them to prefer the next; two that were told would meet again there.
 """
 
 from __future__ import annotations

@@ -49,7 +49,7 @@ class Grants:
         self._leases = leases
         self._placing = placing
         self._retention = retention
-        self.homes = Homes(pool)
+        self.homes = Homes(registry, pool)
         self.waiting: OrderedDict[tuple[PeerName, int], tuple[Place, Millis]] = OrderedDict()
 
     def place(

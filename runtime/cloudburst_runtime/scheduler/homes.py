@@ -1,9 +1,10 @@
 """Which executor each client tries first, so that several do not all begin with the same one.
 
-Law: this changes the order within a lease and nothing else, and nothing for a client that is the only one.
+Law: this changes the order within a lease and nothing else, and nothing for the first client.
 
 A client knows only its own calls, and sends one that is alone to the first executor of its lease. If it waits
 there behind another client's, it is stolen; but not while C code keeps that executor's interpreter.
+Clients that meet all the same are parted by the executor (`executor.crowding`).
 """
 
 from __future__ import annotations
@@ -14,13 +15,14 @@ from cloudburst_runtime.ids import PeerName
 from cloudburst_runtime.messages import Hello, Plan
 from cloudburst_runtime.scheduler.leases import Placement
 from cloudburst_runtime.scheduler.pool import Pool
+from cloudburst_runtime.scheduler.registry import Registry
 
 
 class Homes:
     """Those of the clients of one pool. Each takes the lowest rank that is free at its first lease."""
 
-    def __init__(self, pool: Pool) -> None:
-        self._pool = pool
+    def __init__(self, registry: Registry, pool: Pool) -> None:
+        self._registry, self._pool = registry, pool
         self._ranks: dict[PeerName, int | None] = {}
 
     def welcome(self, client: Hello) -> None:
@@ -33,18 +35,25 @@ class Homes:
         self._ranks.pop(client, None)
 
     def ordered(self, client: PeerName, plan: Plan, placement: Placement) -> Placement:
-        """A placement in a client's order; as it is if a function batches, where all requests are to meet."""
+        """A placement in a client's order; as it is if the calls of all clients had better meet."""
         rank = self._ranks.get(client, 0)
         if rank is None:
             taken = set(self._ranks.values())
             rank = self._ranks[client] = next(each for each in count() if each not in taken)
-        if not rank or any(node.batching for node in plan.nodes):
+        if not rank or self._is_for_all(plan):
             return placement
         return [self._turned(names, rank) for names in placement]
 
+    def _is_for_all(self, plan: Plan) -> bool:
+        """Requests are to fill one batch; and a class may take long to build, unknown to a new client."""
+        latest = self._registry.latest
+        return any(node.batching or latest(node.function).kind == "class" for node in plan.nodes)
+
     def _turned(self, names: list[PeerName], rank: int) -> list[PeerName]:
-        """Executors that came under load stay last: they are to become idle again."""
-        executors = self._pool.executors
-        regular = [name for name in names if executors[name].regular]
-        first = rank % max(1, len(regular))
-        return [*regular[first:], *regular[:first], *(name for name in names if not executors[name].regular)]
+        """Executors that came under load stay last: they are to become idle again. So do those of batching
+        functions, which are the youngest."""
+        regular = [e.name for e in self._pool.ready() if e.regular]
+        free = set(regular[: max(0, len(regular) - len(self._registry.batchers(gpu=False)))])
+        homes = [name for name in names if name in free]
+        first = rank % max(1, len(homes))
+        return [*homes[first:], *homes[:first], *(name for name in names if name not in free)]
