@@ -161,8 +161,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     fuse_after: int = 3
     """So many calls of it in a row were that short."""
     fuse_branched_steps: int = 200
-    """If it has branches, also calls of so many steps together: one that is slow after all holds these up,
-    and to try a DAG on small input a few times is not to cost that."""
+    """If it has branches, and `fuse_after` is not 0: also as many calls as have so many steps between them,
+    up to 64. One that is slow after all holds its branches up, and a few trials are not to cost that."""
     short_run_ms: float = 0.3
     """Runs that take less than this are short."""
     batch_max: int = 20

@@ -42,7 +42,8 @@ class Beside:
         self._buffers: list[memoryview] = []
 
     def __call__(self, buffer: pickle.PickleBuffer) -> bool:
-        """Whether it stays in the pickle. One of no array does, whose owner may count on a bytearray."""
+        """Whether it stays in the pickle. One of no array does, whose owner may count on a bytearray.
+        A read-only array passes for one of the store: if it is returned, it arrives writable."""
         raw = buffer.raw()
         is_of_array = hasattr(raw.obj, "__array_interface__") or type(raw.obj).__module__ == "pyarrow.lib"
         if raw.nbytes < SHARED_BYTES_MIN or not is_of_array:

@@ -42,6 +42,7 @@ TOGETHER_MAX = 32
 SHARE_MAX = 64
 """Of a map's calls, so many go to an executor in one message, once it is under way."""
 VOLLEY_MAX = 2_048
+"""But no more are made before any is sent, however many executors there are."""
 
 BRIEF_MS = 0.02
 """Functions that run no longer: one executor gets as many done as its client makes calls in that time, and to
