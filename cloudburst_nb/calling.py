@@ -8,7 +8,7 @@ time-out takes the shortest way.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import islice, repeat
+from itertools import chain, islice, repeat
 from typing import TYPE_CHECKING, Any
 
 from cloudburst_nb import runtimes
@@ -52,6 +52,8 @@ ByNode = dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]]
 KINDS = ("function", "dag")
 TOGETHER_MIN = 32
 """So few calls of a ``map`` are sent in one piece at first, or the executors would wait for them."""
+WEIGHED_EVERY, TOGETHER_BYTES_MAX = 128, 1 << 20
+"""After each so many, no more are added if they have about so many bytes: until they leave, copies."""
 _NO_NODES: list[str] = []
 _AT_HAND = frozenset(
     map(
@@ -198,14 +200,16 @@ class Caller(Connection):
 
     def _map_function(self, name: str, iterables: Sequence[Iterable[Any]]) -> list[CloudburstFuture]:
         """Each row is encoded before the next is drawn: it may be the same array with other numbers in it."""
-        rows = zip(*iterables, strict=False)
+        rows: Iterable[tuple[Any, ...]] = zip(*iterables, strict=False)
         session = ENTERED.get() and current(self)
         if (session and session.level == "atomic") or not all(map(_is_at_hand, iterables)):
             return [self._call_plain("function", name, row, {}, _NO_NODES) for row in rows]
         futures: list[CloudburstFuture] = []
         series = Series()
         count = TOGETHER_MIN
-        with unchanging():
+        first = list(islice(rows, 1))
+        rows = chain(first, rows)
+        with unchanging(chain(*first)):
             while made := self._call_together(name, islice(rows, count), session, series):
                 futures += made
                 count = min(2 * count, self._shell.core.dispatcher.volley_max)
@@ -239,6 +243,8 @@ class Caller(Connection):
             plain.append(future)
             if packed.value.shared is not None:
                 break  # a large one leaves now: before the last is encoded, its memory may be free again
+            if not len(calls) % WEIGHED_EVERY and len(calls) * packed.value.nbytes > TOGETHER_BYTES_MAX:
+                break
         if calls:
             self._shell.submit_all(calls, plain)
         return futures

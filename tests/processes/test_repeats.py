@@ -155,5 +155,37 @@ def test_what_another_thread_writes_during_a_comparison_does_not_pass_for_compar
     own, other = Lying(array), Lying(array + 1)
     seen.written(own)
     monkeypatch.setattr(repeats, "_are_equal", lambda *both: seen.written(other) or are_equal(*both))
-    with repeats.unchanging():
+    with repeats.unchanging([array]):
         assert [seen.find([array.data]) for _ in range(2)] == [own, None]
+
+
+def test_an_array_that_pickling_fills_anew_for_each_row_is_compared_each_time(at):
+    scratch = np.zeros(APART_BYTES_MIN, np.uint8)
+
+    class Filling:
+        def __init__(self, number):
+            self.number = number
+
+        def __reduce__(self):
+            scratch[1] = self.number
+            return np.asarray, (scratch,)
+
+    wanted = [5, 5, 5, 5, 5, 5, 6, 7, 8, 9]
+    assert cb.gather(at.map([Filling(each) for each in wanted], [1] * 10), timeout=60) == wanted
+
+
+@pytest.mark.parametrize(("length", "most"), [(10, 512), (20_000, 128)])
+def test_fewer_rows_of_a_map_are_encoded_ahead_if_they_are_large(alone, monkeypatch, length, most):
+    """Of 5,000 texts of 60 KB, sixteen executors' shares at a time took 250 MB more."""
+    shell, counts, submit_all = alone._shell, [], type(alone._shell).submit_all
+
+    def counting(self, calls, futures):
+        counts.append(len(calls))
+        submit_all(self, calls, futures)
+
+    monkeypatch.setattr(type(shell), "submit_all", counting)
+    monkeypatch.setattr(shell.core.dispatcher, "volley_max", 512)
+    monkeypatch.setattr("cloudburst_runtime.client.dispatch._volley_for", lambda _: 512)
+    texts = [str(number).zfill(length) for number in range(1_100)]
+    assert cb.gather(alone.function(len, name="length").map(texts), timeout=60) == [length] * 1_100
+    assert max(counts) == most

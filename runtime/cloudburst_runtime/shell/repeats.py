@@ -10,7 +10,7 @@ import threading
 import weakref
 from abc import ABC, abstractmethod
 from collections import OrderedDict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
@@ -41,22 +41,21 @@ PARTS_MAX = 16
 """Arguments that would take more segments lie in one: an arena has only so many."""
 
 Section = Callable[[], AbstractContextManager[object]]
-Site = tuple["weakref.ref[Any]", int]
-"""An array that keeps some memory, and an address in that."""
 
 _THREAD = threading.local()
-_NEVER: tuple[object, object, list[Site]] = (None, None, [])
+_NEVER: tuple[object, object, list[int]] = (None, None, [])
 
 
 @contextmanager
-def unchanging() -> Iterator[None]:
-    """This thread makes calls with nothing in between but their pickling, which is trusted not to write to
-    the arrays that it gives: one of these is compared only once."""
+def unchanging(given: Iterable[Any]) -> Iterator[None]:
+    """This thread makes calls with nothing in between but their pickling: those of these values that are
+    arrays are compared only once. Not an array within one, which ``__reduce__`` may fill anew each time."""
     try:
-        _THREAD.spell = object()
+        _THREAD.keepers = [_keeper_of(each) for each in given if _is_array(each)]
+        _THREAD.spell = object() if _THREAD.keepers else None
         yield
     finally:
-        _THREAD.spell = None
+        _THREAD.spell, _THREAD.keepers = None, []
 
 
 def runs_of(buffers: list[memoryview], bytes_min: int = APART_BYTES_MIN) -> list[list[memoryview]]:
@@ -95,7 +94,7 @@ class Seen:
         self.recurs = False
         self._written: weakref.ref[Shared] | None = None
         self._compared = _NEVER
-        """A spell of `unchanging`, a value of `_written`, and the sites of buffers that were equal to that.
+        """A spell of `unchanging`, a value of `_written`, and where buffers lie that were equal to that.
         Another thread may write meanwhile."""
 
     def find(self, buffers: list[memoryview]) -> Shared | None:
@@ -111,13 +110,13 @@ class Seen:
         if shared.lengths != list(map(len, buffers)):
             return False
         spell = getattr(_THREAD, "spell", None)
-        sites = _sites(buffers) if spell is not None and shared.nbytes >= APART_BYTES_MIN else []
+        addresses = _addresses(buffers) if spell and shared.nbytes >= APART_BYTES_MIN else []
         then, there, compared = self._compared
-        if sites and then is spell and there is written and all(map(_is_same, sites, compared)):
+        if addresses and then is spell and there is written and addresses == compared:
             return True
         if not all(map(_are_equal, buffers, shared.views())):
             return False
-        self._compared = (spell, written, sites) if sites else _NEVER
+        self._compared = (spell, written, addresses) if addresses else _NEVER
         return True
 
     def written(self, shared: Shared) -> None:
@@ -244,21 +243,26 @@ class Once(ABC):
         """The same value with a copy of its buffers there; None if they have fewer bytes, or no room."""
 
 
-def _sites(buffers: list[memoryview]) -> list[Site]:
-    """Where each lies, if each is all of an array of NumPy's; else nothing."""
-    sites = []
+def _addresses(buffers: list[memoryview]) -> list[int]:
+    """Where each lies, if each is all of an array in memory that is `unchanging`; else nothing."""
+    addresses = []
     for buffer in buffers:
         array: Any = buffer.obj
-        if type(array).__module__ != "numpy" or array.nbytes != len(buffer):
+        if not _is_array(array) or array.nbytes != len(buffer):
             return []
-        keeper = array.base if isinstance(array.base, type(array)) else array  # a view may be made for each
-        sites.append((weakref.ref(keeper), array.__array_interface__["data"][0]))
-    return sites
+        if not any(_keeper_of(array) is keeper for keeper in _THREAD.keepers):
+            return []
+        addresses.append(array.__array_interface__["data"][0])
+    return addresses
 
 
-def _is_same(site: Site, earlier: Site) -> bool:
-    """Where an array was that is gone, another may be."""
-    return site[1] == earlier[1] and site[0]() is earlier[0]()
+def _is_array(value: Any) -> bool:
+    return (type(value).__module__, type(value).__name__) == ("numpy", "ndarray")
+
+
+def _keeper_of(array: Any) -> Any:
+    """The array whose memory it has: to pickle one, a view of it may be made."""
+    return array.base if _is_array(array.base) else array
 
 
 def _are_equal(one: memoryview, other: memoryview) -> bool:
