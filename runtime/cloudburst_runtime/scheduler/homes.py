@@ -42,18 +42,23 @@ class Homes:
             rank = self._ranks[client] = next(each for each in count() if each not in taken)
         if not rank or self._is_for_all(plan):
             return placement
-        return [self._turned(names, rank) for names in placement]
+        eligible = self._eligible()
+        return [_turned(names, eligible, rank) for names in placement]
 
     def _is_for_all(self, plan: Plan) -> bool:
         """Requests are to fill one batch; and a class may take long to build, unknown to a new client."""
         latest = self._registry.latest
         return any(node.batching or latest(node.function).kind == "class" for node in plan.nodes)
 
-    def _turned(self, names: list[PeerName], rank: int) -> list[PeerName]:
-        """Executors that came under load stay last: they are to become idle again. So do those of batching
-        functions, which are the youngest."""
+    def _eligible(self) -> set[PeerName]:
+        """Not executors that came under load: they are to become idle again. Nor those of batching functions,
+        which are the youngest."""
         regular = [e.name for e in self._pool.ready() if e.regular]
-        free = set(regular[: max(0, len(regular) - len(self._registry.batchers(gpu=False)))])
-        homes = [name for name in names if name in free]
-        first = rank % max(1, len(homes))
-        return [*homes[first:], *homes[:first], *(name for name in names if name not in free)]
+        return set(regular[: max(0, len(regular) - len(self._registry.batchers(gpu=False)))])
+
+
+def _turned(names: list[PeerName], eligible: set[PeerName], rank: int) -> list[PeerName]:
+    """Those that may be homes, from that of this rank on; then the others."""
+    homes = [name for name in names if name in eligible]
+    first = rank % max(1, len(homes))
+    return [*homes[first:], *homes[:first], *(name for name in names if name not in eligible)]
