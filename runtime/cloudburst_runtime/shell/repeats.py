@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
+from cloudburst_runtime.imported import imported
 from cloudburst_runtime.shared import Shared
 from cloudburst_runtime.values import Value, in_buffers, in_one_piece, with_ends_apart
 
@@ -257,7 +258,8 @@ def _addresses(buffers: list[memoryview]) -> list[int]:
 
 
 def _is_array(value: Any) -> bool:
-    return (type(value).__module__, type(value).__name__) == ("numpy", "ndarray")
+    numpy = imported("numpy", "ndarray")
+    return numpy is not None and type(value) is numpy.ndarray
 
 
 def _keeper_of(array: Any) -> Any:
