@@ -327,7 +327,7 @@ def test_a_report_takes_no_more_bytecodes_for_a_long_queue_of_one_function_than_
 
 def test_whether_a_helper_can_be_reached_is_asked_once_for_all_its_tasks(bench):
     asked = []
-    bench.core._can_reach = lambda peer: asked.append(peer) or True
+    bench.core.handing._can_reach = lambda peer: asked.append(peer) or True
     for number in range(1, 20):
         bench.call(number)
     assert messages(bench.tell("node", Shed(["e2", "e3"] * 4)), Handover)

@@ -13,14 +13,13 @@ any more; `outgoing` words the messages about it, and `load` tells the node how 
 
 Tasks are told apart by `TaskId`, so that a message that arrives twice acts once: a repetition about a
 finished task has its outcome sent again. A task in the queue can be handed over to another executor
-(`Shed`, `Steal`: see `orders`); the place that it went to is remembered, and whoever asks here is told.
+(`Shed`, `Steal`: see `handing`); the place that it went to is remembered, and whoever asks here is told.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import takewhile
 from operator import attrgetter
 from typing import Any
 
@@ -28,7 +27,6 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import PeerLost, Received, Send, Timer, Told
 from cloudburst_runtime.executor import (
     agreement,
-    along,
     atomic,
     building,
     catalog,
@@ -53,6 +51,7 @@ from cloudburst_runtime.executor.catalog import Catalog, FunctionKey
 from cloudburst_runtime.executor.crowding import HOLDS_UP_MS, Crowding
 from cloudburst_runtime.executor.departures import Departures, after_row
 from cloudburst_runtime.executor.endings import Endings
+from cloudburst_runtime.executor.handing import Handing
 from cloudburst_runtime.executor.limits import Limits
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.operations import Operations
@@ -60,7 +59,6 @@ from cloudburst_runtime.executor.orders import Orders
 from cloudburst_runtime.executor.outgoing import (
     Outputs,
     conclude,
-    handover,
     news,
     sending,
     step_of,
@@ -73,7 +71,6 @@ from cloudburst_runtime.executor.rounds import Tallied
 from cloudburst_runtime.executor.runner import Runner
 from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import (
-    Away,
     Computed,
     Constructed,
     Gave,
@@ -93,7 +90,6 @@ from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.executor.witness import witness
 from cloudburst_runtime.ids import NODE, HybridClock, Millis, PeerName, TaskId, is_store
 from cloudburst_runtime.messages import (
-    Along,
     AskLeg,
     Build,
     Call,
@@ -160,7 +156,6 @@ class ExecutorCore:
         peers: Callable[[], Iterable[PeerName]] = list,
         can_reach: Callable[[PeerName], bool] = lambda peer: True,
     ) -> None:
-        self._can_reach = can_reach
         self._peers = peers
         self.config = config
         self.name = name
@@ -177,7 +172,6 @@ class ExecutorCore:
         self.stealing = Stealing(config, self.tasks, self.load, peers)
         self.runner = Runner(name, config, self.load, self.stealing)
         self.arrears = Arrears(peers)
-        self.orders = Orders(self._obey, self.arrears.are_left)
         self.crowding = Crowding(name)
         self.departures = Departures()
         self.operations = Operations(config, name, clock, self.runner, is_amid)
@@ -217,6 +211,19 @@ class ExecutorCore:
             self.runner,
             deliver=self._deliver_again,
         )
+        self.handing = Handing(
+            name,
+            self.tasks,
+            self.past,
+            self.runner,
+            self.waiting,
+            self.load,
+            self.stealing,
+            self._is_light,
+            can_reach,
+            seen=lambda: (self.clock.last, self.cache.floor),
+        )
+        self.orders = Orders(self.handing.obey, self.arrears.are_left)
         snapshots = self.operations.snapshots
         self._handlers: dict[type, Callable[[Any, Millis], Effects]] = {
             Call: self.reception.on_call,
@@ -379,52 +386,6 @@ class ExecutorCore:
         return effects + self.runner.inline(chosen, now) if chosen else effects
 
     # ------------------------------------------------------------ tasks go
-
-    def _obey(self, order: orders.Order, now: Millis) -> Effects:
-        if isinstance(order, Summon):
-            return self.waiting.hurry(order.tasks, now) + self._on_summon(order)
-        return self._on_shed(order, now) if isinstance(order, Shed) else self._on_steal(order, now)
-
-    def _on_shed(self, message: Shed, now: Millis) -> Effects:
-        takers = set(filter(self._may_take, set(message.to) - {self.name}))  # each is named for each task
-        places = list(takewhile(takers.__contains__, message.to))
-        ungranted = self.load.needs_of_queue(self.runner).keys() - message.granted
-        runs = self.runner.give_away(len(places), message.but, ungranted)
-        return self._hand_over(runs, places) + self.load.note_shed(places, now)
-
-    def _on_steal(self, message: Steal, now: Millis) -> Effects:
-        if not self._may_take(message.thief):
-            return []
-        tasks, told = self.stealing.on_steal(message, self.runner, now)
-        return self._hand_over([[task] for task in tasks], [message.thief] * len(tasks)) + told
-
-    def _on_summon(self, message: Summon) -> Effects:
-        tasks = inlining.summoned(message.tasks, self.tasks, self.runner, self.load.callers)
-        if not tasks or not self._may_take(message.to):
-            return []
-        for task in tasks:
-            self.runner.queue.remove(task)
-        return self._hand_over([[task] for task in tasks], [message.to] * len(tasks))
-
-    def _may_take(self, peer: PeerName) -> bool:
-        """An order may have lain unread while the executor that it names has left."""
-        return peer not in self.past.lost and self._can_reach(peer)
-
-    def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Effects:
-        """Each run goes to its place. Messages to one peer follow each other, and so leave in one piece."""
-        handed, told = [], []
-        for run, place in zip(runs, places, strict=False):
-            for task in run:
-                hops, nodes = task.hops + 1, along.chosen(task, self._is_light)
-                away = Away(place, hops, Along(task.id.node, hops, nodes) if nodes else None)
-                task.header = along.moved(task.header, away.along, place)
-                del self.tasks[task.id]
-                reports = along.reports(task.header, self.past.move(task.id, away))
-                told += [Send(task.id.client, each) for each in reports]
-            given = [handover(task, self.clock.last, self.cache.floor) for task in run]
-            handed.append(sending(place, given[0] if len(given) == 1 else Handovers(given)))
-        asked = [Send(*question) for question in self.past.ask_ended(self.name)]
-        return handed + told + asked + self.waiting.read_soon()
 
     def _is_light(self, name: str, version: int, source: Task) -> bool:
         """A function that has yet to run here may be a model, which each helper would load. And one that

@@ -224,10 +224,16 @@ class _Lenient(_AtLevel):
 
 
 class _Unpacked(ExecutorCore):
-    def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Any:
-        for task, *_ in runs:
-            task.session = task.header.session
-        return super()._hand_over(runs, places)
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        hand_over = self.handing._hand_over
+
+        def unpacked(runs: list[list[Task]], places: list[PeerName]) -> Any:
+            for task, *_ in runs:
+                task.session = task.header.session
+            return hand_over(runs, places)
+
+        self.handing._hand_over = unpacked  # type: ignore[method-assign]
 
 
 LEVEL_MUTANTS: dict[str, Mutant] = {

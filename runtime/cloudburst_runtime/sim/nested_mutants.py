@@ -61,8 +61,9 @@ class _Untold(ExecutorCore):
 
 
 class _Unsummoned(ExecutorCore):
-    def _on_summon(self, message: Any) -> Any:
-        return []
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.handing._on_summon = lambda message: []  # type: ignore[method-assign]
 
 
 class _Narrow(ClientCore):
