@@ -8,6 +8,7 @@ time-out takes the shortest way.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from itertools import chain, islice, repeat
 from typing import TYPE_CHECKING, Any
 
@@ -206,19 +207,29 @@ class Caller(Connection):
             return [self._call_plain("function", name, row, {}, _NO_NODES) for row in rows]
         futures: list[CloudburstFuture] = []
         series = Series()
-        count = TOGETHER_MIN
+        count, total = TOGETHER_MIN, _rows_in(iterables)
         first = list(islice(rows, 1))
         rows = chain(first, rows)
         with unchanging(chain(*first)):
-            while made := self._call_together(name, islice(rows, count), session, series):
+            while made := self._call_together(
+                name, islice(rows, count), total - len(futures), session, series
+            ):
                 futures += made
                 count = min(2 * count, self._shell.core.dispatcher.volley_max)
         return futures
 
     def _call_together(
-        self, name: str, rows: Iterable[tuple[Any, ...]], session: ClientSession | None, series: Series
+        self,
+        name: str,
+        rows: Iterable[tuple[Any, ...]],
+        left: int,
+        session: ClientSession | None,
+        series: Series,
     ) -> list[CloudburstFuture]:
-        """Some calls that are sent in one piece; those that wait for futures are submitted by themselves."""
+        """Some calls that are sent in one piece; those that wait for futures are submitted by themselves.
+
+        ``left``: how many the map has from these on.
+        """
         calls: list[OwnedCall] = []
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
@@ -246,7 +257,7 @@ class Caller(Connection):
             if not len(calls) % WEIGHED_EVERY and len(calls) * packed.value.nbytes > TOGETHER_BYTES_MAX:
                 break
         if calls:
-            self._shell.submit_all(calls, plain)
+            self._shell.submit_all(calls, plain, max(0, left - len(futures)))
         return futures
 
     def _call_dag(
@@ -410,6 +421,15 @@ def _retries(retries: int | None) -> int | None:
     if is_whole(retries) and 0 <= retries <= RETRIES_MAX:
         return int(retries)
     raise ValueError(f"retries is a number of attempts, from 0 to {RETRIES_MAX}; not {retries!r:.80}")
+
+
+def _rows_in(iterables: Sequence[Any]) -> int:
+    """How many these make at most; 0 if none has a length."""
+    lengths = []
+    for items in iterables:
+        with suppress(TypeError, OverflowError):  # `repeat`, or a range that stands for one without an end
+            lengths.append(len(items))
+    return min(lengths, default=0)
 
 
 def _is_at_hand(items: Iterable[Any]) -> bool:

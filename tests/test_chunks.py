@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner, stealing
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack, UsedClient
-from cloudburst_runtime.messages import Args, Backlog, Call, Cancel, Handover, Header, Steal
+from cloudburst_runtime.messages import Args, Backlog, Call, Cancel, Convoy, Header, Steal
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import Rows
 from cloudburst_runtime.values import encode
@@ -119,7 +119,7 @@ def test_the_next_long_queue_is_judged_anew(cancelled):
 def test_quick_calls_are_stolen_from_behind_one_unless_they_are_short(run_ms, is_stolen):
     executor = learned(learned(queued(2_000), run_ms), run_ms)
     assert bool(sent(executor.take(Timer(stealing.TIMER)), Backlog)) == is_stolen
-    assert bool(sent(executor.tell(Steal("e2", ["f"], ["c1"]), "node"), Handover)) == is_stolen
+    assert bool(sent(executor.tell(Steal("e2", ["f"], ["c1"]), "node"), Convoy)) == is_stolen
 
 
 def test_the_slate_knows_of_its_first_call_though_an_urgent_one_has_come_just_before():

@@ -28,6 +28,7 @@ from cloudburst_runtime.scheduler.stealing import Broker
 from cloudburst_runtime.values import Value, encode
 from tests.executor_bench import BATCH, JOIN, RACE, SINGLE, Bench, messages, one
 from tests.scheduling import World, fn, receivers
+from tests.test_convoys import meant
 from tests.test_crowding import end
 
 AFTER_MS = Config().steal_after_ms
@@ -55,8 +56,9 @@ def told(bench):
 def steal(bench, functions=("f",), client="c1"):
     """The numbers of the calls that go, and what is told of the rest."""
     effects = bench.tell("node", Steal("e2", list(functions), [client]))
-    gone = [message.header.number for peer, message in messages(effects, Handover) if peer == "e2"]
-    assert gone == [message.number for _, message in messages(effects, Moved)]
+    said = meant(effects)
+    gone = [message.header.number for peer, message in said if type(message) is Handover and peer == "e2"]
+    assert gone == [message.number for _, message in said if type(message) is Moved]
     return gone, one(effects, Backlog)[1]
 
 

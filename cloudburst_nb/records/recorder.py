@@ -326,12 +326,12 @@ class WatchedShell:
         self._watch(call, future)
         self._shell.submit(call, future)
 
-    def submit_all(self, calls: list[OwnedCall], futures: Sequence[CloudburstFuture]) -> None:
+    def submit_all(self, calls: list[OwnedCall], futures: Sequence[CloudburstFuture], left: int = 0) -> None:
         """As of the shell."""
         self._recorder.keep_pace(self._shell)
         for call, future in zip(calls, futures, strict=True):
             self._watch(call, future)
-        self._shell.submit_all(calls, futures)
+        self._shell.submit_all(calls, futures, left)
 
     def close(self, because: str) -> None:
         """As of the shell."""

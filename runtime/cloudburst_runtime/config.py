@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 69
+PROTOCOL = 70
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 BARE_EXECUTOR_BYTES = 80 << 20
@@ -133,6 +133,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     further calls wait for company."""
     first_volley_min: int = 16
     """So many like calls that have waited for their lease leave together; 0: each by itself."""
+    convoy_min: int = 8
+    """So many like calls that one executor hands to another go in one message (`executor.convoys`)."""
     window_min: int = 40
     """So many calls of one DAG may be under way in any case: two batches. Or two for each executor."""
     window_bytes_max: int = 256 << 20

@@ -1,6 +1,7 @@
 """What many waiting calls get takes its memory once, and each of them gets what it was given."""
 
 import contextlib
+import itertools
 import os
 import time
 
@@ -179,9 +180,9 @@ def test_fewer_rows_of_a_map_are_encoded_ahead_if_they_are_large(alone, monkeypa
     """Of 5,000 texts of 60 KB, sixteen executors' shares at a time took 250 MB more."""
     shell, counts, submit_all = alone._shell, [], type(alone._shell).submit_all
 
-    def counting(self, calls, futures):
+    def counting(self, calls, futures, left):
         counts.append(len(calls))
-        submit_all(self, calls, futures)
+        submit_all(self, calls, futures, left)
 
     monkeypatch.setattr(type(shell), "submit_all", counting)
     monkeypatch.setattr(shell.core.dispatcher, "volley_max", 512)
@@ -189,3 +190,18 @@ def test_fewer_rows_of_a_map_are_encoded_ahead_if_they_are_large(alone, monkeypa
     texts = [str(number).zfill(length) for number in range(1_100)]
     assert cb.gather(alone.function(len, name="length").map(texts), timeout=60) == [length] * 1_100
     assert max(counts) == most
+
+
+@pytest.mark.parametrize("beside", [range(10**30), itertools.repeat(0), [0] * 200])
+def test_each_piece_of_a_map_says_how_many_are_to_come(alone, monkeypatch, beside):
+    said, submit_all = [], type(alone._shell).submit_all
+
+    def noting(self, calls, futures, left):
+        said.append((len(calls), left))
+        submit_all(self, calls, futures, left)
+
+    monkeypatch.setattr(type(alone._shell), "submit_all", noting)
+    first = alone.function(lambda x, _: x, name="first")
+    assert cb.gather(first.map(range(100), beside), timeout=60) == [*range(100)]
+    counts, lefts = zip(*said, strict=True)
+    assert [100 - made for made in itertools.accumulate(counts)] == list(lefts)

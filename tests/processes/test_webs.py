@@ -76,7 +76,9 @@ def test_a_map_submits_its_calls_in_their_order_whichever_of_their_futures_are_d
     submit, submit_all = shell.submit, shell.submit_all
     monkeypatch.setattr(shell, "submit", lambda call, sink: (order.append(sink), submit(call, sink)))
     monkeypatch.setattr(
-        shell, "submit_all", lambda calls, sinks: (order.extend(sinks), submit_all(calls, sinks))
+        shell,
+        "submit_all",
+        lambda calls, sinks, *left: (order.extend(sinks), submit_all(calls, sinks, *left)),
     )
     futures = increment.map([done, 5, pending, done])
     cb.put("late", 10)

@@ -391,9 +391,10 @@ class Submit(Record, frozen=True):
 
 class SubmitAll(Record, frozen=True):
     """Run these calls, in this order: common ones of one level, session and past; all with a time-out,
-    or none."""
+    or none. ``left``: how many more of their map are to come."""
 
     calls: list[OwnedCall]
+    left: int = 0
 
 
 class SendNow(Record, frozen=True):

@@ -71,6 +71,7 @@ from cloudburst_runtime.messages import (
     AskCallsEnded,
     AskPlansDone,
     Astray,
+    ConvoyMoved,
     Crowded,
     ExecutorLost,
     Exhausted,
@@ -182,6 +183,7 @@ class ClientCore:
             Revoke: self._on_revoke,
             ExecutorLost: self.recovery.on_executor_lost,
             Moved: self.recovery.on_moved,
+            ConvoyMoved: self.recovery.on_convoy_moved,
             Crowded: self.leases.on_crowded,
             Gone: self.recovery.on_gone,
             Unknown: self.recovery.on_unknown,
@@ -270,7 +272,7 @@ class ClientCore:
         if kind is Submit:
             return self._on_submit(event.call, now)
         if kind is SubmitAll:
-            return self._on_submit_all(event.calls, now)
+            return self._on_submit_all(event.calls, event.left, now)
         if kind is Store:
             return self._on_store(event, now)
         if kind is Ask:
@@ -333,7 +335,7 @@ class ClientCore:
         effects += self._place(call, now)
         return effects + self._dependencies.add(call, now) if call.depends else effects
 
-    def _on_submit_all(self, calls: list[OwnedCall], now: Millis) -> Effects:
+    def _on_submit_all(self, calls: list[OwnedCall], left: int, now: Millis) -> Effects:
         """Common calls are sent together, as far as there are leases that let them."""
         if self.unavailable is not None:
             return [effect for call in calls for effect in self._on_submit(call, now)]
@@ -345,7 +347,7 @@ class ClientCore:
                 continue
             if some[0].timeout is not None:
                 effects += self._deadlines.add(some)
-            effects += self.dispatcher.send_all(some, leases, self.floor, now)
+            effects += self.dispatcher.send_all(some, leases, self.floor, now, left)
             for call in some:  # only now: one that is known here is under way, whatever comes between
                 call.submitted = now
                 owned[call.number] = call

@@ -90,6 +90,8 @@ class Dispatcher:
         How many tasks of unfinished calls each executor has.
     waiting
         Calls that are to leave together: they would have to wait where they go.
+    called_off
+        The latest call of which an attempt was given up. Any after it that is over has ended by itself.
     volley_max
         How many calls are best sent at once: a share for each executor that the last volley could go to.
         Else each is woken for a few calls, and takes the processor from the client that makes the next.
@@ -112,6 +114,7 @@ class Dispatcher:
         self._since: Millis = 0.0
         self.waiting = Gathered()
         self.volley_max = _volley_for(1)
+        self.called_off = -1
         self._uniform = uniform
         self._turn = 0
         self.load: dict[PeerName, int] = {}
@@ -367,8 +370,13 @@ class Dispatcher:
             return waiting.take()
         return [SetTimer(TIMER, now + REMINDER_MS)] if first else []
 
-    def send_all(self, calls: list[OwnedCall], leases: list[Held], floor: Vector, now: Millis) -> Effects:
-        """Begin the calls of a `Volley`; what goes to one executor goes in one message, up to a size."""
+    def send_all(
+        self, calls: list[OwnedCall], leases: list[Held], floor: Vector, now: Millis, left: int = 0
+    ) -> Effects:
+        """Begin the calls of a `Volley`; what goes to one executor goes in one message, up to a size.
+
+        ``left``: as of `SubmitAll`.
+        """
         if self.silence.doubted:
             self.silence.look()
         gathered = Gathered()
@@ -382,7 +390,7 @@ class Dispatcher:
             for peer, some in self._dealt(calls, held, near, now):
                 if some:
                     self._begin_at(peer, some, held, floor, now)
-                    gathered.add_all(peer, some, len(leases) > 1)
+                    gathered.add_all(peer, some, len(leases) > 1, left * len(some) // len(calls))
         return [*self.waiting.take(), *gathered.sends]
 
     def _dealt(
@@ -450,6 +458,18 @@ class Dispatcher:
         self._count_light(call, schedule)
         return schedule
 
+    def move_all(self, calls: list[OwnedCall], source: PeerName, executor: PeerName) -> None:
+        """The same of calls that are one task each, and were all at ``source``."""
+        self.release([source], len(calls), has_run=False)
+        self.load[executor] = self.load.get(executor, 0) + len(calls)
+        self._occupied[executor] = True
+        schedule = [executor]
+        for call in calls:
+            assert call.header is not None
+            call.header = msgspec.structs.replace(call.header, schedule=schedule)
+            if call.number in self._light:
+                self._count_light(call, schedule)
+
     def release(self, peers: list[PeerName], tasks: int = 1, has_run: bool = True) -> None:
         """These have so many tasks less, each as often as it is named: attempts have ended, or moved."""
         load = self.load
@@ -494,7 +514,7 @@ class Dispatcher:
     def _call_off(self, call: OwnedCall, header: Header) -> Effects:
         self.release_light(call)
         effects = cancels(header, call.involved)
-        call.header = None
+        call.header, self.called_off = None, max(self.called_off, call.number)
         return effects
 
     def validate(self, calls: Mapping[int, OwnedCall]) -> None:

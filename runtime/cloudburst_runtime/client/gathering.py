@@ -67,9 +67,9 @@ class Gathered:
         calls.nodes.append(node)
         calls.args.append(args)
 
-    def add_all(self, peer: PeerName, calls: list[OwnedCall], are_mixed: bool) -> None:
+    def add_all(self, peer: PeerName, calls: list[OwnedCall], are_mixed: bool, left: int = 0) -> None:
         """Calls whose headers differ in number and output key alone, and if they ``are_mixed`` in the plan,
-        for ``peer``; with nothing else added for it."""
+        for ``peer``; with nothing else added for it. ``left``: as of `Calls`."""
         args: list[Args] = []
         begin = size = 0
         for call in calls:
@@ -77,10 +77,12 @@ class Gathered:
             more = _size(given)
             size += more
             if size > TOGETHER_BYTES_MAX and args:
-                self.sends.append(Send(peer, _in_one(calls[begin : begin + len(args)], args, are_mixed)))
+                self.sends.append(
+                    Send(peer, _in_one(calls[begin : begin + len(args)], args, are_mixed, left))
+                )
                 begin, args, size = begin + len(args), [], more
             args.append(given)
-        self.sends.append(Send(peer, _in_one(calls[begin:], args, are_mixed)))
+        self.sends.append(Send(peer, _in_one(calls[begin:], args, are_mixed, left)))
         self.count += len(calls)
 
     def take(self) -> list[Send]:
@@ -109,14 +111,14 @@ _shape = attrgetter("plan", "clock", "floor", "record", "schedule", "session", "
 """Headers that have these in common differ in the number and the output key at most."""
 
 
-def _in_one(calls: list[OwnedCall], args: list[Args], are_mixed: bool) -> Call | Calls:
+def _in_one(calls: list[OwnedCall], args: list[Args], are_mixed: bool, left: int) -> Call | Calls:
     header = calls[0].header
     assert header is not None
     if len(calls) == 1:
         return Call(header, 0, args[0])
     plans = list(map(_plan, calls)) if are_mixed else []
     keys = list(map(_key, calls)) if any(map(_key, calls)) else []
-    return Calls(header, list(map(_number, calls)), [0] * len(calls), args, plans, keys)
+    return Calls(header, list(map(_number, calls)), [0] * len(calls), args, plans, keys, left)
 
 
 def _size(args: Args) -> int:

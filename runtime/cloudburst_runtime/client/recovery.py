@@ -7,6 +7,7 @@ A message about an earlier attempt, or about a call that is not owned any more, 
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable
 from itertools import takewhile
 from typing import Any
@@ -30,6 +31,7 @@ from cloudburst_runtime.messages import (
     Call,
     CallsEnded,
     Cancel,
+    ConvoyMoved,
     ExecutorLost,
     Failure,
     Gone,
@@ -365,6 +367,29 @@ class Recovery:
         self._moves = call.came = self._moves + 1
         call.probe_at = max(call.probe_at, now + self._resend_ms)  # the task may still be on its way
         return [Dispatched(self._dispatcher.move(call, list(nodes), message.executor))]
+
+    def on_convoy_moved(self, message: ConvoyMoved, now: Millis) -> Effects:
+        """The same of several calls. The word of who has sent them often comes after their results."""
+        executor, hops, effects = message.executor, message.hops, []
+        groups: dict[tuple[int, PeerName], list[OwnedCall]] = defaultdict(list)
+        for number in message.numbers:
+            call = self._calls.get(number)
+            if call is not None and call.header is not None and not call.attempt:
+                groups[call.moved.get(0, 0), call.header.schedule[0]].append(call)
+            elif number <= self._dispatcher.called_off:
+                effects.append(Send(executor, Cancel(self._name, number, 0, nodes=1)))
+        for (known, source), calls in groups.items():
+            if hops > known or (hops == known and message.arrived):
+                senders = {0: source} if hops == known + 1 and not message.arrived else {}
+                for call in calls:
+                    call.senders = senders
+            if hops > known:
+                moved, probe_at = {0: hops}, now + self._resend_ms
+                for call in calls:
+                    self._moves = call.came = self._moves + 1
+                    call.moved, call.probe_at = moved, max(call.probe_at, probe_at)
+                self._dispatcher.move_all(calls, source, executor)
+        return [*effects, Dispatched([executor])] if any(hops > known for known, _ in groups) else effects
 
     def on_gone(self, message: Gone, now: Millis) -> Effects:
         """A task has ended, and what it gave is lost; or it was sent to an executor that had left by then."""

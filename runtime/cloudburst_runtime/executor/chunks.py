@@ -33,6 +33,9 @@ class Chunks:
         By plan, how long its calls have taken in this queue.
     asking
         The plans whose calls have used a client.
+    elsewhere
+        How much longer the queue is than it seems, until it is empty: by the rest of a map that its client
+        has yet to send, or by what went on waiting where a convoy came from.
     late_ms
         When one has taken longer than was to be expected.
     """
@@ -44,14 +47,17 @@ class Chunks:
         self._runs = ShortRuns(config.chunk_ms / 2, config.together_after)
         self.each_ms = self._runs.each_ms
         self.asking: dict[int, None] = BoundedDict(PLANS_MAX)
+        self.elsewhere = 0
         self.late_ms = 1.5 * config.chunk_ms
 
     def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
         """Plain calls like this one have run. That says nothing of the next long queue."""
-        if queue.count >= self._queued_min:
+        if queue.count + self.elsewhere >= self._queued_min:
             self._runs.note(task.header.plan, busy_ms, runs)
         elif self.each_ms:
             self._runs.clear()
+        if not queue.count:
+            self.elsewhere = 0
 
     def note_client(self, task: Task) -> None:
         """It has used a client of its own."""
@@ -61,10 +67,10 @@ class Chunks:
     def after(self, first: Task, queue: Queue) -> list[Task]:
         """The next tasks that make one with this one; none if an ordinary row is about as long."""
         config, plan = self._config, first.header.plan
-        each_ms = self.each_ms.get(plan)
-        if not (each_ms and first.plain) or queue.count < self._queued_min:
+        each_ms, waiting = self.each_ms.get(plan), queue.count + self.elsewhere
+        if not (each_ms and first.plain) or waiting < self._queued_min:
             return []
-        most = min(self._row_max, queue.count // config.chunks_min, int(config.chunk_ms / each_ms))
+        most = min(self._row_max, waiting // config.chunks_min, int(config.chunk_ms / each_ms))
         if each_ms < config.short_run_ms and most * each_ms <= 2 * config.row_ms:
             return []
         if plan in self.asking or not (queue.is_in_order_for(first.id.client) and _may_lead(first)):

@@ -98,6 +98,7 @@ from cloudburst_runtime.messages import (
     Cancel,
     Claim,
     Claimed,
+    Convoy,
     ExecutorLost,
     Handover,
     Handovers,
@@ -212,6 +213,7 @@ class ExecutorCore:
             deliver=self._deliver_again,
         )
         self.handing = Handing(
+            config,
             name,
             self.tasks,
             self.past,
@@ -232,6 +234,7 @@ class ExecutorCore:
             Triggers: self.reception.on_triggers,
             Handover: self.reception.on_handover,
             Handovers: self.reception.on_handovers,
+            Convoy: self.reception.on_convoy,
             Cancel: self._on_cancel,
             Reclaim: self._on_reclaim,
             Probe: self.reception.on_probe,

@@ -10,8 +10,9 @@ from collections.abc import Callable
 from itertools import takewhile
 from typing import Any
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
-from cloudburst_runtime.executor import along, inlining
+from cloudburst_runtime.executor import along, convoys, inlining
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.orders import Order
 from cloudburst_runtime.executor.outgoing import handover, sending
@@ -21,7 +22,7 @@ from cloudburst_runtime.executor.stealing import Stealing
 from cloudburst_runtime.executor.tasks import Away, Task
 from cloudburst_runtime.executor.waiting import Waiting
 from cloudburst_runtime.ids import Micros, Millis, PeerName, TaskId
-from cloudburst_runtime.messages import Along, Handovers, Shed, Steal, Summon
+from cloudburst_runtime.messages import Along, ConvoyMoved, Handovers, Shed, Steal, Summon
 from cloudburst_runtime.vectors import Vector
 
 Effects = list[Any]
@@ -42,6 +43,7 @@ class Handing:
 
     def __init__(
         self,
+        config: Config,
         name: PeerName,
         tasks: dict[TaskId, Task],
         past: Past,
@@ -53,6 +55,7 @@ class Handing:
         can_reach: Callable[[PeerName], bool],
         seen: Callable[[], tuple[Micros, Vector]],
     ) -> None:
+        self._convoy_min = config.convoy_min
         self._name = name
         self._tasks = tasks
         self._past = past
@@ -97,7 +100,12 @@ class Handing:
 
     def _hand_over(self, runs: list[list[Task]], places: list[PeerName]) -> Effects:
         """Each run goes to its place. Messages to one peer follow each other, and so leave in one piece."""
-        sent = [self._send_run(run, place) for run, place in zip(runs, places, strict=False)]
+        sent: list[Effects] = []
+        for place, group in convoys.grouped(runs, places):
+            if len(group) >= self._convoy_min:
+                sent.append(self._send_convoy([task for (task,) in group], place))
+            else:
+                sent += [self._send_run(run, place) for run in group]
         effects = [handed for handed, *_ in sent] + [word for _, *told in sent for word in told]
         asked = [Send(*question) for question in self._past.ask_ended(self._name)]
         return effects + asked + self._waiting.read_soon()
@@ -114,3 +122,15 @@ class Handing:
             told += [Send(task.id.client, each) for each in reports]
         given = [handover(task, *self._seen()) for task in run]
         return [sending(place, given[0] if len(given) == 1 else Handovers(given)), *told]
+
+    def _send_convoy(self, tasks: list[Task], place: PeerName) -> Effects:
+        """The same of like calls."""
+        message = convoys.convoy(tasks, self._runner.queue.count + self._runner.chunks.elsewhere)
+        ids = [task.id for task in tasks]
+        for task_id in ids:
+            del self._tasks[task_id]
+        self._past.moved.update(dict.fromkeys(ids, Away(place, message.hops)))
+        return [
+            Send(place, message),
+            Send(ids[0].client, ConvoyMoved(message.numbers, place, message.hops)),
+        ]

@@ -5,8 +5,9 @@ as many as fit in the longest that the client has waited for: nor are thousands 
 Of one client's tasks, what a call has begun, or what has waited at another executor, goes before calls that
 have not begun, and of these sequels go first (`client.sequels`), with the sources of DAGs that have waited
 elsewhere; else in order of readiness, but that one which has read `ahead` has its place among them by its
-number. Those of urgent calls go before all these. No operation costs more the more tasks there are, but to
-put one into the middle, or `Queue.remove` it from there.
+number. A convoy is a piece of a long queue: it passes only the last kind, and so may run in `chunks`. Those
+of urgent calls go before all these. No operation costs more the more tasks there are, but to put one into the
+middle, or `Queue.remove` it from there.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from __future__ import annotations
 from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from itertools import chain, filterfalse, islice
+from itertools import chain, filterfalse, islice, takewhile
 from operator import attrgetter
 from typing import TypeAlias
 
@@ -28,7 +29,7 @@ URGENT, BEGUN, PREFERRED, FRESH = range(4)
 LATEST = 256
 """One that is to be removed is first looked for among so many that came last."""
 
-_is_cancelled, _number = attrgetter("cancelled"), attrgetter("id.number")
+_is_cancelled, _number, _hops = attrgetter("cancelled"), attrgetter("id.number"), attrgetter("hops")
 
 
 class Queue:
@@ -107,9 +108,17 @@ class Queue:
 
     def extend(self, tasks: list[Task]) -> None:
         """These of one client are ready, have no inputs, and are no sequels."""
-        if tasks:
-            self._lanes_of(tasks[0].id.client)[FRESH].extend(tasks)
-            self.count += len(tasks)
+        if not tasks:
+            return
+        fresh = self._lanes_of(tasks[0].id.client)[FRESH]
+        if tasks[0].hops and fresh and not fresh[-1].hops:
+            handed = len(list(takewhile(_hops, fresh)))
+            fresh.rotate(-handed)
+            fresh.extendleft(reversed(tasks))
+            fresh.rotate(handed)
+        else:
+            fresh.extend(tasks)
+        self.count += len(tasks)
 
     def restore(self, tasks: list[Task]) -> None:
         """These were next, and have not run; none is urgent or a sequel."""

@@ -13,7 +13,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from cloudburst_runtime.effects import Send, SetTimer
-from cloudburst_runtime.executor import along
+from cloudburst_runtime.executor import along, convoys
 from cloudburst_runtime.executor.catalog import Catalog, Ready
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.operations import Operations
@@ -28,6 +28,8 @@ from cloudburst_runtime.messages import (
     Call,
     Calls,
     Cancel,
+    Convoy,
+    ConvoyMoved,
     Gone,
     Handover,
     Handovers,
@@ -113,6 +115,7 @@ class Reception:
         plans, are_plain = message.plans or [header.plan] * len(numbers), may_be_plain(header)
         keys = message.keys or [header.output_key] * len(numbers)
         ready = self._catalog.ready(header.plan) if are_plain else None
+        self._runner.note_elsewhere(message.left, now)
         effects: Effects = []
         for number, plan, key, node, args in zip(
             numbers, plans, keys, message.nodes, message.args, strict=True
@@ -317,6 +320,28 @@ class Reception:
     def on_handovers(self, message: Handovers, now: Millis) -> Effects:
         """The same of a batch."""
         return self._runner.together((self.on_handover(each, now) for each in message.tasks), now)
+
+    def on_convoy(self, message: Convoy, now: Millis) -> Effects:
+        """The same of plain calls. Those that need more than is at hand, or were here, go the long way."""
+        header, hops, past = message.header, message.hops, self._past
+        ready, begun, others = self._catalog.ready(header.plan), [], []
+        for number, args in zip(message.numbers, message.args, strict=True):
+            task = None
+            if ready is not None and (header.client, number, 0) not in past.reclaimed:
+                past.come_back(tuple.__new__(TaskId, (header.client, number, 0, 0)), hops)
+                task = self._begin_plain(header, number, args, ready, now)
+            if task is None:
+                others.append(convoys.one_of(message, number, args))
+            else:
+                task.hops = hops
+                begun.append(task)
+        effects: Effects = []
+        self._runner.note_elsewhere(message.left, now)
+        if begun:
+            self._load.helps()
+            moved = ConvoyMoved([task.id.number for task in begun], self._name, hops, arrived=True)
+            effects = [Send(header.client, moved), *self._runner.add_all(begun, now)]
+        return effects + self.on_handovers(Handovers(others), now) if others else effects
 
     def _new_task(self, task_id: TaskId, header: Header) -> Task:
         task = Task(task_id, header, clock=header.clock, floor=header.floor, told=header.floor)

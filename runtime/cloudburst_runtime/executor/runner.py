@@ -151,6 +151,11 @@ class Runner:
         self.queue.extend(tasks)
         return self._go_on(now)
 
+    def note_elsewhere(self, count: int, now: Millis) -> None:
+        """Tasks are about to come that are a piece of a longer queue (`Chunks.elsewhere`)."""
+        self.chunks.elsewhere = count
+        self._stealing.note_elsewhere(count, now)
+
     def _go_on(self, now: Millis) -> Effects:
         effects = [] if self.running else self.run_next(now)
         return effects + self._waits(now) if self.queue.count else effects

@@ -81,6 +81,7 @@ class Stealing:
         self._armed = False
         self._told: Backlog | None = None
         self._holds_until: Millis = 0.0
+        self._quiet_until: Millis = 0.0
         self.is_asked = False
         self.is_at_task: Callable[[], bool] = lambda: True
 
@@ -93,11 +94,21 @@ class Stealing:
         if not (is_late or self._is_slow(runner, now)):
             return []
         self._armed = True
-        return [SetTimer(TIMER, max(now, runner.since + self._after_ms))]
+        return [SetTimer(TIMER, max(now, runner.since + self._after_ms, self._quiet_until))]
+
+    def note_elsewhere(self, count: int, now: Millis) -> None:
+        """What comes to wait is a piece of a queue with so many more. For a while these keep others busy, and
+        the piece would only be halved again and again."""
+        if count > STOLEN_MAX:
+            self._quiet_until = now + OFFER_MS
+        elif self._quiet_until:
+            self._quiet_until, self._armed = 0.0, False
 
     def on_timer(self, runner: Runner, now: Millis) -> Effects:
         """Tell the scheduler, if they still do."""
         self._armed = False
+        if now < self._quiet_until:
+            return self.waits(runner, now)
         if self._only_lags(runner, now):
             return self._look_again(now)
         backlog = self._backlog(runner, now)

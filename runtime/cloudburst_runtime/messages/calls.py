@@ -25,6 +25,7 @@ class Calls(Wire, tag=77):
     """Client → executor: several `Call` whose headers differ in the number alone; this is the first one.
 
     With ``plans`` they differ in that as well, with ``keys`` in the output key; then each has one node.
+    ``left``: about how many more calls of their map are to come here.
     """
 
     header: Header
@@ -33,6 +34,7 @@ class Calls(Wire, tag=77):
     args: list[Args]
     plans: list[int] = []
     keys: list[str | None] = []
+    left: int = 0
 
 
 class Trigger(Wire, tag=61):
@@ -215,6 +217,26 @@ class Handovers(Wire, tag=159):
     """Executor → executor: tasks that make a batch. One by one, the first would begin without the others."""
 
     tasks: list[Handover]
+
+
+class Convoy(Wire, tag=183):
+    """Executor → executor: several `Handover` of calls of one node each, whose headers differ in the number
+    alone; this is that of any. ``left``: how many tasks go on waiting where these come from."""
+
+    header: Header
+    numbers: list[int]
+    args: list[Args]
+    hops: int
+    left: int = 0
+
+
+class ConvoyMoved(Wire, tag=184):
+    """Executor → client: a `Moved` for each of these calls, which are first attempts."""
+
+    numbers: list[int]
+    executor: PeerName
+    hops: int
+    arrived: bool = False
 
 
 class Probe(Wire, tag=69):
@@ -435,6 +457,8 @@ OfCalls: TypeAlias = (
     | Running
     | Handover
     | Handovers
+    | Convoy
+    | ConvoyMoved
     | Probe
     | Unknown
     | Produced

@@ -307,7 +307,7 @@ class ClientShell:
             self.loop.perform(effects)
         self.loop.settle()
 
-    def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink]) -> None:
+    def submit_all(self, calls: list[OwnedCall], sinks: Sequence[Sink], left: int = 0) -> None:
         """Start calls that may go together (`SubmitAll`)."""
         self.check()
         self._interrupts.prepare()  # as in `begin`
@@ -319,7 +319,7 @@ class ClientShell:
         try:
             for call, sink in zip(calls, sinks, strict=True):
                 self._sinks[call.number] = sink
-            self.loop.post(SubmitAll(calls))
+            self.loop.post(SubmitAll(calls, left))
         except BaseException:
             self._give_up(calls)
             raise

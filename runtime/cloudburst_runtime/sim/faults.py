@@ -188,6 +188,7 @@ def config(seed: int, faults: Faults) -> Config:
         revoke_wait_ms=20_000.0,
         resend_ms=random.choice((300.0, 1_000.0)),
         batch_max=3,
+        convoy_min=Random(f"{seed}/convoys").choice((2, 2, 8)),
         pasts_unpacked_max=Random(f"{seed}/packed").choice((0, 1, 4_096)),
         outputs_kept_max=random.choice((8, 512)) if faults.ordered else 512,
         cache_bytes_max=random.choice((3_750, 1_000_000)),

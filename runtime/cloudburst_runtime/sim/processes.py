@@ -254,7 +254,7 @@ class ClientProcess(Process):
         """Start calls that may go together."""
         self._results.update(zip((call.number for call in calls), thens, strict=True))
         self.core.awaiting.made(self.caller, calls)
-        self.take(SubmitAll(calls))
+        self.take(SubmitAll(calls, left=1_000 * (calls[0].number % 3 == 0)))  # which need not be true
 
     def cancel(self, number: int) -> None:
         """Give a call up, in either way."""
