@@ -4,6 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Hand, SetTimer, Timer
 from cloudburst_runtime.executor.load import MANY, PRESSURE_TIMER
 from cloudburst_runtime.executor.outgoing import sending
@@ -111,15 +112,66 @@ def test_calls_that_others_run_by_the_dozen_need_processors():
     assert not report(bench).computing
 
 
-def test_pressure_is_over_when_calls_run_quickly_though_one_has_stalled():
-    bench = behind_another([SINGLE] * 400, row_max=1)
-    assert report(bench).queued == 400
-    for took in [0.1] * 200 + [80]:
+def after_runs(times_ms, left=200):
+    """It has reported its queue, and since then runs have taken so long."""
+    bench = behind_another([SINGLE] * (len(times_ms) + left), row_max=1)
+    assert report(bench).queued == len(times_ms) + left
+    for took in times_ms:
         bench.now += took
         bench.ran()
-    effects = bench.take(Timer(PRESSURE_TIMER))
+    return bench
+
+
+def next_report(bench, share, **seen):
+    assert Measure() in bench.take(Timer(PRESSURE_TIMER))
+    return one(bench.take(Measured(share, **seen)), Load)[1]
+
+
+def test_pressure_is_over_when_calls_run_quickly_though_one_has_stalled():
+    assert next_report(after_runs([0.1] * 200 + [80]), share=0.3) == Load(0)
+
+
+def test_calls_that_have_no_time_to_wait_are_not_even_measured():
+    effects = after_runs([0.05] * 2_100).take(Timer(PRESSURE_TIMER))
     assert Measure() not in effects
     assert one(effects, Load)[1] == Load(0)
+
+
+@pytest.mark.parametrize("times_ms", [[0.5] * 200, [0.0] * 99 + [50.0] + [0.0] * 99 + [50.0]])
+def test_quick_calls_that_mostly_wait_are_worth_executors_by_their_number(times_ms):
+    """With two executors, 20,000 sleeps of half a millisecond took six seconds."""
+    load = next_report(after_runs(times_ms, left=2_000), share=0.1)
+    assert (load.queued, load.computing, load.share) == (2_000, False, 100)
+    assert load.worth == 2_000 * 0.5 / Config().drain_ms
+
+
+def test_not_if_they_wait_for_calls_of_their_own():
+    assert next_report(after_runs([0.5] * 200), share=0.1, calling=True) == Load(0)
+
+
+@pytest.mark.parametrize("times_ms", [[20.0] * 5, [0.5] * 200 + [150.0]])
+def test_no_share_is_named_on_a_few_runs_or_behind_one_that_lasts(times_ms):
+    bench = after_runs(times_ms[:200])
+    bench.now += sum(times_ms[200:])
+    assert next_report(bench, share=0.0).share == 0
+
+
+@pytest.mark.parametrize(("queued", "share", "given"), [(8_000, 0, 1), (8_000, 100, 100), (400, 100, 50)])
+def test_a_helper_is_given_as_many_as_it_will_soon_be_done_with_and_others_are_left_some(
+    queued, share, given
+):
+    world = World(executors_min=2, executors_max=8)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"))
+    assert one(world.say("e1", Load(queued, "f", ["f"], 0, share=share)), Shed)[1].to == ["e2"] * given
+
+
+def test_a_new_one_is_given_a_single_call_to_load_their_function():
+    world = World(executors_min=1, executors_max=8)
+    world.hello("e1")
+    world.register("c1", fn("f"))
+    world.say("e1", Load(8_000, "f", ["f"], 4, share=100))
+    assert one(world.hello("e2"), Shed)[1].to == ["e2"]
 
 
 def test_a_new_executor_helps_the_one_that_it_was_started_for():

@@ -303,6 +303,19 @@ def test_short_rounds_of_calls_that_sleep_get_more_executors():
         eventually(has_grown)
 
 
+def test_so_does_a_long_map_of_which_few_calls_sleep():
+    """They are quick on average, and were taken to compute."""
+    with runtime(cores=1, executors_min=1, computing_growth_ms=1e9) as client:
+        fetch = cb.function(lambda seconds: time.sleep(seconds) or seconds if seconds else 0, name="fetch")
+        waits = [0.002, 0, 0, 0, 0] * 1_000
+
+        def has_grown():
+            assert cb.gather(fetch.map(waits), timeout=LIMIT) == waits
+            return len(client.status().executors) > 1
+
+        eventually(has_grown)
+
+
 def test_there_are_never_more_executors_than_allowed():
     with cb.up(executors=(1, 2)) as client:
 

@@ -262,7 +262,7 @@ class ExecutorCore:
         self._timers: dict[str, Callable[[Millis], Effects]] = {
             load.PRESSURE_TIMER: lambda now: self.load.on_pressure(self.runner, now),
             load.HELD_UP_TIMER: lambda now: self.load.on_held_up(self.runner, now),
-            load.MEASURE_TIMER: self.load.on_measure,
+            load.MEASURE_TIMER: lambda now: self.load.on_measure(self.runner, now),
             rounds.TIMER: lambda now: self.load.on_rounds(self.runner, now),
             trials.TIMER: lambda now: self.load.trials.on_timer(self.runner, now),
             load.IDLE_TIMER: self.load.on_idle,

@@ -32,6 +32,15 @@ Effects = list[Any]
 COMPUTING_SHARE = 0.5
 """An executor that uses more of a processor than this computes rather than waits."""
 
+BRISK_SHARE = 0.25
+"""The same of a long queue of quick calls: each further executor adds to what these cost."""
+
+TINY_MS = 0.1
+"""Calls that take less, on average, have no time to wait for anything."""
+
+PACED_MIN = 8
+"""So many runs tell how long the next ones take."""
+
 ASKING_MS = 500.0
 """A function that has asked for something again and again for so long may do nothing else."""
 
@@ -116,6 +125,10 @@ class LoadWatch:
         self._polls_since: Millis | None = None
         self._looked: tuple[Millis, int] = (0.0, 0)
         """When pressure was last looked for, and how many tasks had run by then."""
+        self._each_ms = 0.0
+        """How long a run took between the last two looks; 0 if they were too few to tell."""
+        self._is_brisk = False
+        """Whether what is being measured is a long queue of quick calls."""
         self._drains_until: Millis = 0.0
         """Until then, what waits counts as quick."""
         self._asked_for = 0
@@ -161,18 +174,21 @@ class LoadWatch:
         self._is_held_up = True
         return [Send(NODE, self._press(runner, ahead, ahead.counts))]
 
-    def on_measure(self, now: Millis) -> Effects:
+    def on_measure(self, runner: Runner, now: Millis) -> Effects:
         """Tasks may soon have waited for long: what counts is what is used meanwhile, not what was before.
 
         User code may have held this timer up, so the next one is set anew.
         """
         self.trials.begin(now)
+        self._looked = (now, runner.ran_count)
         return [BeginMeasure(), SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms / 2)]
 
     def on_pressure(self, runner: Runner, now: Millis) -> Effects:
         """Tasks waited for as long as that: find out whether more executors would help."""
         self._pressure_armed = False
         (then, done), self._looked = self._looked, (now, runner.ran_count)
+        ran, self._is_brisk = runner.ran_count - done, False
+        self._each_ms = (now - then) / ran if ran >= PACED_MIN else 0.0
         if not runner.queue:
             return [Measure()] if self._pressed and self._is_held(runner, now) else self._calm(runner, now)
         self._pressure_armed = True
@@ -181,14 +197,17 @@ class LoadWatch:
         if now < due:
             return [SetTimer(PRESSURE_TIMER, due), *self.rounds.waits(now, now)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
-        # Quick calls are not helped by more executors than there are cores.
+        # Quick calls are not helped by more executors than there are cores, unless they mostly wait.
         # One stall upsets their moving average, but not their number.
         # A batch counts as one call: its requests are all sent to one executor.
         quick_ms = QUICK_MS / len(runner.running) if runner.running[0].batching else QUICK_MS
-        is_brisk = (runner.ran_count - done) * quick_ms > now - then and len(runner.queue) > MANY
+        is_brisk = ran * quick_ms > now - then and len(runner.queue) > MANY
         if now - runner.since >= period or (runner.mean_run_ms >= quick_ms and not is_brisk):
             return [*effects, Measure()]
-        return effects + self._calm(runner, now) if is_brisk else effects
+        if not is_brisk:
+            return effects
+        self._is_brisk = self._each_ms >= TINY_MS and not runner.running[0].batching
+        return [*effects, Measure()] if self._is_brisk else effects + self._calm(runner, now)
 
     def on_measured(self, event: Measured, runner: Runner, now: Millis) -> Effects:
         """It is known whether this executor computes: report what waits.
@@ -209,6 +228,9 @@ class LoadWatch:
         self._polls_since = _since(self._polls_since, polls, runner, now)
         if not runner.queue:
             return self._calm(runner, now, event.calling and event.share <= COMPUTING_SHARE)
+        is_brisk, self._is_brisk = self._is_brisk, False
+        if is_brisk and (event.share > BRISK_SHARE or name_of_first(runner.running) in self.callers):
+            return ([Send(NODE, Cleared(cleared))] if cleared else []) + self._calm(runner, now)
         report = self._report(event, cleared, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
 
@@ -264,13 +286,16 @@ class LoadWatch:
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
         load.runs, load.served = self._runs(runner, ahead), self._served(load.functions, ahead, now)
         load.worth = self._worth(runner, load.runs, now)
-        if load.runs > MANY and now < self._drains_until:
+        is_alike = load.functions == [load.running] and not event.calling
+        if is_alike and self._each_ms and not (is_overdue or load.load_ms or runner.running[0].batching):
+            load.share = int(self._config.pressure_after_ms / 2 / self._each_ms)
+        if load.runs > MANY and now < self._drains_until and not load.share:
             load.computing = True
         elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them
             load.worth = self._asked_for = min(load.worth, 2 * self._asked_for or 1)
         elif was_held_up and load.running not in load.functions and not _may_await(event, load):
             load.worth = min(load.worth, 1)  # others are about to tell whether these compute
-        if load.functions == [load.running] and not (event.calling or event.looking):
+        if is_alike and not event.looking:
             load.places = event.places
             if not (load.computing or load.load_ms):  # so new ones come a few at a time
                 load.load_ms = self.loading.needs.import_ms(runner.running[0])
@@ -328,7 +353,8 @@ class LoadWatch:
         """How many more executors what waits here is worth: of short calls, one runs many."""
         if now - runner.since >= self._config.pressure_after_ms:
             return runs
-        return min(runs, math.ceil(len(runner.queue) * runner.mean_run_ms / self._config.drain_ms))
+        each_ms = self._each_ms or runner.mean_run_ms
+        return min(runs, math.ceil(len(runner.queue) * each_ms / self._config.drain_ms))
 
     def _calm(self, runner: Runner, now: Millis, calling: bool = False) -> Effects:
         """It needs no more help: its tasks went elsewhere, one of them runs, or they are soon done here.
