@@ -169,6 +169,10 @@ class Contender:
         """So many times `programs.plot` of a `programs.download`, on new workers each time."""
         return None
 
+    def waits(self, count: int, every: int, seconds: float) -> Probe | None:
+        """A map of `programs.fetch` over `programs.waits_of`, with the start of the workers that it needs."""
+        return None
+
     def behind_own(self, *seconds: float) -> Probe | None:
         """A no-op behind such calls of its own client, with what the system has to let it pass them."""
         return None

@@ -198,6 +198,10 @@ for child in children:
         """So much computing in this process."""
         return timed(lambda: work.compute(seconds))
 
+    def sleeping(self, seconds: float) -> Probe:
+        """One sleep of so long."""
+        return timed(lambda: programs.fetch(seconds))
+
     def one_download(self, wait_seconds: float, seconds: float) -> Probe:
         """One wait, then one import and so much computing in a new process."""
 

@@ -101,6 +101,10 @@ class Programs(Runtime):
 
         return timed(once, expect=[seconds] * count, before=self.restart)
 
+    def waits(self, count: int, every: int, seconds: float) -> Probe:
+        fetch, given = self._function("fetch", programs.fetch), programs.waits_of(count, every, seconds)
+        return timed(lambda: self.cb.gather(fetch.map(given)), expect=given, before=self.restart)
+
     def behind_own(self, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)
         return programs.passing(

@@ -148,11 +148,27 @@ def passing(
 
 # ---------------------------------------------------------------- downloads, and a library for what they give
 
+WAITING_MAX = 32
+"""So many workers may wait side by side: as many as this project starts at most, by default."""
+
 
 def download(wait_seconds: float, seconds: float) -> float:
     """Waits; what it gives takes so many seconds to `plot`."""
     time.sleep(wait_seconds)
     return seconds
+
+
+def fetch(seconds: float) -> float:
+    """Sleeps, or returns at once as for what is in a cache."""
+    if seconds:
+        time.sleep(seconds)
+    return seconds
+
+
+def waits_of(count: int, every: int, seconds: float) -> list[float]:
+    """So many arguments of `fetch`, of which one in ``every`` is not 0, wherever it falls."""
+    slow = set(random.Random(0).sample(range(count), count // every))
+    return [seconds * (index in slow) for index in range(count)]
 
 
 def plot(seconds: float) -> float:

@@ -137,6 +137,8 @@ half of the work in one process; for a round of calls, its longest call if that 
   the downloads to a thread each in the client; this project finds out which calls wait, and forks for those.
   Its time includes the registrations. The limit has one wait and one import before its half of the work.
   The other peers are left out: they take seconds to start.
+- Calls that *wait* begin with new workers, too. ProcessPoolExecutor is told to fork 32 and make chunks;
+  this project begins with two and is told nothing. The limit is a thirty-second of all the waits.
 - Of a *no-op behind* many calls only that is timed. It is `urgent` here, and has a priority in Dask.
 """
 

@@ -29,6 +29,10 @@ TREES = (
 MAP, MAP_QUICK, MAP_CALL_SECONDS = 1_500, 300, 0.002
 OWN_MAP = 400
 DOWNLOADS, DOWNLOAD_SECONDS, PLOT_SECONDS = 64, 0.2, 0.02
+WAITS = (
+    ("20,000 calls that wait for 0.5 ms", 20_000, 1, 0.0005),
+    ("30,000 calls, of which a tenth wait for 5 ms", 30_000, 10, 0.005),
+)
 
 
 @cases_of
@@ -102,6 +106,18 @@ def downloads(effort: Effort) -> list[Case]:
     limit = ("one_download", (DOWNLOAD_SECONDS, DOWNLOADS * PLOT_SECONDS / 2))
     case = Case(GROUP, name, "downloads", args, limit=limit, options=options, **_long(effort))
     return [] if effort.quick else [case]
+
+
+@cases_of
+def waits(effort: Effort) -> list[Case]:
+    """Calls that are quick on average, and yet are helped by more workers than there are cores."""
+    return [] if effort.quick else [_waits(effort, *each) for each in WAITS]
+
+
+def _waits(effort: Effort, name: str, count: int, every: int, seconds: float) -> Case:
+    limit = ("sleeping", (count // every * seconds / programs.WAITING_MAX,))
+    options = {**GROWING, "only_for": "downloads"}
+    return Case(GROUP, name, "waits", (count, every, seconds), limit=limit, options=options, **_long(effort))
 
 
 @cases_of

@@ -6,7 +6,9 @@ import multiprocessing
 from concurrent.futures import ProcessPoolExecutor
 from typing import ClassVar
 
-from benchmarks.peers.pools import Pool
+from benchmarks import programs
+from benchmarks.measure import Probe, timed
+from benchmarks.peers.pools import CHUNKS_PER_WORKER, Pool
 
 
 class Futures(Pool):
@@ -32,3 +34,13 @@ pool.shutdown()
     def start(self) -> None:
         self.pool = ProcessPoolExecutor(self.workers, multiprocessing.get_context("fork"))
         self.warm()
+
+    def waits(self, count: int, every: int, seconds: float) -> Probe:
+        given = programs.waits_of(count, every, seconds)
+        chunk = max(1, count // (programs.WAITING_MAX * CHUNKS_PER_WORKER))
+
+        def once() -> list[float]:
+            with ProcessPoolExecutor(programs.WAITING_MAX, multiprocessing.get_context("fork")) as pool:
+                return list(pool.map(programs.fetch, given, chunksize=chunk))
+
+        return timed(once, expect=given)
