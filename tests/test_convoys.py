@@ -5,8 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from cloudburst_runtime.client.calls import CancelCall
-from cloudburst_runtime.effects import Received, Timer
+from cloudburst_runtime.client.calls import CancelCall, SubmitAll
+from cloudburst_runtime.effects import Received, SetTimer, Timer
 from cloudburst_runtime.executor import convoys, stealing
 from cloudburst_runtime.messages import (
     STOLEN_MAX,
@@ -28,7 +28,7 @@ from cloudburst_runtime.messages import (
 )
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
-from tests.together_bench import Client, Executor, F, G, sent
+from tests.together_bench import Client, Executor, F, G, own, sent
 
 HEADER = Header("c1", 1, 0, F, ["e1"])
 NEVER = 10**9
@@ -81,6 +81,15 @@ def test_a_few_go_each_by_itself():
     assert len(sent(shed(queued(100), *["e2"] * 7), Handover)) == 7
 
 
+@pytest.mark.parametrize(("size", "lengths"), [(20_000, [13, 13, 13]), (100_000, [])])
+def test_large_arguments_make_shorter_ones_or_none(size, lengths):
+    executor, numbers = queued(0), [*range(2, 41)]
+    executor.tell(Calls(HEADER, numbers, [0] * 39, [Args(encode(((bytes(size),), {})))] * 39))
+    effects = shed(executor, *["e2"] * 39)
+    assert [len(message.numbers) for _, message in sent(effects, Convoy)] == lengths
+    assert [each.header.number for peer, each in meant(effects) if peer == "e2"] == numbers
+
+
 KINDS = st.sampled_from([{}, {}, {}, {"plan": G}, {"client": "c2"}, {"attempt": 1}, {"output_key": "k"}])
 
 
@@ -94,21 +103,17 @@ def test_the_same_goes_to_the_same_places_and_is_found_there(calls):
             executor.tell(Call(header, 0, *arguments([header.number])), header.client)
         effects = shed(executor, *(place for _, place in calls))
         effects += [effect for header in headers for effect in executor.tell(Probe(header, 0), header.client)]
-        said = [
-            (peer, replace(each, trail={}) if type(each) is Handover else each)
-            for peer, each in meant(effects)
-        ]
-        seen.append((said, executor.queue()))
+        seen.append((meant(effects), executor.queue()))
     assert seen[0] == seen[1]
 
 
 # ---------------------------------------------------------------- who is sent one
 
 
-def run_all(executor):
+def run_all(executor, run_ms=5.0):
     effects = []
     while executor.core.running:
-        effects += executor.ran(5.0)
+        effects += executor.ran(run_ms)
     return effects
 
 
@@ -134,8 +139,12 @@ def test_its_calls_fare_as_each_would_whatever_became_of_them_here(pasts, hops, 
         for number, past in enumerate(pasts, 1):
             BEFORE[past](executor, number)
         effects = [effect for each in given_as * times for effect in executor.tell(each, "e1")]
+        hops_of = {task.id: task.hops for task in executor.core.tasks.values()}
         told = [each for peer, each in meant(effects + run_all(executor)) if peer == "c1"]
-        seen.append(sorted((type(each).__name__, getattr(each, "number", 0)) for each in told))
+        moves = sorted((each for each in told if type(each) is Moved), key=pack)
+        seen.append(
+            (hops_of, moves, sorted((type(each).__name__, getattr(each, "number", 0)) for each in told))
+        )
         assert not executor.core.tasks
     assert seen[0] == seen[1]
 
@@ -186,10 +195,19 @@ def test_a_piece_of_a_long_queue_runs_in_chunks(kind, left, length):
     assert learned(executor).row() == [*range(9, 9 + length)]
 
 
-def test_that_is_forgotten_when_it_is_done():
+def test_the_last_call_of_a_convoy_is_in_no_chunk_for_it_is_measured():
+    executor = Executor()
+    executor.tell(piece(Convoy, 12, 1_000))
+    assert (learned(executor).row(), executor.queue()) == ([9, 10, 11], [12])
+
+
+@pytest.mark.parametrize(("run_ms", "cancelled"), [(5.0, 0), (20.0, 0), (5.0, 40)])
+def test_the_long_queue_is_forgotten_when_the_piece_is_gone(run_ms, cancelled):
     executor = Executor()
     executor.tell(piece(Calls, 40, 1_000))
-    run_all(executor)
+    for number in range(1, cancelled + 1):
+        executor.tell(Cancel("c1", number, 0))
+    run_all(executor, run_ms)
     for number in range(101, 141):
         executor.tell(Call(HEADER.numbered(number), 0, *arguments([number])))
     assert len(learned(executor).row()) == 1
@@ -207,6 +225,27 @@ def test_a_piece_is_offered_to_thieves_only_if_it_lasts(kind):
     executor.tell(piece(kind, 20, STOLEN_MAX + 1))
     assert not offers(executor, 20.0)
     assert offers(executor, stealing.OFFER_MS)
+
+
+def test_further_pieces_do_not_put_that_off():
+    executor = Executor()
+    executor.tell(piece(Calls, 20, 1_000))
+    assert not offers(executor, 80.0)
+    executor.tell(convoy([31, 32], left=1_000))
+    assert offers(executor, 20.0)
+
+
+def test_nor_does_the_call_of_another_client_wait_for_it():
+    executor = Executor()
+    executor.tell(piece(Calls, 20, 1_000))
+    effects = executor.tell(Call(replace(HEADER, client="c2"), 0, *arguments([1])), "c2")
+    assert SetTimer(stealing.TIMER, executor.core.config.steal_after_ms) in effects
+    assert offers(executor, 20.0)
+
+
+def test_each_executor_is_told_its_part_of_what_is_to_come():
+    effects = Client(["e1", "e2"]).take(SubmitAll([own(number) for number in range(1, 65)], left=1_000))
+    assert [(peer, message.left) for peer, message in sent(effects, Calls)] == [("e1", 500), ("e2", 500)]
 
 
 def test_the_last_piece_is_offered_at_once():

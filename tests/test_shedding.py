@@ -141,8 +141,17 @@ def test_calls_that_have_no_time_to_wait_are_not_even_measured():
 def test_quick_calls_that_mostly_wait_are_worth_executors_by_their_number(times_ms):
     """With two executors, 20,000 sleeps of half a millisecond took six seconds."""
     load = next_report(after_runs(times_ms, left=2_000), share=0.1)
-    assert (load.queued, load.computing, load.share) == (2_000, False, 100)
+    assert (load.queued, load.computing, load.paced) == (2_000, False, 100)
     assert load.worth == 2_000 * 0.5 / Config().drain_ms
+
+
+def test_that_others_are_given_many_of_them_is_no_sign_that_they_compute():
+    bench = after_runs([], left=2_000)
+    shed(bench, *["e2"] * MANY)
+    for _ in range(200):
+        bench.now += 0.5
+        bench.ran()
+    assert not next_report(bench, share=0.1).computing
 
 
 def test_not_if_they_wait_for_calls_of_their_own():
@@ -153,24 +162,24 @@ def test_not_if_they_wait_for_calls_of_their_own():
 def test_no_share_is_named_on_a_few_runs_or_behind_one_that_lasts(times_ms):
     bench = after_runs(times_ms[:200])
     bench.now += sum(times_ms[200:])
-    assert next_report(bench, share=0.0).share == 0
+    assert next_report(bench, share=0.0).paced == 0
 
 
-@pytest.mark.parametrize(("queued", "share", "given"), [(8_000, 0, 1), (8_000, 100, 100), (400, 100, 50)])
+@pytest.mark.parametrize(("queued", "paced", "given"), [(8_000, 0, 1), (8_000, 100, 100), (400, 100, 50)])
 def test_a_helper_is_given_as_many_as_it_will_soon_be_done_with_and_others_are_left_some(
-    queued, share, given
+    queued, paced, given
 ):
     world = World(executors_min=2, executors_max=8)
     world.hello("e1", "e2")
     world.register("c1", fn("f"))
-    assert one(world.say("e1", Load(queued, "f", ["f"], 0, share=share)), Shed)[1].to == ["e2"] * given
+    assert one(world.say("e1", Load(queued, "f", ["f"], 0, paced=paced)), Shed)[1].to == ["e2"] * given
 
 
 def test_a_new_one_is_given_a_single_call_to_load_their_function():
     world = World(executors_min=1, executors_max=8)
     world.hello("e1")
     world.register("c1", fn("f"))
-    world.say("e1", Load(8_000, "f", ["f"], 4, share=100))
+    world.say("e1", Load(8_000, "f", ["f"], 4, paced=100))
     assert one(world.hello("e2"), Shed)[1].to == ["e2"]
 
 

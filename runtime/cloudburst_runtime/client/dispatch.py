@@ -91,7 +91,7 @@ class Dispatcher:
     waiting
         Calls that are to leave together: they would have to wait where they go.
     called_off
-        The latest call of which an attempt was given up. Any after it that is over has ended by itself.
+        The highest number of a call of which an attempt was given up. None above it has left tasks behind.
     volley_max
         How many calls are best sent at once: a share for each executor that the last volley could go to.
         Else each is woken for a few calls, and takes the processor from the client that makes the next.
@@ -375,7 +375,7 @@ class Dispatcher:
     ) -> Effects:
         """Begin the calls of a `Volley`; what goes to one executor goes in one message, up to a size.
 
-        ``left``: as of `SubmitAll`.
+        ``left``: as of `SubmitAll`; each is told its part of that, where calls are dealt out evenly.
         """
         if self.silence.doubted:
             self.silence.look()
@@ -467,8 +467,6 @@ class Dispatcher:
         for call in calls:
             assert call.header is not None
             call.header = msgspec.structs.replace(call.header, schedule=schedule)
-            if call.number in self._light:
-                self._count_light(call, schedule)
 
     def release(self, peers: list[PeerName], tasks: int = 1, has_run: bool = True) -> None:
         """These have so many tasks less, each as often as it is named: attempts have ended, or moved."""

@@ -132,22 +132,24 @@ def probably_waited(had: list[OwnedCall]) -> dict[int, None]:
     """Which of the calls that were handed over to a lost executor it had probably not begun, by number.
 
     They run one by one in the order in which they came there, and so, unless several executors handed calls
-    over at a time, in that in which their client heard of it.
+    over at a time, in that in which their client heard of it. A convoy may run in chunks: then what killed
+    the executor is spared once, and known the next time, when it runs alone.
     """
     handed = sorted((call for call in had if call.moved and call.is_ready), key=lambda call: call.came)
     return {call.number: None for call in handed[1:]}
 
 
-def _row_max(had: list[OwnedCall], config: Config) -> int:
+def _row_max(had: list[OwnedCall], count: int, config: Config) -> int:
     """How many of an executor's calls may have run as one row, or chunk (`executor.chunks`).
 
-    Rather too many: it goes by the mean of its own runs, of which the last one says little.
+    Rather too many: it goes by the mean of its own runs, of which the last one says little; and it
+    may have counted all the client's calls, which are ``count``, as one queue.
     """
     if any(map(_may_be_short, had)):
         return config.row_max
     steps = (call.held.last[0] for call in had if call.held is not None)
     is_chunked = any(step.ended - step.started < config.chunk_ms for step in steps)
-    return max(1, min(config.row_max, len(had) // config.chunks_min)) if is_chunked else 1
+    return max(1, min(config.row_max, count // config.chunks_min)) if is_chunked else 1
 
 
 def _may_be_short(call: OwnedCall) -> bool:
@@ -270,7 +272,7 @@ class Recovery:
         running = {task.number for task in word.running or () if task.client == self._name}
         if caught := {call.number: None for call in had if call.number in running}:
             return caught, {}
-        begun = may_have_begun(had, _row_max(had, self._config))
+        begun = may_have_begun(had, _row_max(had, len(self._calls), self._config))
         if word.running:
             return begun, begun
         doubtful = probably_waited(had)
@@ -369,7 +371,8 @@ class Recovery:
         return [Dispatched(self._dispatcher.move(call, list(nodes), message.executor))]
 
     def on_convoy_moved(self, message: ConvoyMoved, now: Millis) -> Effects:
-        """The same of several calls. The word of who has sent them often comes after their results."""
+        """The same of several calls. The word of who has sent them often comes after their results: only
+        those are cancelled that may have been given up."""
         executor, hops, effects = message.executor, message.hops, []
         groups: dict[tuple[int, PeerName], list[OwnedCall]] = defaultdict(list)
         for number in message.numbers:

@@ -56,8 +56,6 @@ class Chunks:
             self._runs.note(task.header.plan, busy_ms, runs)
         elif self.each_ms:
             self._runs.clear()
-        if not queue.count:
-            self.elsewhere = 0
 
     def note_client(self, task: Task) -> None:
         """It has used a client of its own."""
@@ -80,7 +78,8 @@ class Chunks:
             header = task.header
             return header.plan == plan and task.plain and not (header.one_chance or header.output_key)
 
-        return list(takewhile(fits, islice(queue, most - 1)))
+        further = min(most, queue.count) if first.hops else most  # the last one is measured (`Computed`)
+        return list(takewhile(fits, islice(queue, max(0, further - 1))))
 
 
 def _may_lead(task: Task) -> bool:

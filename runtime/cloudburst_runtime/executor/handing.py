@@ -129,7 +129,7 @@ class Handing:
         ids = [task.id for task in tasks]
         for task_id in ids:
             del self._tasks[task_id]
-        self._past.moved.update(dict.fromkeys(ids, Away(place, message.hops)))
+        self._past.move_all(ids, Away(place, message.hops))
         return [
             Send(place, message),
             Send(ids[0].client, ConvoyMoved(message.numbers, place, message.hops)),

@@ -288,8 +288,8 @@ class LoadWatch:
         load.worth = self._worth(runner, load.runs, now)
         is_alike = load.functions == [load.running] and not event.calling
         if is_alike and self._each_ms and not (is_overdue or load.load_ms or runner.running[0].batching):
-            load.share = int(self._config.pressure_after_ms / 2 / self._each_ms)
-        if load.runs > MANY and now < self._drains_until and not load.share:
+            load.paced = int(self._config.pressure_after_ms / 2 / self._each_ms)
+        if load.runs > MANY and now < self._drains_until and not load.paced:
             load.computing = True
         elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them
             load.worth = self._asked_for = min(load.worth, 2 * self._asked_for or 1)

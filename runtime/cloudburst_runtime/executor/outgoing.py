@@ -297,6 +297,14 @@ def handover(task: Task, clock: Micros, floor: Vector) -> Handover:
     return Handover(header, task.id.node, task.args, inputs, _trail(task), hops, used, task.last_failure)
 
 
+def copied_bytes(task: Task) -> int:
+    """How many bytes of values would go through a socket with a task."""
+    values = [trigger.value for trigger in task.triggers.values()]
+    if task.args is not None:
+        values += [task.args.value, *(inline.value for inline in task.args.inline)]
+    return sum(value.nbytes for value in values if value is not None and value.shared is None)
+
+
 def probes_behind(header: Header, node: int, known: Known | None, asked: int) -> Outputs:
     """Ask after the tasks that were fed by one of which nothing is kept, rather than run it again."""
     targets = () if known is None else known.topology.succs[node]

@@ -167,6 +167,10 @@ class Past:
         self.moved[task_id] = away
         return _moved(task_id, away)
 
+    def move_all(self, tasks: list[TaskId], away: Away) -> None:
+        """These were handed over together."""
+        self.moved.update(dict.fromkeys(tasks, away))
+
     def outran(self, task_id: TaskId, hops: int) -> None:
         """A MULTIEXEC task has ended before all its inputs came. That is kept as long as a move is: a late
         input is no repetition, and would begin it again."""

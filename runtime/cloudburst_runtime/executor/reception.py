@@ -115,7 +115,7 @@ class Reception:
         plans, are_plain = message.plans or [header.plan] * len(numbers), may_be_plain(header)
         keys = message.keys or [header.output_key] * len(numbers)
         ready = self._catalog.ready(header.plan) if are_plain else None
-        self._runner.note_elsewhere(message.left, now)
+        self._runner.note_elsewhere(header.client, message.left, now)
         effects: Effects = []
         for number, plan, key, node, args in zip(
             numbers, plans, keys, message.nodes, message.args, strict=True
@@ -336,7 +336,7 @@ class Reception:
                 task.hops = hops
                 begun.append(task)
         effects: Effects = []
-        self._runner.note_elsewhere(message.left, now)
+        self._runner.note_elsewhere(header.client, message.left, now)
         if begun:
             self._load.helps()
             moved = ConvoyMoved([task.id.number for task in begun], self._name, hops, arrived=True)

@@ -151,10 +151,10 @@ class Runner:
         self.queue.extend(tasks)
         return self._go_on(now)
 
-    def note_elsewhere(self, count: int, now: Millis) -> None:
-        """Tasks are about to come that are a piece of a longer queue (`Chunks.elsewhere`)."""
+    def note_elsewhere(self, client: PeerName, count: int, now: Millis) -> None:
+        """Tasks of this client are about to come that are a piece of a longer queue (`Chunks.elsewhere`)."""
         self.chunks.elsewhere = count
-        self._stealing.note_elsewhere(count, now)
+        self._stealing.note_elsewhere(client, count, now)
 
     def _go_on(self, now: Millis) -> Effects:
         effects = [] if self.running else self.run_next(now)
@@ -174,6 +174,7 @@ class Runner:
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""
         if not self.queue.count:
+            self.chunks.elsewhere = 0
             effects = self._load.at_rest(now)
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.begin_run(now)

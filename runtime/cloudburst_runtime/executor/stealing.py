@@ -19,6 +19,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor.functions import function_names, kind_of, one_of_each
 from cloudburst_runtime.executor.load import LoadWatch
+from cloudburst_runtime.executor.outgoing import copied_bytes
 from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId, is_client
@@ -81,6 +82,7 @@ class Stealing:
         self._armed = False
         self._told: Backlog | None = None
         self._holds_until: Millis = 0.0
+        self._quiet_for: PeerName = ""
         self._quiet_until: Millis = 0.0
         self.is_asked = False
         self.is_at_task: Callable[[], bool] = lambda: True
@@ -89,25 +91,33 @@ class Stealing:
 
     def waits(self, runner: Runner, now: Millis, is_late: bool = False) -> Effects:
         """Tasks wait behind what runs; ``is_late``: that may be slow, though it has been quick."""
+        if self._quiet_until and not runner.queue.is_in_order_for(self._quiet_for):
+            self._speak_up()
         if self._armed or now < self._holds_until or not self._is_on:
             return []
         if not (is_late or self._is_slow(runner, now)):
             return []
         self._armed = True
-        return [SetTimer(TIMER, max(now, runner.since + self._after_ms, self._quiet_until))]
+        return [SetTimer(TIMER, max(now, runner.since + self._after_ms, self._quiet_end(runner)))]
 
-    def note_elsewhere(self, count: int, now: Millis) -> None:
+    def note_elsewhere(self, client: PeerName, count: int, now: Millis) -> None:
         """What comes to wait is a piece of a queue with so many more. For a while these keep others busy, and
-        the piece would only be halved again and again."""
+        the piece would only be halved again and again: it is not offered, unless more waits than that."""
         if count > STOLEN_MAX:
-            self._quiet_until = now + OFFER_MS
+            self._quiet_for, self._quiet_until = client, now + OFFER_MS
         elif self._quiet_until:
-            self._quiet_until, self._armed = 0.0, False
+            self._speak_up()
+
+    def _quiet_end(self, runner: Runner) -> Millis:
+        return min(self._quiet_until, runner.since + OFFER_MS)
+
+    def _speak_up(self) -> None:
+        self._quiet_until, self._armed = 0.0, False
 
     def on_timer(self, runner: Runner, now: Millis) -> Effects:
         """Tell the scheduler, if they still do."""
         self._armed = False
-        if now < self._quiet_until:
+        if now < self._quiet_end(runner):
             return self.waits(runner, now)
         if self._only_lags(runner, now):
             return self._look_again(now)
@@ -178,7 +188,7 @@ class Stealing:
         return [
             task
             for task in islice(runner.queue, STOLEN_MAX)
-            if not task.batching and task.step is None and _copied(task) <= HEAVY_BYTES
+            if not task.batching and task.step is None and copied_bytes(task) <= HEAVY_BYTES
         ]
 
     # ------------------------------------------------------------ with too little
@@ -198,11 +208,3 @@ class Stealing:
 def _is_arriving(task: Task) -> bool:
     """Whether it was handed over and has not run since. Should it never run, pressure relieves others."""
     return task.hops > 0 and task.step is None
-
-
-def _copied(task: Task) -> int:
-    """How many bytes of values would go through a socket with a task."""
-    values = [trigger.value for trigger in task.triggers.values()]
-    if task.args is not None:
-        values += [task.args.value, *(inline.value for inline in task.args.inline)]
-    return sum(value.nbytes for value in values if value is not None and value.shared is None)

@@ -59,7 +59,7 @@ class Load(Wire, tag=83):
     that computed more than slept. ``needs``: what may take another executor long to load, by those of
     ``functions`` that have any (`executor.needs`). ``cleared``: such functions that were seen to sleep, or to
     load quickly after all. ``ran``, looked at if it is ``calling``: how many runs have ended there.
-    ``share``: how many of these tasks another would be done with well before it reports; 0: not known.
+    ``paced``: how many of these tasks another would be done with well before it reports; 0: not known.
     """
 
     queued: int
@@ -80,7 +80,7 @@ class Load(Wire, tag=83):
     needs: dict[str, list[str]] = {}
     cleared: list[str] = []
     ran: int = 0
-    share: int = 0
+    paced: int = 0
 
 
 class Cleared(Wire, tag=181):

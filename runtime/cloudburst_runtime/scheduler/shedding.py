@@ -120,7 +120,7 @@ class Shedding:
         """Note what goes from one to the other, and return how many runs that are."""
         rations = [name for name in self._rations.rationed(loaded, now) if name not in but]
         share = max(free.share, _half(loaded, free), _sample(loaded, free, rations, self._pool.config.cores))
-        if loaded.paced and (free.regular or loaded.running in free.functions):  # else one has it load that
+        if loaded.paced and (free.regular or loaded.running in free.functions):  # a first call loads it
             share = min(max(share, loaded.runs // self._pool.maximum), loaded.paced)
         count = loaded.runs if loaded.building else min(share, loaded.runs)
         tasks = count * loaded.queued // loaded.runs

@@ -27,6 +27,7 @@ from cloudburst_runtime.lattices import AnyLattice
 from cloudburst_runtime.messages import (
     AskPlansDone,
     Calls,
+    Convoy,
     Entry,
     Moved,
     Overdue,
@@ -83,6 +84,14 @@ class _Keeping(ExecutorCore):
 
 class _KeepingStolen(_Keeping):
     asked_by = Steal
+
+
+class _Reversing(ExecutorCore):
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._handlers[Convoy] = lambda message, now: self.reception.on_convoy(
+            replace(message, args=message.args[::-1]), now
+        )
 
 
 class _Strict(ExecutorCore):
@@ -406,6 +415,9 @@ MUTANTS: dict[str, Mutant] = {
     "executor-repeats": Mutant("an executor runs a repeated call again", executor=_Forgetful),
     "executor-keeps-task": Mutant("a task that is handed over stays in the queue", executor=_Keeping),
     "executor-keeps-stolen": Mutant("a task that is stolen stays in the queue", executor=_KeepingStolen),
+    "convoy-mixed-up": Mutant(
+        "calls of a convoy get each other's arguments", executor=_Reversing, scenario="many"
+    ),
     "executor-hasty-write": Mutant("a write is reported before the store has it", executor=_Hasty),
     "executor-ignores-stamps": Mutant("an executor's clock does not observe", executor=_Unheeding),
     "executor-goes-its-own-way": Mutant(
