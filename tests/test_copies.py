@@ -17,12 +17,15 @@ from cloudburst_runtime.executor.tasks import (
     StillRunning,
 )
 from cloudburst_runtime.messages import (
+    Args,
     Awaits,
     Build,
     Built,
+    Convoy,
     Copies,
     Doing,
     Failure,
+    Header,
     Load,
     Result,
     Revoke,
@@ -88,6 +91,16 @@ def test_when_calls_keep_waiting_for_as_long_as_a_load_takes_a_copy_is_asked_for
     assert Host(share).serve(4, LOAD_MS) == [
         WantCopies(F, LOAD_MS, 3, ["f"], {"node": 0}, False, computing, 50)
     ]
+
+
+def test_not_for_what_others_hand_over_which_they_do_only_when_it_is_free():
+    host = Host(run_ms=20.0)
+    for first in range(100, 400, 10):
+        header, args = Header("c1", first, 0, SINGLE, ["e2"]), [Args(encode(((1,), {})))] * 10
+        host.bench.tell("e2", Convoy(header, [*range(first, first + 10)], args, 1))
+        while host.bench.core.running:
+            host.end()
+    assert host.asked == []
 
 
 def test_not_again_while_these_are_built():

@@ -15,6 +15,7 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
 from cloudburst_runtime.executor import along
 from cloudburst_runtime.executor.bounded import BoundedDict
+from cloudburst_runtime.executor.flow import Flow
 from cloudburst_runtime.executor.functions import Ahead, function_names, name_of, name_of_first, one_of_each
 from cloudburst_runtime.executor.loading import Loading
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
@@ -38,8 +39,8 @@ BRISK_SHARE = 0.25
 TINY_MS = 0.1
 """Calls that take less, on average, have no time to wait for anything."""
 
-PACED_MIN = 8
-"""So many runs tell how long the next ones take."""
+LOADS_MIN = 3.0
+"""A new executor pays only for a queue that will last so many times as long as it has to load."""
 
 ASKING_MS = 500.0
 """A function that has asked for something again and again for so long may do nothing else."""
@@ -123,10 +124,7 @@ class LoadWatch:
         self.rounds = Rounds(config)
         self._asks_since: Millis | None = None
         self._polls_since: Millis | None = None
-        self._looked: tuple[Millis, int] = (0.0, 0)
-        """When pressure was last looked for, and how many tasks had run by then."""
-        self._each_ms = 0.0
-        """How long a run took between the last two looks; 0 if they were too few to tell."""
+        self._flow = Flow()
         self._is_brisk = False
         """Whether what is being measured is a long queue of quick calls."""
         self._drains_until: Millis = 0.0
@@ -180,15 +178,14 @@ class LoadWatch:
         User code may have held this timer up, so the next one is set anew.
         """
         self.trials.begin(now)
-        self._looked = (now, runner.ran_count)
+        self._flow.look(runner.ran_count, now)
         return [BeginMeasure(), SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms / 2)]
 
     def on_pressure(self, runner: Runner, now: Millis) -> Effects:
         """Tasks waited for as long as that: find out whether more executors would help."""
-        self._pressure_armed = False
-        (then, done), self._looked = self._looked, (now, runner.ran_count)
-        ran, self._is_brisk = runner.ran_count - done, False
-        self._each_ms = (now - then) / ran if ran >= PACED_MIN else 0.0
+        self._pressure_armed = self._is_brisk = False
+        flow = self._flow
+        flow.look(runner.ran_count, now)
         if not runner.queue:
             return [Measure()] if self._pressed and self._is_held(runner, now) else self._calm(runner, now)
         self._pressure_armed = True
@@ -198,15 +195,14 @@ class LoadWatch:
             return [SetTimer(PRESSURE_TIMER, due), *self.rounds.waits(now, now)]
         effects: Effects = [SetTimer(PRESSURE_TIMER, now + period)]
         # Quick calls are not helped by more executors than there are cores, unless they mostly wait.
-        # One stall upsets their moving average, but not their number.
         # A batch counts as one call: its requests are all sent to one executor.
         quick_ms = QUICK_MS / len(runner.running) if runner.running[0].batching else QUICK_MS
-        is_brisk = ran * quick_ms > now - then and len(runner.queue) > MANY
+        is_brisk = flow.ran * quick_ms > flow.span_ms and len(runner.queue) > MANY
         if now - runner.since >= period or (runner.mean_run_ms >= quick_ms and not is_brisk):
             return [*effects, Measure()]
         if not is_brisk:
             return effects
-        self._is_brisk = self._each_ms >= TINY_MS and not runner.running[0].batching
+        self._is_brisk = flow.each_ms >= TINY_MS and not runner.running[0].batching
         return [*effects, Measure()] if self._is_brisk else effects + self._calm(runner, now)
 
     def on_measured(self, event: Measured, runner: Runner, now: Millis) -> Effects:
@@ -229,10 +225,22 @@ class LoadWatch:
         if not runner.queue:
             return self._calm(runner, now, event.calling and event.share <= COMPUTING_SHARE)
         is_brisk, self._is_brisk = self._is_brisk, False
-        if is_brisk and (event.share > BRISK_SHARE or name_of_first(runner.running) in self.callers):
+        if is_brisk and not self._may_be_helped(event, runner):
             return ([Send(NODE, Cleared(cleared))] if cleared else []) + self._calm(runner, now)
         report = self._report(event, cleared, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
+
+    def _may_be_helped(self, event: Measured, runner: Runner) -> bool:
+        """Whether a long queue of quick calls is worth a report: for new executors, or those that help."""
+        if event.share > BRISK_SHARE or name_of_first(runner.running) in self.callers:
+            return False
+        return self._pressed or not self._ends_too_soon(runner)
+
+    def _ends_too_soon(self, runner: Runner) -> bool:
+        """Whether a queue that flows is too short for what a new executor has to load for it."""
+        first = runner.running[0]
+        load_ms = max(self.loading.until_helped([first]), self.loading.first_call_ms(first))
+        return self._flow.time_for(len(runner.queue)) < LOADS_MIN * load_ms
 
     def needs_of_queue(self, runner: Runner) -> dict[str, list[str]]:
         """Those of the functions of the next tasks."""
@@ -287,18 +295,21 @@ class LoadWatch:
         load.runs, load.served = self._runs(runner, ahead), self._served(load.functions, ahead, now)
         load.worth = self._worth(runner, load.runs, now)
         is_alike = load.functions == [load.running] and not event.calling
-        if is_alike and self._each_ms and not (is_overdue or load.load_ms or runner.running[0].batching):
-            load.paced = int(self._config.pressure_after_ms / 2 / self._each_ms)
+        flows = is_alike and self._flow.each_ms > 0 and not (is_overdue or runner.running[0].batching)
+        if flows and not load.load_ms:
+            load.paced = int(self._config.pressure_after_ms / 2 / self._flow.each_ms)
         if load.runs > MANY and now < self._drains_until and not load.paced:
             load.computing = True
         elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them
             load.worth = self._asked_for = min(load.worth, 2 * self._asked_for or 1)
         elif was_held_up and load.running not in load.functions and not _may_await(event, load):
             load.worth = min(load.worth, 1)  # others are about to tell whether these compute
-        if is_alike and not event.looking:
+        if flows or (is_alike and not event.looking):
             load.places = event.places
             if not (load.computing or load.load_ms):  # so new ones come a few at a time
-                load.load_ms = self.loading.needs.import_ms(runner.running[0])
+                load.load_ms = self.loading.first_call_ms(runner.running[0])
+        if flows and self._ends_too_soon(runner):
+            load.worth = 0
         self._pace(load, now)
         return [Send(NODE, load)]
 
@@ -332,14 +343,22 @@ class LoadWatch:
 
     def note_shed(self, places: list[PeerName], now: Millis) -> Effects:
         """Tasks go to these executors. A large share is given only to who has run the last one quickly."""
+        self._flow.note_shed(len(places))
         if max(Counter(places).values(), default=0) >= MANY:
             self._drains_until = now + self._config.drain_ms
         return self._look_soon(now)
 
     def _is_done_sooner(self, runner: Runner, ahead: Ahead, now: Millis) -> bool:
-        """Whether nothing waits but what is better done here than after another executor has loaded it."""
-        done_ms = now - runner.since + len(runner.queue) * runner.mean_run_ms
-        return not ahead.tasks or done_ms < self.loading.until_helped(ahead.kinds)
+        """Whether nothing waits but what is better done here than after another executor has loaded it.
+
+        A helper reckons with shorter loads, too: where its tasks came from, more is known of how many wait.
+        """
+        if not ahead.tasks:
+            return True
+        load_ms = self.loading.until_helped(ahead.kinds)
+        if ahead.tasks[-1].hops:
+            load_ms = max(load_ms, min(map(self.loading.first_call_ms, ahead.kinds)))
+        return now - runner.since + len(runner.queue) * runner.mean_run_ms < load_ms
 
     def _runs(self, runner: Runner, ahead: Ahead) -> int:
         """How many runs what waits will take, a batch being one, if the rest is like the next tasks."""
@@ -353,7 +372,7 @@ class LoadWatch:
         """How many more executors what waits here is worth: of short calls, one runs many."""
         if now - runner.since >= self._config.pressure_after_ms:
             return runs
-        each_ms = self._each_ms or runner.mean_run_ms
+        each_ms = self._flow.each_ms or runner.mean_run_ms
         return min(runs, math.ceil(len(runner.queue) * each_ms / self._config.drain_ms))
 
     def _calm(self, runner: Runner, now: Millis, calling: bool = False) -> Effects:

@@ -36,6 +36,8 @@ TOLD_MAX = 16
 """Of so many slow functions a thief says that it has them."""
 IMPORTS_MS_MIN = 1_000.0
 """Shorter imports within a call are left to `needs`."""
+DECODE_MS_MIN = 50.0
+"""Arguments that take so long to decode are slow."""
 
 
 def with_imports(outcome: Outcome, imports_ms: Millis) -> Outcome:
@@ -78,6 +80,8 @@ class Loading:
         self.needs = Needs(config, self.load_ms, self.versions)
         self.needed_until: Millis = -inf
         self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
+        self._decode_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
+        """By key, how long slow arguments took that had a reference to it without a copy."""
         self._shared: dict[tuple[str, int], None] = BoundedDict(FUNCTIONS_MAX)
         """Those of which this is a copy, or copies were asked for."""
         self._period_ms = config.pressure_after_ms
@@ -98,6 +102,21 @@ class Loading:
         """The same of these, for no call."""
         self.load_ms.update(dict.fromkeys(functions, load_ms))
         self._shared.update(dict.fromkeys(functions))
+
+    def has_prepared(self, task: Task, outcome: Outcome) -> bool:
+        """Whether a run that ends has imported, or decoded what is kept: that says nothing of the next."""
+        if outcome.decode_ms >= DECODE_MS_MIN and (keys := _uncopied(task)):
+            is_new = not all(map(self._decode_ms.__contains__, keys))
+            self._decode_ms.update(dict.fromkeys(keys, outcome.decode_ms))
+            return is_new
+        function = task.function
+        assert function is not None
+        return self.versions.get(function.name) != function.version and self.needs.import_ms(task) > 0
+
+    def first_call_ms(self, task: Task) -> Millis:
+        """How long a new executor would import and decode for it, as far as that is known to be long."""
+        decode_ms = max((self._decode_ms.get(key, 0.0) for key in _uncopied(task)), default=0.0)
+        return self.needs.import_ms(task) + decode_ms
 
     def may_move(self, task: Task) -> bool:
         """Whether its like could begin as soon on another executor, as far as that is known here."""
@@ -134,7 +153,9 @@ class Loading:
         held_ms, self._held_ms = sum(self._held_ms.values()), {}
         is_long = now - runner.since > self._period_ms  # then a burst was all there before the watch began
         burst_until = self._since + (0.0 if is_long else self._period_ms)
-        late = (each for each in islice(runner.queue, AHEAD_MAX) if each.ready_at > burst_until)
+        late = (
+            each for each in islice(runner.queue, AHEAD_MAX) if each.ready_at > burst_until and not each.hops
+        )
         calls = {each.id[:2] for each in late if self._would_go(each, task, wanted.functions)}
         if not calls or held_ms < HELD_SHARE * (now - self._since):
             return []
@@ -201,3 +222,7 @@ class Loading:
             own_ms, others = self._run_ms.get(name_of(task), 0.0), task.known.plan.functions()
             functions += [each for each in others if own_ms <= max(QUICK_MS, self._run_ms.get(each[0], 0.0))]
         return max(self.load_ms.get(each, 0.0) for each in functions)
+
+
+def _uncopied(task: Task) -> list[str]:
+    return [] if task.args is None else [ref.key for ref in task.args.refs if not ref.copy]

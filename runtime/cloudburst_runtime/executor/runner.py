@@ -295,7 +295,8 @@ class Runner:
         self.ran_count += count
         is_short = first.ended - first.started + first.decode_ms < self._short_ms
         self.short_count = self.short_count + count if is_short else 0
-        self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
+        if is_short or not self._load.loading.has_prepared(task, first):
+            self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if count > 1 and not (task.batching or task.plain):
             if took_ms >= QUICK_MS:  # else each is still known to be quick
                 for one, busy_ms in zip(tasks, _spans(outcomes), strict=True):

@@ -90,19 +90,25 @@ class Growth:
         load_ms = max((e.load_ms for e, _ in worths), default=0.0)
         slow = sum(worth for e, worth in worths if e.load_ms)
         count = sum(worth for e, worth in worths if not e.load_ms)
-        count += max(0, min(slow, self._config.cores - self._younger(load_ms, now)))
+        count += max(0, min(slow, self._config.cores - self._loading(worths, load_ms, now)))
         places = [e.places for e, _ in worths if e.places is not None]
         if places and len(places) == len(worths):
-            count = max(0, min(count, min(places) - self._younger(max(load_ms, FILL_MS), now)))
+            filling = sum(_is_younger(e, max(load_ms, FILL_MS), now) for e in self._pool.ready())
+            count = max(0, min(count, min(places) - filling))
         return count
 
     def _worth(self, loaded: Executor, now: Millis) -> int:
         staying = self._rations.full(loaded, self._pool.ready(), now) if loaded.needs else set()
         return min(loaded.worth, loaded.runs, loaded.pressing, loaded.queued_but(staying))
 
-    def _younger(self, age: Millis, now: Millis) -> int:
-        """How many came or joined in under load, and so lately that they may still be loading functions."""
-        return sum(not e.regular and now - max(e.began, e.joined_at) < age for e in self._pool.ready())
+    def _loading(self, worths: list[tuple[Executor, int]], load_ms: Millis, now: Millis) -> int:
+        """How many may be loading what these have: the new ones, and those that compute in its first call.
+        The more they are, the longer that takes each."""
+        slow = {e.running for e, _ in worths if e.load_ms}
+        return sum(
+            _is_younger(e, load_ms, now) or (e.computing and e.running in slow and not e.load_ms)
+            for e in self._pool.ready()
+        )
 
     def _useful(self, loaded: list[Executor]) -> int:
         """Up to how many executors may help though those that there are compute.
@@ -132,6 +138,11 @@ class Growth:
         if count:
             self._compute_grown_at = now + self._config.computing_growth_ms
         return count
+
+
+def _is_younger(executor: Executor, age: Millis, now: Millis) -> bool:
+    """Whether it came or joined in under load, and so lately that it may still be loading functions."""
+    return not executor.regular and now - max(executor.began, executor.joined_at) < age
 
 
 def _in_the_way(ready: Sequence[Executor], now: Millis) -> set[PeerName]:

@@ -1,0 +1,85 @@
+"""No executor is started for calls that are done here before it would have imported or decoded for them."""
+
+import pytest
+
+from cloudburst_runtime.effects import Timer
+from cloudburst_runtime.executor.load import PRESSURE_TIMER
+from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, Ran
+from cloudburst_runtime.messages import Args, Calls, Convoy, FunctionSpec, Header, Load, Pin, Ref
+from cloudburst_runtime.values import encode
+from tests.executor_bench import Bench, messages, plan, shed
+
+FETCH, IMPORT_MS = 10, 500.0
+ARGS = Args(encode(((1,), {})))
+
+
+def importing(import_ms=IMPORT_MS):
+    bench = Bench(row_max=1)
+    bench.tell("node", Pin([FunctionSpec("fetch", 1, b"", libraries=["boto3"])], [plan(FETCH, ["fetch"])]))
+    bench.core.load.loading.needs.took_ms = {"boto3": import_ms}.get
+    return bench
+
+
+def run(bench, count, run_ms, decode_ms=0.0):
+    for _ in range(count):
+        bench.now += decode_ms + run_ms
+        outcome = Outcome(encode(1), None, bench.now - run_ms, bench.now, decode_ms=decode_ms)
+        bench.core.handle(Ran(list(bench.core.running), [outcome]), bench.now)
+
+
+def look(bench, **seen):
+    """What it reports of calls that sleep."""
+    effects = bench.take(Timer(PRESSURE_TIMER))
+    effects += bench.take(Measured(0.1, **seen)) if Measure() in effects else []
+    return next((load for _, load in messages(effects, Load) if load.queued), None)
+
+
+def flowing(bench, run_ms, left):
+    """After its first call, others have run for 100 ms, and so many are left."""
+    count = int(100 / run_ms)
+    numbers = [*range(1, count + left + 3)]
+    calls = Calls(Header("c1", 1, 0, FETCH, ["e1"]), numbers, [0] * len(numbers), [ARGS] * len(numbers))
+    bench.tell("c1", calls)
+    run(bench, 1, IMPORT_MS)
+    bench.take(Timer(PRESSURE_TIMER))
+    run(bench, count, run_ms)
+    return bench
+
+
+@pytest.mark.parametrize(("import_ms", "left", "worth"), [(500, 200, 0), (500, 400, 2), (0, 200, 1)])
+def test_a_queue_is_worth_executors_if_it_lasts_for_several_imports(import_ms, left, worth):
+    assert look(flowing(importing(import_ms), 5.0, left)).worth == worth
+
+
+def test_what_helpers_take_counts():
+    bench = flowing(importing(), 5.0, 500)
+    shed(bench, *["e2"] * 40)
+    assert look(bench).worth == 0
+
+
+@pytest.mark.parametrize(("left", "is_told"), [(2_000, False), (4_000, True)])
+def test_quick_calls_are_not_reported_at_all_otherwise(left, is_told):
+    """That would free a core for who is importing beside them, and bring another one to import."""
+    assert (look(flowing(importing(), 0.5, left)) is not None) == is_told
+
+
+@pytest.mark.parametrize(("copy", "load_ms"), [(False, IMPORT_MS), (True, 0.0)])
+def test_a_reference_without_a_copy_is_decoded_once_by_each_executor(copy, load_ms):
+    """For 6,000 calls of half a millisecond, thirty executors decoded a table of 170 MB."""
+    bench = flowing(importing(0.0), 5.0, 200)
+    for task in bench.core.tasks.values():
+        task.args = Args(ARGS.value, [Ref(0, "table", copy)])
+    run(bench, 1, 5.0, decode_ms=IMPORT_MS)
+    bench.take(Timer(PRESSURE_TIMER))
+    run(bench, 20, 5.0)
+    load = look(bench, looking=True)
+    assert (load.load_ms, load.worth) == (load_ms, 0 if load_ms else 1)
+
+
+@pytest.mark.parametrize(("import_ms", "is_told"), [(IMPORT_MS, False), (0.0, True)])
+def test_a_helper_that_has_just_imported_asks_for_no_help_with_its_first_piece(import_ms, is_told):
+    bench = importing(import_ms)
+    bench.tell("e2", Convoy(Header("c1", 1, 0, FETCH, ["e2"]), [*range(1, 41)], [ARGS] * 40, 1))
+    run(bench, 1, 2_000.0)
+    run(bench, 5, 5.0)
+    assert (look(bench) is not None) == is_told
