@@ -54,13 +54,15 @@ def doubled(x):
 
 @cb.function
 def nap(x):
-    time.sleep(x if x < 1 else 0)
+    if 0 < x < 1:  # a sleep of no time gives the processor away, and on a busy host that is not short
+        time.sleep(x)
     return os.getpid()
 
 
 @cb.function
 def nap_too(x):
-    time.sleep(x if x < 1 else 0)
+    if 0 < x < 1:
+        time.sleep(x)
     return os.getpid()
 
 
