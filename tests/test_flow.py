@@ -7,7 +7,7 @@ from cloudburst_runtime.executor.load import PRESSURE_TIMER
 from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, Ran
 from cloudburst_runtime.messages import Args, Calls, Convoy, FunctionSpec, Header, Load, Pin, Ref
 from cloudburst_runtime.values import encode
-from tests.executor_bench import Bench, messages, plan, shed
+from tests.executor_bench import Bench, messages, one, plan, shed
 
 FETCH, IMPORT_MS = 10, 500.0
 ARGS = Args(encode(((1,), {})))
@@ -83,3 +83,36 @@ def test_a_helper_that_has_just_imported_asks_for_no_help_with_its_first_piece(i
     run(bench, 1, 2_000.0)
     run(bench, 5, 5.0)
     assert (look(bench) is not None) == is_told
+
+
+@pytest.mark.parametrize(
+    ("share", "ago_ms", "is_loading"), [(1.0, 20.0, True), (1.0, 900.0, False), (0.0, 0.0, False)]
+)
+def test_it_says_whether_it_computes_to_load(share, ago_ms, is_loading):
+    bench = importing()
+    bench.call(1, FETCH), bench.call(2, FETCH)
+    bench.now += 1_000
+    assert one(bench.take(Measured(share, loaded_ago_ms=ago_ms)), Load)[1].loading == is_loading
+
+
+def referring(bench, *keys):
+    for task in bench.core.tasks.values():
+        task.args = Args(ARGS.value, [Ref(slot, key, False) for slot, key in enumerate(keys)])
+
+
+def test_a_small_value_is_not_slow_for_having_been_given_with_a_large_one():
+    bench = flowing(importing(0.0), 5.0, 200)
+    referring(bench, "settings", "table")
+    run(bench, 1, 5.0, decode_ms=IMPORT_MS)
+    referring(bench, "settings")
+    bench.take(Timer(PRESSURE_TIMER))
+    run(bench, 20, 5.0)
+    assert look(bench).worth == 1
+
+
+def test_calls_that_each_decode_another_value_take_that_long():
+    bench = flowing(importing(0.0), 0.5, 200)
+    for shard in range(40):
+        referring(bench, f"shard/{shard}")
+        run(bench, 1, 0.5, decode_ms=60.0)
+    assert bench.core.runner.mean_run_ms == pytest.approx(60, abs=2)

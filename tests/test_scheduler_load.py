@@ -213,7 +213,8 @@ class TestLoad:
 
     def test_no_more_follow_while_those_are_at_it_however_long_that_takes(self, world: World) -> None:
         """Each two that came made the imports of the others last longer, and none was done for seconds."""
-        load, importing = Load(50, "f", ["f"], 50, load_ms=1_000.0), Load(1, "f", ["f"], 1, computing=True)
+        load = Load(50, "f", ["f"], 50, load_ms=1_000.0)
+        importing = Load(1, "f", ["f"], 1, computing=True, loading=True)
         world.say("e2", Load(0, "f"))
         world.hello(*spawned(world.say("e1", load)))
         for executors, of_e4 in ((4, importing), (5, Load(0, "f"))):
@@ -222,6 +223,17 @@ class TestLoad:
                 world.say("e2", Load(0, "f")), world.say("e3", importing), world.say("e4", of_e4)
                 world.say("e1", load)
             assert len(spawned(world.effects)) == executors
+
+    def test_calls_that_compute_once_it_is_loaded_hold_up_none(self, world: World) -> None:
+        """They may be waiting for those that sleep in the queue."""
+        load, computing = Load(50, "f", ["f"], 50, load_ms=500.0), Load(1, "f", ["f"], 1, computing=True)
+        world.say("e2", Load(0, "f"))
+        world.hello(*spawned(world.say("e1", load)))
+        for _ in range(6):
+            world.wait(100)
+            world.say("e2", Load(0, "f")), world.say("e3", computing), world.say("e4", computing)
+            world.say("e1", load)
+        assert len(spawned(world.effects)) == 6
 
     def test_there_are_no_more_than_memory_is_there_for(self, world: World) -> None:
         load = Load(50, "f", ["f"], 50, places=1)

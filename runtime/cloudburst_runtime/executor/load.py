@@ -42,6 +42,9 @@ TINY_MS = 0.1
 LOADS_MIN = 3.0
 """A new executor pays only for a queue that will last so many times as long as it has to load."""
 
+LOADING_MS = 500.0
+"""On a crowded host so long may pass between two modules of one import."""
+
 ASKING_MS = 500.0
 """A function that has asked for something again and again for so long may do nothing else."""
 
@@ -292,6 +295,7 @@ class LoadWatch:
         is_small = event.places is None or event.places >= ROOM * self._config.executors_max
         waits_busily = is_small and _is_long(self._polls_since, now)
         load.computing = (event.share > COMPUTING_SHARE and not waits_busily) or _is_loading_alone(event)
+        load.loading = event.share > COMPUTING_SHARE and event.loaded_ago_ms < LOADING_MS
         load.runs, load.served = self._runs(runner, ahead), self._served(load.functions, ahead, now)
         load.worth = self._worth(runner, load.runs, now)
         is_alike = load.functions == [load.running] and not event.calling

@@ -80,8 +80,8 @@ class Loading:
         self.needs = Needs(config, self.load_ms, self.versions)
         self.needed_until: Millis = -inf
         self._run_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
-        self._decode_ms: dict[str, Millis] = BoundedDict(FUNCTIONS_MAX)
-        """By key, how long slow arguments took that had a reference to it without a copy."""
+        self._decode_ms: dict[tuple[str, ...], Millis] = BoundedDict(FUNCTIONS_MAX)
+        """How long slow arguments took, by the keys to which they refer without a copy."""
         self._shared: dict[tuple[str, int], None] = BoundedDict(FUNCTIONS_MAX)
         """Those of which this is a copy, or copies were asked for."""
         self._period_ms = config.pressure_after_ms
@@ -103,20 +103,20 @@ class Loading:
         self.load_ms.update(dict.fromkeys(functions, load_ms))
         self._shared.update(dict.fromkeys(functions))
 
-    def has_prepared(self, task: Task, outcome: Outcome) -> bool:
-        """Whether a run that ends has imported, or decoded what is kept: that says nothing of the next."""
-        if outcome.decode_ms >= DECODE_MS_MIN and (keys := _uncopied(task)):
-            is_new = not all(map(self._decode_ms.__contains__, keys))
-            self._decode_ms.update(dict.fromkeys(keys, outcome.decode_ms))
-            return is_new
+    def note_decoding(self, task: Task, decode_ms: Millis) -> None:
+        """A run ends; references without a copy are slow only the first time on each executor."""
+        if decode_ms >= DECODE_MS_MIN and (keys := _uncopied(task)):
+            self._decode_ms[keys] = decode_ms
+
+    def was_first_call(self, task: Task) -> bool:
+        """Whether a run that ends has imported or decoded for long, as the next ones will not."""
         function = task.function
         assert function is not None
-        return self.versions.get(function.name) != function.version and self.needs.import_ms(task) > 0
+        return self.versions.get(function.name) != function.version and self.first_call_ms(task) > 0
 
     def first_call_ms(self, task: Task) -> Millis:
         """How long a new executor would import and decode for it, as far as that is known to be long."""
-        decode_ms = max((self._decode_ms.get(key, 0.0) for key in _uncopied(task)), default=0.0)
-        return self.needs.import_ms(task) + decode_ms
+        return self.needs.import_ms(task) + self._decode_ms.get(_uncopied(task), 0.0)
 
     def may_move(self, task: Task) -> bool:
         """Whether its like could begin as soon on another executor, as far as that is known here."""
@@ -224,5 +224,5 @@ class Loading:
         return max(self.load_ms.get(each, 0.0) for each in functions)
 
 
-def _uncopied(task: Task) -> list[str]:
-    return [] if task.args is None else [ref.key for ref in task.args.refs if not ref.copy]
+def _uncopied(task: Task) -> tuple[str, ...]:
+    return () if task.args is None else tuple(ref.key for ref in task.args.refs if not ref.copy)

@@ -295,7 +295,9 @@ class Runner:
         self.ran_count += count
         is_short = first.ended - first.started + first.decode_ms < self._short_ms
         self.short_count = self.short_count + count if is_short else 0
-        if is_short or not self._load.loading.has_prepared(task, first):
+        if not is_short:
+            self._load.loading.note_decoding(task, first.decode_ms)
+        if is_short or not self._load.loading.was_first_call(task):
             self.mean_run_ms += 0.1 * (took_ms / count - self.mean_run_ms)
         if count > 1 and not (task.batching or task.plain):
             if took_ms >= QUICK_MS:  # else each is still known to be quick

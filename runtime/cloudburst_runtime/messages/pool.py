@@ -60,6 +60,7 @@ class Load(Wire, tag=83):
     ``functions`` that have any (`executor.needs`). ``cleared``: such functions that were seen to sleep, or to
     load quickly after all. ``ran``, looked at if it is ``calling``: how many runs have ended there.
     ``paced``: how many of these tasks another would be done with well before it reports; 0: not known.
+    ``loading``: it computes to import or build something.
     """
 
     queued: int
@@ -81,6 +82,7 @@ class Load(Wire, tag=83):
     cleared: list[str] = []
     ran: int = 0
     paced: int = 0
+    loading: bool = False
 
 
 class Cleared(Wire, tag=181):

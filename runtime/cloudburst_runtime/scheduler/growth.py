@@ -102,12 +102,11 @@ class Growth:
         return min(loaded.worth, loaded.runs, loaded.pressing, loaded.queued_but(staying))
 
     def _loading(self, worths: list[tuple[Executor, int]], load_ms: Millis, now: Millis) -> int:
-        """How many may be loading what these have: the new ones, and those that compute in its first call.
+        """How many may be loading what these have: the new ones, and those that say so.
         The more they are, the longer that takes each."""
         slow = {e.running for e, _ in worths if e.load_ms}
         return sum(
-            _is_younger(e, load_ms, now) or (e.computing and e.running in slow and not e.load_ms)
-            for e in self._pool.ready()
+            _is_younger(e, load_ms, now) or (e.loading and e.running in slow) for e in self._pool.ready()
         )
 
     def _useful(self, loaded: list[Executor]) -> int:

@@ -138,6 +138,8 @@ class Executor(msgspec.Struct):
     """How many it is given at a time."""
     paced: int = 0
     """How many of its own tasks may be given to another at once (`Load.paced`)."""
+    loading: bool = False
+    """As of its latest `Load`."""
     takers: set[PeerName] = set()
     """Those that it was told to hand tasks to, since it last said itself that none wait in it."""
     doubt: str = ""
@@ -387,7 +389,7 @@ class Pool:
             executor.stalled = max(0, executor.queued - max(1, others))
         self.reserve.note_waiting(message.functions, now)
         executor.runs = message.runs or message.queued
-        executor.asking, executor.paced = message.asking, message.paced
+        executor.asking, executor.paced, executor.loading = message.asking, message.paced, message.loading
         executor.load_ms, executor.places = message.load_ms, message.places
         executor.avoided_until = now + self.config.avoid_busy_ms
         return [SetTimer("avoid", self._earliest_avoided())]
