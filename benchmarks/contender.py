@@ -140,9 +140,9 @@ class Contender:
         """Calls at once that compute for so long each, by what the system has to balance its load."""
         return None
 
-    def even(self, count: int, seconds: float) -> Probe | None:
-        """The same of many that are known to be alike: in chunks, where the system takes a size for these."""
-        return self.uneven(*[seconds] * count)
+    def even(self, count: int, *seconds: float) -> Probe | None:
+        """The same so many times over, known to be short: in chunks, where the system takes a size."""
+        return self.uneven(*seconds * count)
 
     def in_rounds(self, *rounds: list[float]) -> Probe | None:
         """The same several times; a round begins when all calls of the one before have ended."""

@@ -6,14 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.effects import SetTimer, Timer
-from cloudburst_runtime.executor import runner, stealing
+from cloudburst_runtime.executor import runner
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack, UsedClient
-from cloudburst_runtime.messages import Args, Backlog, Call, Cancel, Convoy, Header, Steal
+from cloudburst_runtime.messages import Args, Call, Cancel, Header
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import Rows
 from cloudburst_runtime.values import encode
 from tests import together_bench
-from tests.together_bench import FUNCTIONS, PLANS, Executor, F, G, sent, shapes
+from tests.together_bench import FUNCTIONS, PLANS, Executor, F, G, shapes
 
 
 def queued(count=1_000, **config):
@@ -113,13 +113,6 @@ def test_the_next_long_queue_is_judged_anew(cancelled):
         executor.ran(2.0)
     executor.calls(*range(101, 1_000))
     assert executor.row() == [101]
-
-
-@pytest.mark.parametrize(("run_ms", "is_stolen"), [(0.125, False), (0.5, True)])
-def test_quick_calls_are_stolen_from_behind_one_unless_they_are_short(run_ms, is_stolen):
-    executor = learned(learned(queued(2_000), run_ms), run_ms)
-    assert bool(sent(executor.take(Timer(stealing.TIMER)), Backlog)) == is_stolen
-    assert bool(sent(executor.tell(Steal("e2", ["f"], ["c1"]), "node"), Convoy)) == is_stolen
 
 
 def test_the_slate_knows_of_its_first_call_though_an_urgent_one_has_come_just_before():

@@ -162,7 +162,7 @@ def test_a_great_many_quick_calls_stay():
 
 @pytest.mark.parametrize(("loaded", "goes"), [({}, False), ({"f": 2}, False), ({"f": 1, "g": 1}, True)])
 def test_what_takes_long_to_load_goes_only_to_who_has_it(loaded, goes):
-    bench, broker = Bench(), Broker(lambda name: ["e1", "e2"], 1_000.0)
+    bench, broker = Bench(), Broker(lambda name: ["e1", "e2"], 1_000.0, cores=2)
     calls(bench, 4)
     end(bench, 3000.0, load_ms=3000.0)
     broker.on_backlog("e1", *told(bench), 0.0)
@@ -238,7 +238,7 @@ def test_a_thief_is_free_while_its_race_waits_for_another_input():
 
 @pytest.fixture
 def broker():
-    return Broker({"f": ["e1", "e2", "e3"], "on a gpu": ["e1"]}.__getitem__, resend_ms=1000.0)
+    return Broker({"f": ["e1", "e2", "e3"], "on a gpu": ["e1"]}.__getitem__, resend_ms=1000.0, cores=2)
 
 
 def asked(broker, victim, queued, now=0.0, functions=("f",)):
@@ -332,7 +332,7 @@ def test_whatever_holds_short_calls_up_for_long_they_are_offered():
 def with_idle(count):
     """A broker to whom all but ``e0`` have said in vain that they are free."""
     names = [f"e{number}" for number in range(count + 1)]
-    broker = Broker(lambda name: names, resend_ms=1000.0)
+    broker = Broker(lambda name: names, resend_ms=1000.0, cores=2)
     for name in names[1:]:
         broker.on_free(name, FREE)
     return broker

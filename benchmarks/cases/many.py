@@ -24,7 +24,11 @@ OURS_ALONE = (
     ("map over {:,} elements in a session at dsc", "mapped_in_session", "element"),
     ("{:,} calls of a session that refer to one new set", "sharing_in_session", "call"),
 )
-EVEN = ((2_000, 0.0003), (1_000, 0.002))
+EVEN = {
+    "2,000 like calls of 0.3 ms": (2_000, 0.0003),
+    "1,000 like calls of 2 ms": (1_000, 0.002),
+    "6,000 calls, every other one of 0.2 ms": (3_000, 0.0002, 0.0),
+}
 UNEVEN = {
     "one call of 40 ms and twenty of 2 ms": (0.04, *[0.002] * 20),
     "sixteen calls, every other one of 10 ms": (0.01, 0.0) * 8,
@@ -85,12 +89,12 @@ def even(effort: Effort) -> list[Case]:
     return [
         Case(
             "Sharing the load",
-            f"{count:,} like calls of {seconds * 1e3:g} ms",
+            name,
             "even",
-            (count, seconds),
-            limit=("half_of_it", (count * seconds,)),
+            (count, *seconds),
+            limit=("half_of_it", (count * sum(seconds),)),
             rounds=effort.rounds_min,
         )
-        for count, seconds in EVEN
+        for name, (count, *seconds) in EVEN.items()
         if not effort.quick
     ]

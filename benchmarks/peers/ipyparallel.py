@@ -125,8 +125,8 @@ cluster.stop_cluster_sync()
         view = self.client.load_balanced_view()
         return timed(lambda: list(view.map_sync(work.compute, seconds)), expect=list(seconds))
 
-    def even(self, count: int, seconds: float) -> Probe:
-        return timed(self._in_chunks(work.compute, [seconds] * count), expect=[seconds] * count)
+    def even(self, count: int, *seconds: float) -> Probe:
+        return timed(self._in_chunks(work.compute, seconds * count), expect=[*seconds] * count)
 
     def _in_chunks(self, function: Any, items: Sequence[Any]) -> Callable[[], list[Any]]:
         view, chunk = self.client.load_balanced_view(), max(1, len(items) // 8)

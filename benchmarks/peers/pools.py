@@ -70,8 +70,8 @@ class Pool(Contender):
     def uneven(self, *seconds: float) -> Probe:
         return timed(lambda: list(self.pool.map(work.compute, seconds)), expect=list(seconds))
 
-    def even(self, count: int, seconds: float) -> Probe:
-        return timed(self._in_chunks(work.compute, [seconds] * count), expect=[seconds] * count)
+    def even(self, count: int, *seconds: float) -> Probe:
+        return timed(self._in_chunks(work.compute, seconds * count), expect=[*seconds] * count)
 
     def _in_chunks(self, function: Any, items: Sequence[Any]) -> Callable[[], list[Any]]:
         chunk = max(1, len(items) // (self.workers * CHUNKS_PER_WORKER))

@@ -9,7 +9,7 @@ import msgspec
 PYTHON = ".".join(map(str, sys.version_info[:2]))
 """Functions travel as bytecode, which no other minor version of Python can run."""
 
-PROTOCOL = 73
+PROTOCOL = 74
 """Counts the changes of all that travels: processes that differ in it would misunderstand each other."""
 
 BARE_EXECUTOR_BYTES = 80 << 20
@@ -108,6 +108,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """Whether clients begin with different executors (`scheduler.homes`)."""
     steal_after_ms: float = 3.0
     """So long after a slow call has begun, executors with nothing to do may take what waits behind it."""
+    stretch_ms: float = 10.0
+    """They may also take quick calls if that saves so much. Mostly none is free, and to ask takes 1 ms."""
     pressure_after_ms: float = 100.0
     """A call that waited this long in a busy executor's queue asks for more executors."""
     cores: int = 2

@@ -25,6 +25,7 @@ from cloudburst_runtime.sim.run import (
     SCENARIOS,
     SIBLINGS,
     SILENT,
+    STRETCHES,
     STUCK,
     SWAPS,
     TOTALS,
@@ -183,6 +184,11 @@ def test_a_call_that_stays_in_c_code_keeps_no_other_of_its_chunk():
     for seed in range(STUCK_SEEDS):
         check(seed, STUCK)
     assert sum(ran(seed, STUCK).met["freed from a chunk"] for seed in range(STUCK_SEEDS)) > 5
+
+
+def test_quick_calls_that_are_stolen():
+    for seed in range(8):
+        check(seed, STRETCHES)
 
 
 @pytest.mark.parametrize("scenario", [name for name in SCENARIOS if name.endswith(FIRST)])

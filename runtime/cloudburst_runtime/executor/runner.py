@@ -30,6 +30,7 @@ from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
+from cloudburst_runtime.executor.stretches import may_move
 from cloudburst_runtime.executor.tasks import Execute, Nest, Outcome, TakeBack, Task, TooDeep, is_prompt
 from cloudburst_runtime.ids import Millis, PeerName
 
@@ -171,6 +172,14 @@ class Runner:
         """Whether it is to be expected that a task is over in a moment."""
         return task.function is not None and task.function.name in self.pace.quick
 
+    def next_ms(self) -> Millis:
+        """How long each of the next tasks should take, if they are quick; else 0."""
+        task = next(iter(self.queue), None)
+        if task is None or not may_move(task):
+            return 0.0
+        each_ms = min(self.mean_run_ms, self._short.each_ms.get(task.header.plan, inf))
+        return each_ms if each_ms < QUICK_MS else 0.0
+
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""
         if not self.queue.count:
@@ -182,16 +191,18 @@ class Runner:
         if rest := self.chunks.after(task, self.queue):
             self.chunk_for, self._is_mixed = task.id.client, False
             effects = self._begin_row([task, *rest], now + self.chunks.late_ms)
-            return effects + self._stealing.waits(self, now)
+            return effects + self._stealing.waits(self, now) + self._stealing.flows(self, now)
         if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
-            return self._begin_row(row, now + REMINDER_MS)
+            return self._begin_row(row, now + REMINDER_MS) + self._stealing.flows(self, now)
         tasks = self._batches.take(task, now) if task.is_batchable else [task]
         task, effects = tasks[0], [Execute(self._begin(tasks))]
         if not self.queue.count:
             return effects
         if task.is_sequel:
             effects.insert(0, news(task, self._name))
-        return effects if self.is_quick(task) else effects + self._stealing.waits(self, now)
+        if not self.is_quick(task):
+            effects += self._stealing.waits(self, now)
+        return effects + self._stealing.flows(self, now)
 
     def _begin_row(self, row: list[Task], due: Millis) -> Effects:
         self.queue.drop(len(row) - 1)

@@ -2,7 +2,7 @@
 
 Law: this only chooses tasks to hand over, so nothing is repeated: an offer that is lost leaves them
 where they are. While quick calls run nobody is told anything, for a theft takes longer than they do; unless
-they are so many as to run in `chunks`.
+they are so many as to make one of the `stretches`.
 
 Calls are dealt out before it is known how long each takes. Who is done first takes half of what another has
 left (D. Hendler and N. Shavit, "Non-blocking steal-half work queues", PODC 2002); `scheduler.stealing` brings
@@ -17,10 +17,12 @@ from typing import TYPE_CHECKING, Any
 
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send, SetTimer
+from cloudburst_runtime.executor import stretches
 from cloudburst_runtime.executor.functions import function_names, kind_of, one_of_each
 from cloudburst_runtime.executor.load import LoadWatch
 from cloudburst_runtime.executor.outgoing import copied_bytes
 from cloudburst_runtime.executor.pace import QUICK_MS
+from cloudburst_runtime.executor.stretches import HEAVY_BYTES, may_move
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import NODE, Millis, PeerName, TaskId, is_client
 from cloudburst_runtime.messages import STOLEN_MAX, Backlog, Free, Steal
@@ -37,11 +39,11 @@ OFFER_MS = 100.0
 from reading since: then the thief is free no more, and cancels lie unread of calls that were made elsewhere
 (`client.relief`)."""
 
+ASKED_SHARE = 0.3
+"""Once a thief has come, this share of ``stretch_ms`` is enough for a stretch."""
+
 SHORT_RUNS_MIN = 4
 """After so many short runs in a row, the time between two calls is no reason for a theft."""
-
-HEAVY_BYTES = 1 << 20
-"""A task stays that has more than this outside shared memory: to send it may take longer than to wait."""
 
 
 class Stealing:
@@ -50,7 +52,7 @@ class Stealing:
     Parameters
     ----------
     config
-        For ``steal_after_ms``. Policies that do not look at the load have no stealing.
+        For ``steal_after_ms`` and ``stretch_ms``. Policies that do not look at the load have no stealing.
     tasks
         All tasks that the executor has, the latest last.
     load
@@ -76,12 +78,14 @@ class Stealing:
         self._is_on = config.policy == "locality" and config.executors_max > 1
         self._after_ms = config.steal_after_ms
         self._short_ms = config.short_run_ms
+        self._stretch_ms = config.stretch_ms
         self._tasks = tasks
         self._load = load
         self._peers = peers
         self._armed = False
         self._told: Backlog | None = None
         self._holds_until: Millis = 0.0
+        self._stretch_holds_until: Millis = 0.0
         self._quiet_for: PeerName = ""
         self._quiet_until: Millis = 0.0
         self.is_asked = False
@@ -99,6 +103,17 @@ class Stealing:
             return []
         self._armed = True
         return [SetTimer(TIMER, max(now, runner.since + self._after_ms, self._quiet_end(runner)))]
+
+    def flows(self, runner: Runner, now: Millis) -> Effects:
+        """A run begins, and more wait. If these are a stretch, that is told at once: a timer would have to
+        take the interpreter from them."""
+        count, worth_ms = runner.queue.count, self._stretch_ms
+        if not (self._is_on and stretches.is_likely(count, runner.mean_run_ms, worth_ms)):
+            return []
+        if now < max(self._stretch_holds_until, self._holds_until, self._quiet_until):
+            return []
+        is_likely = stretches.is_likely(count, runner.next_ms(), worth_ms)
+        return self._tell_stretch(runner, now) if is_likely else []
 
     def note_elsewhere(self, client: PeerName, count: int, now: Millis) -> None:
         """What comes to wait is a piece of a queue with so many more. For a while these keep others busy, and
@@ -126,24 +141,36 @@ class Stealing:
 
     def on_steal(self, message: Steal, runner: Runner, now: Millis) -> tuple[list[Task], Effects]:
         """Take a thief's share out of the queue: half, and all that are soon done. And tell what is left."""
-        if self._only_lags(runner, now):
+        only_lags = self._only_lags(runner, now)
+        movable = [] if only_lags else self._movable(runner, now)
+        if not movable and (stretch := self._stretch(message, runner)):
+            holds = now <= max(self._holds_until, self._stretch_holds_until)
+            return _take(runner, set(map(id, stretch))) if holds else [], self._tell_stretch(runner, now)
+        if only_lags:
             return [], self._tell(Backlog(runner.queue.count, [], []), now) + self._look_again(now)
         if now > self._holds_until:
             return [], self._tell(self._backlog(runner, now), now)
-        allowed, movable = set(message.functions), self._movable(runner, now)
-        kinds = {
-            kind_of(task)
-            for task in one_of_each(movable)
-            if allowed.issuperset(function_names([task]))
-            if self._load.loading.slow_among([task]).items() <= message.loaded.items()
-        }
-        tasks = [task for task in movable if task.id.client in message.clients and kind_of(task) in kinds]
+        tasks = self._allowed(movable, message)
         kept = [task for task in tasks if task.opens or not runner.is_quick(task)][1::2]
-        share = set(map(id, tasks)).difference(map(id, kept))
-        stolen = runner.queue.take(len(share), lambda task: id(task) in share)
+        stolen = _take(runner, set(map(id, tasks)).difference(map(id, kept)))
         left = self._backlog(runner, now)
         is_in_vain = not stolen and left == self._told  # the same offer would bring the same thief back
         return stolen, self._tell(Backlog(left.queued, [], []) if is_in_vain else left, now)
+
+    def _allowed(self, tasks: list[Task], message: Steal) -> list[Task]:
+        """Those that the thief may run, and has loaded if that takes long."""
+        functions = set(message.functions)
+        kinds = {
+            kind_of(task)
+            for task in one_of_each(tasks)
+            if functions.issuperset(function_names([task]))
+            if self._load.loading.slow_among([task]).items() <= message.loaded.items()
+        }
+        return [task for task in tasks if task.id.client in message.clients and kind_of(task) in kinds]
+
+    def _stretch(self, message: Steal, runner: Runner) -> list[Task]:
+        worth_ms = ASKED_SHARE * self._stretch_ms
+        return self._allowed(stretches.share(runner.queue, runner.next_ms(), worth_ms), message)
 
     def _only_lags(self, runner: Runner, now: Millis) -> bool:
         """Whether a run seems slow though no call of it is: it waits for a processor, or for the thread that
@@ -158,7 +185,9 @@ class Stealing:
         return [SetTimer(TIMER, now + self._after_ms)]
 
     def _backlog(self, runner: Runner, now: Millis) -> Backlog:
-        tasks = self._movable(runner, now)
+        return self._backlog_of(self._movable(runner, now), runner)
+
+    def _backlog_of(self, tasks: list[Task], runner: Runner) -> Backlog:
         clients, slow = sorted({task.id.client for task in tasks}), self._load.loading.slow_among(tasks)
         return Backlog(runner.queue.count, function_names(one_of_each(tasks)), clients, slow)
 
@@ -167,28 +196,29 @@ class Stealing:
         self._holds_until = now + OFFER_MS if backlog.functions else 0.0
         return [Send(NODE, backlog)]
 
+    def _tell_stretch(self, runner: Runner, now: Millis) -> Effects:
+        """Unlike another offer, it does not put off that of what comes to wait behind a slow run."""
+        self._holds_until, self._stretch_holds_until, self.is_asked = 0.0, now + OFFER_MS, True
+        backlog = self._backlog_of(list(filter(may_move, islice(runner.queue, STOLEN_MAX))), runner)
+        backlog.short = runner.next_ms() < self._short_ms
+        return [Send(NODE, backlog)]
+
     def _is_slow(self, runner: Runner, now: Millis) -> bool:
         running = runner.running
         if not running:
             return False
-        if self._chunks_long_calls(runner):
-            return True
         return not runner.is_quick(running[0]) or (len(running) == 1 and now >= runner.since + self._after_ms)
 
-    def _chunks_long_calls(self, runner: Runner) -> bool:
-        """Whether a chunk runs of calls that are not short: so many of these are worth moving, if quick."""
-        return bool(runner.chunk_for) and runner.mean_run_ms >= self._short_ms
-
     def _movable(self, runner: Runner, now: Millis) -> list[Task]:
-        """Those of the next tasks that would be done sooner elsewhere: not what makes a batch, nor a great
-        many where runs are mostly quick. Nor a MULTIEXEC task that has tried here: its mail comes here."""
-        are_quick = runner.mean_run_ms < QUICK_MS and not self._chunks_long_calls(runner)
+        """Those of the next tasks that would be done sooner elsewhere; not of a great many where runs are
+        mostly quick, which go as a stretch."""
+        are_quick = runner.mean_run_ms < QUICK_MS
         if not self._is_slow(runner, now) or (runner.queue.count > STOLEN_MAX and are_quick):
             return []
         return [
             task
             for task in islice(runner.queue, STOLEN_MAX)
-            if not task.batching and task.step is None and copied_bytes(task) <= HEAVY_BYTES
+            if may_move(task) and copied_bytes(task) <= HEAVY_BYTES
         ]
 
     # ------------------------------------------------------------ with too little
@@ -201,8 +231,13 @@ class Stealing:
 
     def at_rest(self) -> Effects:
         """Nothing runs, and nothing is ready."""
-        self._holds_until, self.is_asked = 0.0, False
+        self._holds_until = self._stretch_holds_until = 0.0
+        self.is_asked = False
         return [Send(NODE, Free(list(filter(is_client, self._peers())), self._load.loading.latest()))]
+
+
+def _take(runner: Runner, ids: set[int]) -> list[Task]:
+    return runner.queue.take(len(ids), lambda task: id(task) in ids)
 
 
 def _is_arriving(task: Task) -> bool:

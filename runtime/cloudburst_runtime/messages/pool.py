@@ -205,18 +205,19 @@ class Summon(Wire, tag=180):
 
 
 STOLEN_MAX = 64
-"""A thief gets its tasks from among the first so many that wait."""
+"""A thief gets its tasks from among the first so many that wait behind a slow one."""
 
 
 class Backlog(Wire, tag=155):
     """Executor → scheduler: so many tasks wait behind slow ones, and others may have those of these
     functions and clients. It will say when it is `Free`. ``slow``: the versions of those that take long to
-    load."""
+    load. ``short``: they wait behind short ones instead, but take long together (`executor.stretches`)."""
 
     queued: int
     functions: list[str]
     clients: list[PeerName]
     slow: dict[str, int] = {}
+    short: bool = False
 
 
 class WhenFree(Wire, tag=156):

@@ -159,7 +159,7 @@ class SchedulerCore:
         self.grants = Grants(
             config, self.registry, self.pool, self.leases, self.placing, self.retention, self.copier
         )
-        self.broker = Broker(self.placing.able_to_run, config.resend_ms)
+        self.broker = Broker(self.placing.able_to_run, config.resend_ms, config.cores)
         self.clients: dict[PeerName, None] = {}
         self._replies = Replies()
         self._store_stats = store_stats

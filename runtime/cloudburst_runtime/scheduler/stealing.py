@@ -6,6 +6,9 @@ do not pass here: who was free a moment ago may be busy now, so that is never re
 A backlog is good for one thief, and each who is asked wakes up to answer. So of those that were free in vain
 the last time only a few are asked at first, and twice as many whenever that has not helped for a moment.
 
+Short calls are left where they are while as many executors are busy as there are cores: more would only take
+turns on these.
+
 ::
 
     victim ──Backlog──► scheduler ──WhenFree──► others
@@ -36,14 +39,19 @@ class Broker:
         The executors that are ready and on which a function is placed.
     resend_ms
         After so long a question may have been lost.
+    cores
+        Of the host.
     """
 
-    def __init__(self, places: Callable[[str], list[PeerName]], resend_ms: Millis) -> None:
+    def __init__(self, places: Callable[[str], list[PeerName]], resend_ms: Millis, cores: int) -> None:
+        self._cores = cores
         self._places = places
         self._resend_ms = resend_ms
         self._backlogs: dict[PeerName, Backlog] = {}
         """Each is good for one theft: its executor then says what is left, once it reads."""
         self._asked_until: dict[PeerName, Millis] = {}
+        self._busy: set[PeerName] = set()
+        """Those that have told of a backlog, or were sent to one, and have not been free since."""
         self._idle: set[PeerName] = set()
         """Those that were free in vain, and have not been asked since."""
         self._spared: list[PeerName] = []
@@ -55,15 +63,24 @@ class Broker:
         self._backlogs[victim] = message
         self._asked_until[victim] = now + self._resend_ms
         self._idle.discard(victim)
-        functions = dict.fromkeys(name for each in self._backlogs.values() for name in each.functions)
+        if message.queued:
+            self._busy.add(victim)
+        functions = dict.fromkeys(name for _, each in self._open() for name in each.functions)
         able = dict.fromkeys(executor for name in functions for executor in self._places(name))
+        if message.short:  # each of these makes room for a thief, and may be the one
+            able.update(dict.fromkeys(sorted(self._busy)))
         unasked = [executor for executor in able if self._asked_until.get(executor, now) <= now]
         self._spared, self._count = [executor for executor in unasked if executor in self._idle], FIRST_ASKED
         return self._ask([executor for executor in unasked if executor not in self._idle], now)
 
     def on_timer(self, now: Millis) -> list[Effect]:
         """Ask more, if there still is a backlog."""
-        return self._ask([], now) if any(each.functions for each in self._backlogs.values()) else []
+        return self._ask([], now) if any(each.functions for _, each in self._open()) else []
+
+    def _open(self) -> list[tuple[PeerName, Backlog]]:
+        """The backlogs to which a thief may be sent now."""
+        has_room = len(self._busy) < self._cores
+        return [(victim, each) for victim, each in self._backlogs.items() if has_room or not each.short]
 
     def _ask(self, executors: list[PeerName], now: Millis) -> list[Effect]:
         """These, and the next of the spared ones."""
@@ -78,13 +95,14 @@ class Broker:
     def on_free(self, thief: PeerName, message: Free) -> list[Send]:
         """An executor has nothing to do."""
         self.forget(thief)
-        for victim, backlog in sorted(self._backlogs.items(), key=lambda item: -item[1].queued):
+        for victim, backlog in sorted(self._open(), key=lambda item: -item[1].queued):
             lacking = {name for name, _ in backlog.slow.items() - message.loaded.items()}
             functions = [
                 name for name in backlog.functions if name not in lacking and thief in self._places(name)
             ]
             if functions and not set(backlog.clients).isdisjoint(message.clients):
                 del self._backlogs[victim]
+                self._busy.add(thief)
                 return [Send(victim, Steal(thief, functions, message.clients, message.loaded))]
         self._idle.add(thief)
         return []
@@ -94,3 +112,4 @@ class Broker:
         self._backlogs.pop(executor, None)
         self._asked_until.pop(executor, None)
         self._idle.discard(executor)
+        self._busy.discard(executor)

@@ -64,6 +64,12 @@ def drive_many(world: World) -> list[str]:
     return _drive(world, sessions.fill_many, [partial(Session.define, name=WIDE, variant=0)])
 
 
+def drive_stretches(world: World) -> list[str]:
+    """Run it with volleys so long that quick calls are stolen."""
+    world.config = replace(world.config, stretch_ms=1.0, policy="locality", executors_min=3, cores=3)
+    return _drive(world, sessions.fill_stretches)
+
+
 def drive_webs(world: World) -> list[str]:
     """Run it with volleys of several functions, whose results go into other calls."""
     return _drive(world, sessions.fill_webs)

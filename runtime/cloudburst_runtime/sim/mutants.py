@@ -86,6 +86,12 @@ class _KeepingStolen(_Keeping):
     asked_by = Steal
 
 
+class _KeepingStretch(_KeepingStolen):
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.stealing._movable = lambda runner, now: []  # type: ignore[method-assign]
+
+
 class _Reversing(ExecutorCore):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -415,6 +421,9 @@ MUTANTS: dict[str, Mutant] = {
     "executor-repeats": Mutant("an executor runs a repeated call again", executor=_Forgetful),
     "executor-keeps-task": Mutant("a task that is handed over stays in the queue", executor=_Keeping),
     "executor-keeps-stolen": Mutant("a task that is stolen stays in the queue", executor=_KeepingStolen),
+    "executor-keeps-stretch": Mutant(
+        "quick calls that are stolen stay in the queue", executor=_KeepingStretch, scenario="stretches"
+    ),
     "convoy-mixed-up": Mutant(
         "calls of a convoy get each other's arguments", executor=_Reversing, scenario="many"
     ),

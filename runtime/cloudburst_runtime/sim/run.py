@@ -86,6 +86,9 @@ LISTING = "listing"
 MANY = "many"
 """The scenario of many calls, which travel together."""
 
+STRETCHES = "stretches"
+"""The same of so many that they take long together."""
+
 SCATTERED = "scattered"
 """The same of calls that refer to a key each."""
 
@@ -166,6 +169,7 @@ FIRST = "/first"
 IN_COMPANY = (
     KEYED_MANY,
     MANY,
+    STRETCHES,
     SCATTERED,
     WEBS,
     HASTY,
@@ -185,6 +189,7 @@ SCENARIOS: dict[str, Callable[[World], list[str]]] = {
     "calls" + STORES: calls.drive_several,
     "calls" + TIGHT: calls.drive_several,
     MANY: calls.drive_many,
+    STRETCHES: calls.drive_stretches,
     SCATTERED: calls.drive_scattered,
     WEBS: calls.drive_webs,
     HASTY: calls.drive_hasty,

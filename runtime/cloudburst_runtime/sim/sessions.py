@@ -75,6 +75,19 @@ def fill_volleys(session: Session) -> None:
     session.to_do += [volley, session.wait] * (VOLLEYS // 2)
 
 
+def fill_stretches(session: Session) -> None:
+    """Long volleys of quick calls, of a function or a DAG; some are cancelled while others are stolen."""
+    random = session.random
+
+    def volley() -> None:
+        name = random.choice(("plain", "plain", "chain"))
+        rows = [[session.unique()] for _ in range(random.randint(10, 120))]
+        for op in random.sample(session.call_all(name, rows, dag=name == "chain"), 3):
+            session.cancel_after(random.uniform(0.0, 40.0), op)
+
+    session.to_do += [volley, session.wait] * 2
+
+
 def fill_referring(session: Session) -> None:
     """The same of calls of which some have a reference, and so do not begin in their order."""
     random, key = session.random, f"late/{session.unique()}"
