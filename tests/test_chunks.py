@@ -35,7 +35,7 @@ def call(executor, number, client="c1", plan=F, **options):
 
 @pytest.mark.parametrize(
     ("count", "run_ms", "length"),
-    [(1_000, 2.0, 10), (200, 2.0, 5), (73, 2.0, 2), (72, 2.0, 1), (1_000, 10.0, 1), (3_000, 0.125, 64)],
+    [(1_000, 2.0, 10), (200, 0.5, 23), (73, 2.0, 8), (72, 2.0, 1), (1_000, 10.0, 1), (3_000, 0.125, 64)],
 )
 def test_a_chunk_is_short_in_time_and_beside_its_queue(count, run_ms, length):
     assert learned(queued(count), run_ms).row() == [*range(9, 9 + length)]

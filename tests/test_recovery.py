@@ -250,10 +250,12 @@ def test_of_calls_that_take_long_a_lost_executor_had_begun_one(bench):
     assert [number for number, call in bench.core.calls.items() if call.retried] == [2]
 
 
-@pytest.mark.parametrize(("run_ms", "begun"), [(2.0, [2, 3, 4]), (50.0, [2])])
-def test_of_very_many_it_may_have_begun_a_chunk(bench, run_ms, begun):
+@pytest.mark.parametrize(
+    ("count", "run_ms", "begun"), [(98, 2.0, [*range(2, 14)]), (98, 50.0, [2]), (63, 2.0, [2])]
+)
+def test_of_very_many_it_may_have_begun_a_chunk(bench, count, run_ms, begun):
     bench.running(1)
-    for number in range(2, 100):
+    for number in range(2, 2 + count):
         bench.submit(number)
     bench.tell("e1", Result(1, 0, encode("v"), [Step(0, "e1", 0.0, 0.0, run_ms)]))
     lose(bench)

@@ -246,8 +246,9 @@ def test_a_row_that_is_taken_back_before_it_began_begins_anew(executor):
     assert executor.row() == row
 
 
-def test_a_row_is_as_long_as_the_last_calls_were_short(executor):
-    executor.calls(*range(100, 2_000))
+def test_a_row_is_as_long_as_the_last_calls_were_short():
+    executor = Executor(chunk_ms=0.0)
+    executor.calls(*range(1, 2_000))
     for _ in range(20):
         executor.ran(0.001)
     assert len(executor.row()) == executor.core.config.row_max

@@ -157,8 +157,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """How long the calls of a row should take together: so late the result of the first may leave."""
     chunk_ms: float = 20.0
     """The same in a long queue, of calls that take less than half of it; 0: no row is longer there."""
-    chunks_min: int = 32
-    """Such a row is so short that the queue would make at least this many."""
+    chunk_queued_min: int = 64
+    """A queue of so many calls is long."""
+    chunks_min: int = 8
+    """A row there is so short that the queue would make at least this many."""
     fuse_ms: float = 1.0
     """A DAG all of whose functions took less than this together is run as one task; 0: none is. A large one
     has more (`fuse_ms_of`)."""

@@ -148,8 +148,9 @@ def _row_max(had: list[OwnedCall], count: int, config: Config) -> int:
     if any(map(_may_be_short, had)):
         return config.row_max
     steps = (call.held.last[0] for call in had if call.held is not None)
-    is_chunked = any(step.ended - step.started < config.chunk_ms for step in steps)
-    return max(1, min(config.row_max, count // config.chunks_min)) if is_chunked else 1
+    if count < config.chunk_queued_min or all(step.ended - step.started >= config.chunk_ms for step in steps):
+        return 1
+    return max(1, min(config.row_max, count // config.chunks_min))
 
 
 def _may_be_short(call: OwnedCall) -> bool:

@@ -43,7 +43,7 @@ class Chunks:
     def __init__(self, config: Config, row_max: int) -> None:
         self._config = config
         self._row_max = row_max
-        self._queued_min = 2 * config.chunks_min
+        self._queued_min = config.chunk_queued_min
         self._runs = ShortRuns(config.chunk_ms / 2, config.together_after)
         self.each_ms = self._runs.each_ms
         self.asking: dict[int, None] = BoundedDict(PLANS_MAX)

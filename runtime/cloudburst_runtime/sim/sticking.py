@@ -25,7 +25,7 @@ STAYS_MAX = 4
 def drive(world: World) -> list[str]:
     """Run the scenario; what is wrong."""
     world.executor_type = _Sticking
-    world.config = replace(world.config, chunks_min=1, short_run_ms=0.1, executors_max=4)
+    world.config = replace(world.config, chunk_queued_min=2, chunks_min=1, short_run_ms=0.1, executors_max=4)
     wrong = calls.drive_relief(world)
     kept = world.met["kept in a chunk"]
     return [*wrong, f"stuck: {kept} calls have waited for another of their chunk"] if kept else wrong
