@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import socket
 import threading
 from collections import deque
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
@@ -12,12 +14,15 @@ from cloudburst_runtime.client.relief import RECLAIM_MS
 from cloudburst_runtime.executor.arrears import Arrears
 from cloudburst_runtime.executor.tasks import Outcome
 from cloudburst_runtime.launch.zygote import Supervisor
-from cloudburst_runtime.messages import Peek
+from cloudburst_runtime.messages import Args, Call, Header, Hello, Peek
 from cloudburst_runtime.shell.catching_up import CatchingUp
 from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.shell.connection import READ_BYTES, Connection, frame
 from cloudburst_runtime.shell.executor import ExecutorProcess
-from cloudburst_runtime.shell.rows import SILENT_MS
+from cloudburst_runtime.shell.rows import READS_MAX, SILENT_MS
 from cloudburst_runtime.shell.slate import Slate
+from cloudburst_runtime.shell.transport import Hub
+from cloudburst_runtime.values import Value
 
 NOBODY_COUNTS = SimpleNamespace(settle=lambda now: None, due=None)
 
@@ -29,6 +34,7 @@ class Reads:
         self.read_at = now_ms()
         self.looks = 0
         self.lock = threading.Lock()
+        self.hub = SimpleNamespace(half_read=b"")
 
     def glance(self) -> None:
         self.looks += 1
@@ -47,11 +53,31 @@ def test_calls_are_taken_only_from_an_executor_that_will_read_first() -> None:
 def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(took_ms, reads, todo):
     process = ExecutorProcess.__new__(ExecutorProcess)
     process.todo, process.counter, process.loop = deque(todo), NOBODY_COUNTS, Reads()
-    process._catching_up = CatchingUp(process.loop, Slate(), Arrears(tuple))
+    process.hub, process._catching_up = process.loop.hub, CatchingUp(process.loop, Slate(), Arrears(tuple))
     now = now_ms()
     task = SimpleNamespace(function=None, cancelled=False)
     process._count([task], [Outcome(None, None, now - took_ms, now)])
     assert (process.loop.looks > 1) == reads
+
+
+@pytest.mark.parametrize(("calls", "read"), [(1, 1), (4, 4), (20, READS_MAX * READ_BYTES // 30_100)])
+def test_calls_with_large_arguments_are_read_ahead_though_none_is_chosen(calls, read):
+    """Each read brought two, and only when these had run: no thief found any."""
+    mine, theirs = socket.socketpair()
+    with mine, theirs, closing(Hub("", Hello("e1", "executor", 0))) as hub:
+        hub.adopt(mine, "c1")
+        client, found = Connection(theirs, "e1"), []
+        theirs.setblocking(False)
+        for number in range(calls):
+            client.send(frame(Call(Header("c1", number, 0, 1, ["e1"]), 0, Args(Value(bytes(30_000))))))
+        process = ExecutorProcess.__new__(ExecutorProcess)
+        process.todo, process.counter, process.loop, process.hub = deque(), NOBODY_COUNTS, Reads(), hub
+        process.loop.hub = hub
+        process.loop.glance = lambda: client.flush() and found.extend(hub.collect(hub.wait(0.0)))
+        process._catching_up = CatchingUp(process.loop, Slate(), Arrears(tuple))
+        process.loop.glance()
+        process._count([], [])
+        assert read <= len(found) <= read + 2
 
 
 class Backlog(Reads):

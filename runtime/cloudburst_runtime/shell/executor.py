@@ -418,7 +418,7 @@ class ExecutorProcess:
         if counter.settle(now):
             self._tell_if_due(now)
         began = outcomes[0].started if outcomes else now
-        if now > began + SILENT_MS or (self.todo and now > self.loop.read_at + LOOK_MS):
+        if now > began + SILENT_MS or self.hub.half_read or (self.todo and now > self.loop.read_at + LOOK_MS):
             self._catching_up.look(now, began)
 
     def _rest(self, now: Millis) -> None:

@@ -28,6 +28,18 @@ the background thread, and the two would take turns with the interpreter."""
 SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
 
+READS_MAX = 4
+"""So many reads take what a socket holds."""
+
+
+def read_ahead(loop: Loop) -> None:
+    """Look for messages between two calls. One read brings two calls with arguments of 30 KB: the others
+    would wait in the socket and at their client, where they make no row and no thief finds them."""
+    for _ in range(READS_MAX):
+        loop.glance()
+        if not loop.hub.half_read:
+            return
+
 
 class Rows:
     """Those of the executor of this process, whose parts it is given."""
@@ -88,7 +100,7 @@ class Rows:
             if (now := now_ms()) > began + SILENT_MS:
                 self._loop.fire_due()  # which takes the rest back: that may have been made elsewhere
             elif now > self._loop.read_at + LOOK_MS:
-                self._loop.glance()
+                read_ahead(self._loop)
 
     def take_back(self) -> None:
         """Carry out `TakeBack`, in whichever thread."""

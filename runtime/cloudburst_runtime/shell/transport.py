@@ -107,6 +107,8 @@ class Hub:
         """Called when `peers` has changed."""
         self.backlogs: set[Connection] = set()
         """Those that have such a rest."""
+        self.half_read = b""
+        """What the last read has brought of a further message: if anything, more is there, as a rule."""
         self._leaving: dict[PeerName, Connection] = {}
         self._fence = threading.Lock()
 
@@ -560,6 +562,7 @@ class Hub:
         if messages is None:
             self.drop(connection, "the process ended")
             return
+        self.half_read = connection.rest
         if not messages and (line := connection.line) and line.is_rung:
             self._poller.lines.expect(line)
         peer = connection.peer
