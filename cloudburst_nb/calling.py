@@ -55,6 +55,8 @@ TOGETHER_MIN = 32
 """So few calls of a ``map`` are sent in one piece at first, or the executors would wait for them."""
 WEIGHED_EVERY, TOGETHER_BYTES_MAX = 128, 1 << 20
 """After each so many, no more are added if they have about so many bytes: until they leave, copies."""
+COMPARED_BYTES_MAX = 1 << 24
+"""Nor to those that get the same large value: each is compared, which takes a millisecond for so many."""
 _NO_NODES: list[str] = []
 _AT_HAND = frozenset(
     map(
@@ -253,8 +255,10 @@ class Caller(Connection):
             calls.append(call)
             plain.append(future)
             if packed.value.shared is not None:
-                break  # a large one leaves now: before the last is encoded, its memory may be free again
-            if not len(calls) % WEIGHED_EVERY and len(calls) * packed.value.nbytes > TOGETHER_BYTES_MAX:
+                places, series.places = series.places, packed.value.shared.places
+                if places != series.places or len(calls) * packed.value.nbytes > COMPARED_BYTES_MAX:
+                    break  # a new one leaves now: before the last is encoded, its memory may be free again
+            elif not len(calls) % WEIGHED_EVERY and len(calls) * packed.value.nbytes > TOGETHER_BYTES_MAX:
                 break
         if calls:
             self._shell.submit_all(calls, plain, max(0, left - len(futures)))

@@ -53,11 +53,14 @@ class Series:
         Whether the last one had some apart from definitions.
     rebinds
         Whether any had a function that assigns to its closure: each cast would have cells of its own.
+    places
+        Where the last one lies that was put into shared memory, for who makes the calls.
     """
 
     def __init__(self) -> None:
         self.checked: Checked = {}
         self.has_code = self.rebinds = False
+        self.places: object = None
         self._seen: dict[tuple[object, ...], int] = {}
         """How many rows with this code had some of it apart from definitions."""
         self._last: tuple[object, ...] = ()

@@ -175,17 +175,38 @@ def test_an_array_that_pickling_fills_anew_for_each_row_is_compared_each_time(at
     assert cb.gather(at.map([Filling(each) for each in wanted], [1] * 10), timeout=60) == wanted
 
 
-@pytest.mark.parametrize(("length", "most"), [(10, 512), (20_000, 128)])
-def test_fewer_rows_of_a_map_are_encoded_ahead_if_they_are_large(alone, monkeypatch, length, most):
-    """Of 5,000 texts of 60 KB, sixteen executors' shares at a time took 250 MB more."""
-    shell, counts, submit_all = alone._shell, [], type(alone._shell).submit_all
+@pytest.fixture
+def counts(alone, monkeypatch):
+    """How many calls each piece of a map has had."""
+    found, submit_all = [], type(alone._shell).submit_all
 
     def counting(self, calls, futures, left):
-        counts.append(len(calls))
+        found.append(len(calls))
         submit_all(self, calls, futures, left)
 
-    monkeypatch.setattr(type(shell), "submit_all", counting)
-    monkeypatch.setattr(shell.core.dispatcher, "volley_max", 512)
+    monkeypatch.setattr(type(alone._shell), "submit_all", counting)
+    return found
+
+
+@pytest.mark.parametrize(
+    ("length", "step", "most"),
+    [(20_000, 0, 105), (600_000, 0, 4), (20_000, 1, 1)],
+    ids=["same", "large", "others"],
+)
+def test_rows_with_the_same_array_leave_together_unless_it_is_large(alone, counts, length, step, most):
+    """Each went by itself, which took longer than a call of 0.1 ms."""
+    arrays = [np.full(length, 7.0 + step * number) for number in range(300 * step)] or [
+        np.full(length, 7.0)
+    ] * 300
+    add = alone.function(lambda number, array: number + array[-1], name="add_last")
+    assert cb.gather(add.map(range(300), arrays), timeout=60) == [7 + (1 + step) * n for n in range(300)]
+    assert max(counts) == most
+
+
+@pytest.mark.parametrize(("length", "most"), [(10, 512), (20_000, 128)])
+def test_fewer_rows_of_a_map_are_encoded_ahead_if_they_are_large(alone, counts, monkeypatch, length, most):
+    """Of 5,000 texts of 60 KB, sixteen executors' shares at a time took 250 MB more."""
+    monkeypatch.setattr(alone._shell.core.dispatcher, "volley_max", 512)
     monkeypatch.setattr("cloudburst_runtime.client.dispatch._volley_for", lambda _: 512)
     texts = [str(number).zfill(length) for number in range(1_100)]
     assert cb.gather(alone.function(len, name="length").map(texts), timeout=60) == [length] * 1_100
