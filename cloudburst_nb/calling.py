@@ -56,7 +56,7 @@ TOGETHER_MIN = 32
 WEIGHED_EVERY, TOGETHER_BYTES_MAX = 128, 1 << 20
 """After each so many, no more are added if they have about so many bytes: until they leave, copies."""
 COMPARED_BYTES_MAX = 1 << 24
-"""Nor to those that get the same large value: each is compared, which takes a millisecond for so many."""
+"""Calls with the same large value leave at so many bytes: to compare these takes a millisecond or two."""
 _NO_NODES: list[str] = []
 _AT_HAND = frozenset(
     map(
@@ -255,9 +255,10 @@ class Caller(Connection):
             calls.append(call)
             plain.append(future)
             if packed.value.shared is not None:
-                places, series.places = series.places, packed.value.shared.places
-                if places != series.places or len(calls) * packed.value.nbytes > COMPARED_BYTES_MAX:
-                    break  # a new one leaves now: before the last is encoded, its memory may be free again
+                # A new one leaves now: before the last is encoded, its memory may be free again.
+                is_new = series.note_places(packed.value.shared.places)
+                if is_new or len(calls) * packed.value.nbytes > COMPARED_BYTES_MAX:
+                    break
             elif not len(calls) % WEIGHED_EVERY and len(calls) * packed.value.nbytes > TOGETHER_BYTES_MAX:
                 break
         if calls:

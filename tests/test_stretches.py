@@ -71,6 +71,27 @@ def test_tiny_calls_are_not_offered_for_the_slow_one_before_them():
     assert not offers(executor.calls(*range(1, 5_000)))
 
 
+def test_a_slow_call_before_them_does_not_put_the_offer_off():
+    """The mean of the runs was above a millisecond for a second."""
+    executor = Executor()
+    executor.calls(0, plan=G)
+    executor.ran(2_000.0)
+    began, effects = executor.now, executor.calls(*range(1, 2_000))
+    while not offers(effects):
+        effects = executor.ran(0.5)
+    assert executor.now - began < 10.0
+
+
+def test_slow_calls_among_them_count_as_what_they_take():
+    """A thief got 25 s of them."""
+    executor = Executor()
+    warm(executor, 50.0, G), warm(executor, 0.1)
+    executor.calls(*range(1, 100))
+    executor.calls(*range(100, 1_000), plan=G)
+    assert offers(executor.ran(0.1)) == [(["f", "g"], True)]
+    assert [number for number in gone(steal(executor, ["f", "g"])) if number >= 100] == [100, 101]
+
+
 def test_the_offer_is_repeated_only_when_it_no_longer_holds():
     executor, _ = flowing(5_000, 0.1)
     began = executor.now
@@ -80,13 +101,13 @@ def test_the_offer_is_repeated_only_when_it_no_longer_holds():
 
 
 @settings(max_examples=25)
-@given(st.integers(400, 6_000), st.sampled_from([0.03, 0.1, 0.25, 0.8]))
+@given(st.integers(800, 6_000), st.sampled_from([0.05, 0.1, 0.25, 0.8]))
 def test_a_thief_gets_the_next_ones_and_no_more_than_half(count, run_ms):
     executor, _ = flowing(count, run_ms)
     before = executor.queue()
     taken = gone(steal(executor))
     assert taken + executor.queue() == before
-    assert len(taken) <= min(len(before) // 2, SHARE_MAX, 1.02 * SHARE_MS / run_ms)
+    assert len(taken) == pytest.approx(min(len(before) // 2, SHARE_MAX, SHARE_MS / run_ms), rel=0.02)
 
 
 def test_they_go_in_one_message_and_the_rest_is_offered_again():

@@ -53,14 +53,12 @@ class Series:
         Whether the last one had some apart from definitions.
     rebinds
         Whether any had a function that assigns to its closure: each cast would have cells of its own.
-    places
-        Where the last one lies that was put into shared memory, for who makes the calls.
     """
 
     def __init__(self) -> None:
         self.checked: Checked = {}
         self.has_code = self.rebinds = False
-        self.places: object = None
+        self._places: object = None
         self._seen: dict[tuple[object, ...], int] = {}
         """How many rows with this code had some of it apart from definitions."""
         self._last: tuple[object, ...] = ()
@@ -85,6 +83,11 @@ class Series:
         self.rebinds |= pickler.rebinds
         if self.has_code and self._last and not self._is_full():
             self._seen[self._last] = self._seen.get(self._last, 0) + 1
+
+    def note_places(self, places: object) -> bool:
+        """A row lies there in shared memory; whether that is elsewhere than the last such row."""
+        is_new, self._places = places != self._places, places
+        return is_new
 
     def _is_full(self) -> bool:
         return len(self._preambles) >= PREAMBLES_MAX or self._bytes >= PREAMBLES_BYTES_MAX

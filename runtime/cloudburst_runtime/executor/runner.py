@@ -24,13 +24,12 @@ from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import SetTimer
 from cloudburst_runtime.executor.batches import Batches
 from cloudburst_runtime.executor.chunks import Chunks
-from cloudburst_runtime.executor.functions import function_names, has_one_chance
+from cloudburst_runtime.executor.functions import function_names, has_one_chance, name_of
 from cloudburst_runtime.executor.load import AHEAD_MAX, LoadWatch
 from cloudburst_runtime.executor.outgoing import news
 from cloudburst_runtime.executor.pace import QUICK_MS, Pace, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.stealing import Stealing
-from cloudburst_runtime.executor.stretches import may_move
 from cloudburst_runtime.executor.tasks import Execute, Nest, Outcome, TakeBack, Task, TooDeep, is_prompt
 from cloudburst_runtime.ids import Millis, PeerName
 
@@ -172,13 +171,14 @@ class Runner:
         """Whether it is to be expected that a task is over in a moment."""
         return task.function is not None and task.function.name in self.pace.quick
 
-    def next_ms(self) -> Millis:
-        """How long each of the next tasks should take, if they are quick; else 0."""
-        task = next(iter(self.queue), None)
-        if task is None or not may_move(task):
-            return 0.0
-        each_ms = min(self.mean_run_ms, self._short.each_ms.get(task.header.plan, inf))
-        return each_ms if each_ms < QUICK_MS else 0.0
+    def expected_ms(self, task: Task) -> Millis:
+        """How long a task should take. The mean is the last resort: it is long in forgetting a slow run."""
+        plan = task.header.plan
+        if own_ms := self._short.each_ms.get(plan) or self.chunks.each_ms.get(plan):
+            return own_ms
+        if self.is_quick(task):
+            return self.mean_run_ms
+        return self.pace.took_ms.get(name_of(task), self.mean_run_ms)
 
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""

@@ -112,7 +112,7 @@ class Stealing:
             return []
         if now < max(self._stretch_holds_until, self._holds_until, self._quiet_until):
             return []
-        is_likely = stretches.is_likely(count, runner.next_ms(), worth_ms)
+        is_likely = stretches.is_likely(count, stretches.next_ms(runner.queue, runner.expected_ms), worth_ms)
         return self._tell_stretch(runner, now) if is_likely else []
 
     def note_elsewhere(self, client: PeerName, count: int, now: Millis) -> None:
@@ -145,7 +145,8 @@ class Stealing:
         movable = [] if only_lags else self._movable(runner, now)
         if not movable and (stretch := self._stretch(message, runner)):
             holds = now <= max(self._holds_until, self._stretch_holds_until)
-            return _take(runner, set(map(id, stretch))) if holds else [], self._tell_stretch(runner, now)
+            stolen = _take(runner, set(map(id, stretch))) if holds else []
+            return stolen, self._tell_stretch(runner, now)
         if only_lags:
             return [], self._tell(Backlog(runner.queue.count, [], []), now) + self._look_again(now)
         if now > self._holds_until:
@@ -170,7 +171,7 @@ class Stealing:
 
     def _stretch(self, message: Steal, runner: Runner) -> list[Task]:
         worth_ms = ASKED_SHARE * self._stretch_ms
-        return self._allowed(stretches.share(runner.queue, runner.next_ms(), worth_ms), message)
+        return self._allowed(stretches.share(runner.queue, runner.expected_ms, worth_ms), message)
 
     def _only_lags(self, runner: Runner, now: Millis) -> bool:
         """Whether a run seems slow though no call of it is: it waits for a processor, or for the thread that
@@ -200,7 +201,7 @@ class Stealing:
         """Unlike another offer, it does not put off that of what comes to wait behind a slow run."""
         self._holds_until, self._stretch_holds_until, self.is_asked = 0.0, now + OFFER_MS, True
         backlog = self._backlog_of(list(filter(may_move, islice(runner.queue, STOLEN_MAX))), runner)
-        backlog.short = runner.next_ms() < self._short_ms
+        backlog.short = 0 < stretches.next_ms(runner.queue, runner.expected_ms) < self._short_ms
         return [Send(NODE, backlog)]
 
     def _is_slow(self, runner: Runner, now: Millis) -> bool:

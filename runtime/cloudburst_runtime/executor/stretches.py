@@ -10,15 +10,19 @@ calls that one executor has may be the longer ones. No single call is slow then,
 from __future__ import annotations
 
 from bisect import bisect
+from collections.abc import Callable
 from itertools import accumulate, islice, takewhile
 
 from cloudburst_runtime.executor.outgoing import copied_bytes
+from cloudburst_runtime.executor.pace import QUICK_MS
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import Millis
 
+Expected = Callable[[Task], Millis]
+
 SHARE_MS, SHARE_MAX = 100.0, 2_000
-"""What a thief gets at once; nothing runs here while that is packed."""
+"""What a thief gets at once, or one task more; nothing runs here while that is packed."""
 
 HEAVY_BYTES = 1 << 20
 """No more than this goes through a socket for one theft: to send it may take longer than to wait."""
@@ -43,12 +47,22 @@ def is_likely(waiting: int, each_ms: Millis, worth_ms: Millis) -> bool:
     return waiting // 2 * (each_ms - CALL_MS) > worth_ms
 
 
-def share(queue: Queue, each_ms: Millis, worth_ms: Millis) -> list[Task]:
+def next_ms(queue: Queue, expected_ms: Expected) -> Millis:
+    """How long the next task should take, if it may begin one; else 0."""
+    task = next(iter(queue), None)
+    each_ms = expected_ms(task) if task is not None and may_move(task) else 0.0
+    return each_ms if each_ms < QUICK_MS else 0.0
+
+
+def share(queue: Queue, expected_ms: Expected, worth_ms: Millis) -> list[Task]:
     """The next tasks, for a thief; none unless that saves so much."""
-    if not is_likely(queue.count, each_ms, worth_ms):
+    if not is_likely(queue.count, each_ms := next_ms(queue, expected_ms), worth_ms):
         return []
     most = min(queue.count // 2, SHARE_MAX, int(SHARE_MS / each_ms))
     tasks = list(takewhile(may_move, islice(queue, most)))
-    del tasks[bisect(list(accumulate(map(copied_bytes, tasks))), HEAVY_BYTES) :]
+    sums_ms = [0.0, *accumulate(map(expected_ms, tasks))]
+    sums_bytes = list(accumulate(map(copied_bytes, tasks)))
+    del tasks[min(bisect(sums_ms, SHARE_MS), bisect(sums_bytes, HEAVY_BYTES)) :]
     messages = {id(task.header if task.plain and not task.is_sequel else task) for task in tasks}
-    return tasks if len(tasks) * (each_ms - CALL_MS) - len(messages) * MESSAGE_MS > worth_ms else []
+    saved_ms = sums_ms[len(tasks)] - len(tasks) * CALL_MS - len(messages) * MESSAGE_MS
+    return tasks if saved_ms > worth_ms else []

@@ -6,8 +6,8 @@ do not pass here: who was free a moment ago may be busy now, so that is never re
 A backlog is good for one thief, and each who is asked wakes up to answer. So of those that were free in vain
 the last time only a few are asked at first, and twice as many whenever that has not helped for a moment.
 
-Short calls are left where they are while as many executors are busy as there are cores: more would only take
-turns on these.
+Short calls are left where they are while as many executors as there are cores have told of a backlog, or were
+sent to one: more would only take turns on these. Who was free in vain meanwhile is asked at the next offer.
 
 ::
 
