@@ -101,13 +101,16 @@ def test_the_offer_is_repeated_only_when_it_no_longer_holds():
 
 
 @settings(max_examples=25)
-@given(st.integers(800, 6_000), st.sampled_from([0.05, 0.1, 0.25, 0.8]))
+@given(st.integers(400, 6_000), st.sampled_from([0.03, 0.05, 0.1, 0.25, 0.8]))
 def test_a_thief_gets_the_next_ones_and_no_more_than_half(count, run_ms):
     executor, _ = flowing(count, run_ms)
     before = executor.queue()
     taken = gone(steal(executor))
     assert taken + executor.queue() == before
-    assert len(taken) == pytest.approx(min(len(before) // 2, SHARE_MAX, SHARE_MS / run_ms), rel=0.02)
+    most = min(len(before) // 2, SHARE_MAX, SHARE_MS / run_ms)
+    assert len(taken) <= min(len(before) // 2, SHARE_MAX, 1.02 * SHARE_MS / run_ms)
+    if count >= 800 and run_ms >= 0.05:  # fewer or shorter ones may not be worth it
+        assert len(taken) == pytest.approx(most, rel=0.02)
 
 
 def test_they_go_in_one_message_and_the_rest_is_offered_again():
