@@ -61,7 +61,7 @@ def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(too
 
 
 @pytest.mark.parametrize(("calls", "read"), [(1, 1), (4, 4), (20, READS_MAX * READ_BYTES // 30_100)])
-def test_calls_with_large_arguments_are_read_ahead_though_none_is_chosen(calls, read):
+def test_calls_with_large_arguments_are_read_on_though_none_is_chosen(calls, read):
     """Each read brought two, and only when these had run: no thief found any."""
     mine, theirs = socket.socketpair()
     with mine, theirs, closing(Hub("", Hello("e1", "executor", 0))) as hub:

@@ -140,7 +140,10 @@ class Stealing:
         return self._tell(backlog, now) if backlog.functions else []
 
     def on_steal(self, message: Steal, runner: Runner, now: Millis) -> tuple[list[Task], Effects]:
-        """Take a thief's share out of the queue: half, and all that are soon done. And tell what is left."""
+        """Take a thief's share out of the queue, and tell what is left.
+
+        Behind a slow run that is half, and all that are soon done; else a stretch, if there is one.
+        """
         only_lags = self._only_lags(runner, now)
         movable = [] if only_lags else self._movable(runner, now)
         if not movable and (stretch := self._stretch(message, runner)):

@@ -25,7 +25,8 @@ SHARE_MS, SHARE_MAX = 100.0, 2_000
 """What a thief gets at once, or one task more; nothing runs here while that is packed."""
 
 HEAVY_BYTES = 1 << 20
-"""No more than this goes through a socket for one theft: to send it may take longer than to wait."""
+"""No stretch takes more than this through a socket, and no task that is stolen from behind a slow one: to
+send it may take longer than to wait."""
 
 CALL_MS, MESSAGE_MS = 0.02, 0.1
 """What it takes to hand a task over, and besides for each message: that is a convoy, or a single task."""
@@ -48,7 +49,7 @@ def is_likely(waiting: int, each_ms: Millis, worth_ms: Millis) -> bool:
 
 
 def next_ms(queue: Queue, expected_ms: Expected) -> Millis:
-    """How long the next task should take, if it may begin one; else 0."""
+    """How long the next task should take, if it is quick and may move; else 0."""
     task = next(iter(queue), None)
     each_ms = expected_ms(task) if task is not None and may_move(task) else 0.0
     return each_ms if each_ms < QUICK_MS else 0.0

@@ -9,7 +9,7 @@ from cloudburst_runtime.executor.arrears import LOOK_MS, Arrears
 from cloudburst_runtime.ids import Millis
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import Loop
-from cloudburst_runtime.shell.rows import SILENT_MS, read_ahead
+from cloudburst_runtime.shell.rows import SILENT_MS, read_on
 from cloudburst_runtime.shell.slate import Slate
 
 
@@ -29,7 +29,7 @@ class CatchingUp:
         may be only what had come before the interpreter was kept: how long the code ran counts as well.
         """
         read_at = self._loop.read_at
-        read_ahead(self._loop)
+        read_on(self._loop)
         if now > min(read_at, began) + SILENT_MS:
             self.catch_up()
 

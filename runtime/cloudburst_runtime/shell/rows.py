@@ -32,7 +32,7 @@ READS_MAX = 4
 """So many reads take what a socket holds."""
 
 
-def read_ahead(loop: Loop) -> None:
+def read_on(loop: Loop) -> None:
     """Look for messages between two calls. One read brings two calls with arguments of 30 KB: the others
     would wait in the socket and at their client, where they make no row and no thief finds them."""
     for _ in range(READS_MAX):
@@ -100,7 +100,7 @@ class Rows:
             if (now := now_ms()) > began + SILENT_MS:
                 self._loop.fire_due()  # which takes the rest back: that may have been made elsewhere
             elif now > self._loop.read_at + LOOK_MS:
-                read_ahead(self._loop)
+                read_on(self._loop)
 
     def take_back(self) -> None:
         """Carry out `TakeBack`, in whichever thread."""
