@@ -13,7 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, pieces_in, stands_out
+from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, pieces_in, standing_out
 from cloudburst_runtime.values import Value, decode, decode_own, encode, with_ends_apart
 
 LONG = bytes(range(256)) * (LONG_BYTES_MIN // 256)
@@ -159,17 +159,24 @@ def test_what_it_says_of_names_is_no_name() -> None:
 def test_only_few_parts_are_looked_at() -> None:
     endless: list[Any] = []
     endless.append(endless)
-    assert not stands_out(endless, [bytes])
-    assert not stands_out([None] + [LONG] * FEW, [bytes])
+    assert standing_out([endless], [range]) is None
+    endless *= FEW + 1
+    assert standing_out([endless], [range]) is None
+    assert standing_out([[None] + [range(1)] * FEW], [range]) is None
     assert decode(encode([LONG, None])) == [LONG, None]
 
 
+@pytest.mark.parametrize("count", [1, FEW + 1])
 @pytest.mark.parametrize("holder", [list, lambda rows: dict(enumerate(rows))])
-def test_many_objects_of_the_notebook_are_pickled_once(monkeypatch: pytest.MonkeyPatch, holder: Any) -> None:
+def test_objects_of_the_notebook_are_pickled_once(
+    monkeypatch: pytest.MonkeyPatch, holder: Any, count: int
+) -> None:
     row = type("Row", (), {"__module__": "__main__"})
     monkeypatch.setattr("cloudburst_runtime.by_name.dumps", lambda *_: pytest.fail("by name, in vain"))
-    rows = holder(row() for _ in range(FEW + 1))
-    assert type(decode(encode(((rows,), {})))[0][0][FEW]) is row
+    rows = holder(row() for _ in range(count))
+    assert type(decode(encode(((rows,), {})))[0][0][count - 1]) is row
+    assert type(decode(encode(row()))) is row
+    assert type(decode(encode([(n, row()) for n in range(count)]))[-1][1]) is row
 
 
 def test_mere_data_are_not_searched_for_the_notebooks_code(monkeypatch: pytest.MonkeyPatch) -> None:

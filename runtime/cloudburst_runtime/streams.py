@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import io
 import pickle
-from collections.abc import Container, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Any
 
 from .uncollected import uncollected
@@ -26,26 +26,37 @@ FEW = 8
 DEEP = 3
 """How deep to look: arguments are in a tuple in a tuple."""
 
+_SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
 _LOOKED_INTO = frozenset((tuple, list, dict))
 _write = io.BytesIO.write
 
 
-def stands_out(value: Any, kinds: Container[type], module: str = "", depth: int = DEEP) -> bool:
-    """Whether a value has an object of one of these types, or many objects of which the first is of a class
-    in this module: most have none of it, and one look. Of many, the first alone is looked at."""
-    kind = type(value)
-    if kind not in _LOOKED_INTO or not depth:
-        return kind in kinds
-    if len(value) > FEW:
-        first = next(iter(value.values() if kind is dict else value), None)
-        if type(first) in _LOOKED_INTO:  # rows, which are likely to be alike
-            return bool(kinds and first and len(first) <= FEW) and stands_out(first, kinds, "", 1)
-        return type(first) in kinds or (bool(module) and getattr(type(first), "__module__", None) == module)
-    for part in value.values() if kind is dict else value:  # each value that is sent comes by here
+def standing_out(parts: Iterable[Any], kinds: Container[type], depth: int = DEEP) -> type | None:
+    """The type of the first object among or in these parts that is of ``kinds``, or of a notebook's class:
+    most values have none, and one look. Of many parts, the first alone is looked at.
+
+    Examples
+    --------
+    >>> standing_out([{"a": (1, range(3))}], [range]), standing_out([[1] * FEW + [range(3)]], [range])
+    (<class 'range'>, None)
+    """
+    for part in parts:  # each value that is sent comes by here
         kind = type(part)
-        if (part and stands_out(part, kinds, module, depth - 1)) if kind in _LOOKED_INTO else kind in kinds:
-            return True
-    return False
+        if kind in _SIMPLE:
+            continue
+        if kind not in _LOOKED_INTO:
+            if kind in kinds or getattr(kind, "__module__", None) == "__main__":
+                return kind
+        elif part and depth:
+            inner = part.values() if kind is dict else part
+            if len(part) <= FEW:
+                found = standing_out(inner, kinds, depth - 1)
+            else:  # rows, which are likely to be alike
+                first: Any = next(iter(inner), None)
+                found = standing_out((first,), kinds, int(type(first) in _LOOKED_INTO and len(first) <= FEW))
+            if found is not None:
+                return found
+    return None
 
 
 class File(io.BytesIO):

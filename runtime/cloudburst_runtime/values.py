@@ -33,7 +33,7 @@ from .segments import HUGE_BYTES, SHARED_BYTES_MIN
 from .series import Series
 from .shared import Shared
 from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
-from .streams import LONG_BYTES_MIN, File, stands_out
+from .streams import LONG_BYTES_MIN, File, standing_out
 
 Numbers = tuple[float | None, ...]
 """Arguments that are `NUMBERS`: nobody can change them."""
@@ -159,14 +159,16 @@ def encode(value: object, same_bytes: bool = False, series: Series | None = None
         return _in_parts(value)
     if not KINDS and "numpy" in sys.modules:
         learn()
-    is_notable = stands_out(value, KINDS, "__main__")
-    if is_notable and (found := spelled(value)) is not None:
-        return _whole(*found)
-    if (series and (series.checked or series.has_code)) or (is_notable and stands_out(value, (), "__main__")):
+    kind = standing_out((value,), KINDS)
+    if has_arrays := kind in KINDS:
+        if (found := spelled(value)) is not None:
+            return _whole(*found)
+        kind = standing_out((value,), ())
+    if kind is not None or (series and (series.checked or series.has_code)):
         return encode_by_value(value, series)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
     try:
-        file, kinds = by_name.dumps(value, collector(buffers), REDUCERS if is_notable else None, same_bytes)
+        file, kinds = by_name.dumps(value, collector(buffers), REDUCERS if has_arrays else None, same_bytes)
     except REFUSALS:  # lambdas, closures, anything that pickle finds no name for
         return encode_by_value(value, series)
     except Exception as error:
