@@ -241,7 +241,7 @@ def test_after_a_row_without_a_definition_the_next_is_pickled_the_plain_way() ->
     for _ in range(4):
         encode(value, series=series)
     assert series.checked
-    encode({"plain": 1}, series=series)
+    encode({"plain": [*range(99)]}, series=series)
     assert not series.checked
 
 

@@ -13,7 +13,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.streams import FEW, LONG_BYTES_MIN, PIECES_MAX, pieces_in, standing_out
+from cloudburst_runtime.glance import FEW
+from cloudburst_runtime.streams import LONG_BYTES_MIN, PIECES_MAX, pieces_in
 from cloudburst_runtime.values import Value, decode, decode_own, encode, with_ends_apart
 
 LONG = bytes(range(256)) * (LONG_BYTES_MIN // 256)
@@ -156,13 +157,7 @@ def test_what_it_says_of_names_is_no_name() -> None:
     assert encode(text).buffers[1].nbytes == len(text)
 
 
-def test_only_few_parts_are_looked_at() -> None:
-    endless: list[Any] = []
-    endless.append(endless)
-    assert standing_out([endless], [range]) is None
-    endless *= FEW + 1
-    assert standing_out([endless], [range]) is None
-    assert standing_out([[None] + [range(1)] * FEW], [range]) is None
+def test_a_long_text_may_be_beside_few_parts() -> None:
     assert decode(encode([LONG, None])) == [LONG, None]
 
 

@@ -18,10 +18,10 @@ from itertools import chain
 from typing import Any
 
 from . import unbuffered
+from .glance import FEW, NUMBERS
 from .imported import imported
 from .reducers import Reducer
 from .scalars import FLOATS, INTEGERS
-from .streams import DEEP, FEW
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""
@@ -30,8 +30,9 @@ TEXT_CHARACTERS_MAX = 256
 ARRAY_BYTES_MAX = 1 << 30
 """A row of an array is read as one element, and NumPy has none of 2 GB."""
 
-NUMBERS = frozenset((type(None), bool, int, float))
-"""Types whose pickle has neither names nor buffers."""
+DEEP = 3
+"""How deep to spell: arguments are in a tuple in a tuple."""
+
 KINDS: dict[type, bytes] = {}
 """NumPy's types that are spelled, and what names the function that makes each; see `learn`."""
 REDUCERS: dict[type, Reducer] = {}

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import io
 import pickle
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from .uncollected import uncollected
@@ -21,42 +21,7 @@ LONG_BYTES_MIN = 1 << 17
 PIECES_MAX = 15
 """A `File` that would have more gives one."""
 
-FEW = 8
-"""Longer tuples, lists and dicts are not gone through."""
-DEEP = 3
-"""How deep to look: arguments are in a tuple in a tuple."""
-
-_SIMPLE = frozenset((type(None), bool, int, float, str, bytes))
-_LOOKED_INTO = frozenset((tuple, list, dict))
 _write = io.BytesIO.write
-
-
-def standing_out(parts: Iterable[Any], kinds: Container[type], depth: int = DEEP) -> type | None:
-    """The type of the first object among or in these parts that is of ``kinds``, or of a notebook's class:
-    most values have none, and one look. Of many parts, the first alone is looked at.
-
-    Examples
-    --------
-    >>> standing_out([{"a": (1, range(3))}], [range]), standing_out([[1] * FEW + [range(3)]], [range])
-    (<class 'range'>, None)
-    """
-    for part in parts:  # each value that is sent comes by here
-        kind = type(part)
-        if kind in _SIMPLE:
-            continue
-        if kind not in _LOOKED_INTO:
-            if kind in kinds or getattr(kind, "__module__", None) == "__main__":
-                return kind
-        elif part and depth:
-            inner = part.values() if kind is dict else part
-            if len(part) <= FEW:
-                found = standing_out(inner, kinds, depth - 1)
-            else:  # rows, which are likely to be alike
-                first: Any = next(iter(inner), None)
-                found = standing_out((first,), kinds, int(type(first) in _LOOKED_INTO and len(first) <= FEW))
-            if found is not None:
-                return found
-    return None
 
 
 class File(io.BytesIO):

@@ -24,6 +24,7 @@ import msgspec
 from . import arrays, by_name, mutators, parted, streams
 from .by_value import BY_VALUE, MAIN, ValuePickler, dumps_by_value
 from .errors import SerializationError, fails
+from .glance import NUMBERS, Small, glance
 from .imported import imported
 from .mutables import Unsteady
 from .named import refers_to
@@ -32,8 +33,8 @@ from .reads import captured
 from .segments import HUGE_BYTES, SHARED_BYTES_MIN
 from .series import Series
 from .shared import Shared
-from .spelling import KINDS, NUMBERS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
-from .streams import LONG_BYTES_MIN, File, standing_out
+from .spelling import KINDS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
+from .streams import LONG_BYTES_MIN, File
 
 Numbers = tuple[float | None, ...]
 """Arguments that are `NUMBERS`: nobody can change them."""
@@ -159,11 +160,13 @@ def encode(value: object, same_bytes: bool = False, series: Series | None = None
         return _in_parts(value)
     if not KINDS and "numpy" in sys.modules:
         learn()
-    kind = standing_out((value,), KINDS)
+    kind = glance(value, KINDS)
+    if kind is Small:
+        return _whole(pickle.dumps(value, 5), NO_BUFFERS)
     if has_arrays := kind in KINDS:
         if (found := spelled(value)) is not None:
             return _whole(*found)
-        kind = standing_out((value,), ())
+        kind = glance(value, ())
     if kind is not None or (series and (series.checked or series.has_code)):
         return encode_by_value(value, series)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []
