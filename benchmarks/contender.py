@@ -185,6 +185,10 @@ class Contender:
         """A no-op for so many elements by the system's own ``map``; the time of one."""
         return None
 
+    def mapped_files(self, count: int, size: int) -> Probe | None:
+        """The length of each of so many bytes objects of this size, likewise; the time of one."""
+        return None
+
     def arrays(self, size: int, state: str) -> Probe | None:
         """The sum of ten arrays of so many bytes by a function; ``"cold"``: new ones each time."""
         return None

@@ -334,6 +334,10 @@ class Cloudburst(Programs, State, Data, Deaths, Notebook):
         same, gather = self.same, self.cb.gather
         return timed(lambda: gather(same.map(range(count))), expect=list(range(count)), each=count)
 
+    def mapped_files(self, count: int, size: int) -> Probe:
+        length, files = self._function("len", len), work.files(count, size)
+        return timed(lambda: self.cb.gather(length.map(files)), expect=[size] * count, each=count)
+
     def mapped_in_session(self, count: int) -> Probe:
         def once() -> Any:
             with self.cb.session("dsc"):

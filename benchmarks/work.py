@@ -127,6 +127,11 @@ def value_of(size: int, as_bytes: bool = False) -> Any:
     return bytes(size) if as_bytes or size < BYTES_MAX_PLAIN else numpy.ones(size // 8)
 
 
+def files(count: int, size: int) -> list[bytes]:
+    """The contents of so many files of so many bytes, each another."""
+    return [number.to_bytes(8) * (size // 8) for number in range(count)]
+
+
 KINDS = "columns", "dates", "a masked array", "bytes in an object", "nested records", "files"
 
 

@@ -53,8 +53,8 @@ ByNode = dict[str | None, tuple[tuple[Any, ...], dict[str, Any]]]
 KINDS = ("function", "dag")
 TOGETHER_MIN = 32
 """So few calls of a ``map`` are sent in one piece at first, or the executors would wait for them."""
-WEIGHED_EVERY, TOGETHER_BYTES_MAX = 128, 1 << 20
-"""After each so many, no more are added if they have about so many bytes: until they leave, copies."""
+TOGETHER_BYTES_MAX = 1 << 20
+"""No more are added to those that have about so many bytes: their memory is to serve later ones."""
 COMPARED_BYTES_MAX = 1 << 24
 """Calls with the same large value leave at so many bytes: to compare these takes a millisecond or two."""
 _NO_NODES: list[str] = []
@@ -254,12 +254,13 @@ class Caller(Connection):
                 continue
             calls.append(call)
             plain.append(future)
-            if packed.value.shared is not None:
+            value = packed.value
+            if value.shared is not None:
                 # A new one leaves now: before the last is encoded, its memory may be free again.
-                is_new = series.note_places(packed.value.shared.places)
-                if is_new or len(calls) * packed.value.nbytes > COMPARED_BYTES_MAX:
+                is_new = series.note_places(value.shared.places)
+                if is_new or len(calls) * value.nbytes > COMPARED_BYTES_MAX:
                     break
-            elif not len(calls) % WEIGHED_EVERY and len(calls) * packed.value.nbytes > TOGETHER_BYTES_MAX:
+            elif len(calls) * (value.nbytes if value.buffers else len(value.data)) > TOGETHER_BYTES_MAX:
                 break
         if calls:
             self._shell.submit_all(calls, plain, max(0, left - len(futures)))

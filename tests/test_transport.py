@@ -15,6 +15,7 @@ from cloudburst_runtime import messages
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Done, Entry, Failed, Failure, Hello, Message, Reported, Update, Wire
+from cloudburst_runtime.shell.connection import READ_BYTES, SOCKET_BYTES, Connection
 from cloudburst_runtime.shell.transport import BATCHED_BYTES_MAX, Hub
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
@@ -250,6 +251,55 @@ def test_who_does_not_read_is_sent_no_more_values_of_the_keys_that_he_holds(
         store.collect(store.wait(0.0))
     assert ready[1].message.entry == Entry(0, value, {"node": 1})
     assert ready[-1].message == Update(1, 100, 100, "k", Entry(0, None, {"node": 100}), base={"node": 100})
+
+
+@pytest.fixture
+def ends() -> Iterator[tuple[Connection, Connection]]:
+    one, other = socket.socketpair()
+    with one, other:
+        one.setblocking(False)
+        other.setblocking(False)
+        yield Connection(one, "e1"), Connection(other, "c1")
+
+
+def fill(connection: Connection, size: int) -> bytes:
+    """Send messages of about this size until the socket takes no more; returns one."""
+    data = frame(Failed(1, Failure("x", "y" * size)))
+    while not connection.out:
+        connection.send(data)
+    return data
+
+
+def test_a_connection_has_more_room_than_a_socket_has_by_itself(ends: tuple[Connection, Connection]) -> None:
+    with socket.socket(socket.AF_UNIX) as plain:
+        rooms = [each.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF) for each in (plain, ends[0].sock)]
+    assert rooms[1] > rooms[0] or rooms[0] >= SOCKET_BYTES // 2
+
+
+def test_with_a_long_message_goes_what_has_waited(ends: tuple[Connection, Connection]) -> None:
+    """It all waited until the last row of a map was encoded, and took as much memory again."""
+    sender, reader = ends
+    data = fill(sender, 50_000)
+    for _ in range(50):
+        while reader.receive():
+            pass
+        assert sender.send(data)
+        assert len(sender.out) <= 2
+    fill(sender, 50_000)
+    reader.sock.close()
+    assert not sender.send(data)
+
+
+@pytest.mark.parametrize(("size", "is_more"), [(2_000, False), (50_000, True)])
+def test_more_is_read_at_once_of_long_messages(
+    ends: tuple[Connection, Connection], size: int, is_more: bool
+) -> None:
+    sender, reader = ends
+    fill(sender, size)
+    reader.receive()
+    before = reader.read
+    reader.receive()
+    assert (reader.read - before > READ_BYTES) == is_more
 
 
 def test_a_large_message_is_under_way_until_it_is_read(hubs: Callable[[str], Hub]) -> None:

@@ -10,6 +10,7 @@ GROUP = "Throughput"
 COUNT, COUNT_QUICK = 2_000, 500
 CLIENTS = 4
 WEB = 500
+FILES, FILE_BYTES = 500, 50_000
 OURS_ALONE = (
     ("map over {:,} references", "mapped_keys", "element"),
     ("{:,} calls of a chain of two", "chains", "call"),
@@ -71,6 +72,14 @@ def web(effort: Effort) -> list[Case]:
     name = f"{WEB} times add(increment(x), square(x)) by futures"
     limit = messages_limit("flood", 3 * WEB)
     return [] if effort.quick else [Case(GROUP, name, "web", (WEB,), each="call", **limit)]
+
+
+@cases_of
+def files(effort: Effort) -> list[Case]:
+    """Arguments that are too small for shared memory, and too large to go many in a message."""
+    name, limit = f"map over {FILES} files of {FILE_BYTES // 1_000} KB", ("copy", (FILE_BYTES,))
+    case = Case(GROUP, name, "mapped_files", (FILES, FILE_BYTES), each="element", limit=limit)
+    return [] if effort.quick else [case]
 
 
 @cases_of

@@ -143,6 +143,9 @@ cluster.stop_cluster_sync()
     def beside_map(self, count: int, seconds: float) -> Probe | None:
         return amid_map(self, "ipyparallel", self._stations, self.noop(), [seconds] * count)
 
+    def mapped_files(self, count: int, size: int) -> Probe:
+        return timed(self._in_chunks(len, work.files(count, size)), expect=[size] * count, each=count)
+
     def mapped(self, count: int) -> Probe:
         return timed(self._in_chunks(work.same, range(count)), expect=list(range(count)), each=count)
 

@@ -99,6 +99,9 @@ class Pool(Contender):
     def shuffle(self, width: int, size: int) -> Probe:
         return programs.shuffling_by(self.pool.map, width, size)
 
+    def mapped_files(self, count: int, size: int) -> Probe:
+        return timed(self._in_chunks(len, work.files(count, size)), expect=[size] * count, each=count)
+
     def mapped(self, count: int) -> Probe:
         return timed(self._in_chunks(work.same, range(count)), expect=list(range(count)), each=count)
 

@@ -328,6 +328,11 @@ ray.shutdown()
         """Calls from several client processes."""
         return shared(self, "ray", self._stations, clients, count)
 
+    def mapped_files(self, count: int, size: int) -> Probe:
+        dealt = list(zip(itertools.cycle(self.actors), work.files(count, size)))
+        once = lambda: self.ray.get([actor.apply.remote(len, file) for actor, file in dealt])  # noqa: E731
+        return timed(once, expect=[size] * count, each=count)
+
     def there_and_back(self, size: int, as_bytes: bool = False) -> Probe:
         get, actor, value = self.ray.get, self.actors[0], work.value_of(size, as_bytes)
         return timed(lambda: memoryview(get(actor.same.remote(value))).nbytes, expect=size)

@@ -203,7 +203,7 @@ def test_rows_with_the_same_array_leave_together_unless_it_is_large(alone, count
     assert max(counts) == most
 
 
-@pytest.mark.parametrize(("length", "most"), [(10, 512), (20_000, 128)])
+@pytest.mark.parametrize(("length", "most"), [(10, 512), (20_000, 53)])
 def test_fewer_rows_of_a_map_are_encoded_ahead_if_they_are_large(alone, counts, monkeypatch, length, most):
     """Of 5,000 texts of 60 KB, sixteen executors' shares at a time took 250 MB more."""
     monkeypatch.setattr(alone._shell.core.dispatcher, "volley_max", 512)

@@ -23,6 +23,11 @@ from cloudburst_runtime.shell import lines
 from cloudburst_runtime.wire import pack, unpack
 
 READ_BYTES = 65_536
+LONG_BYTES_MIN, LONG_READ_BYTES = 4_096, 262_144
+"""After so much of a message, more is read at once. As much of short ones would keep other peers waiting."""
+SOCKET_BYTES = 1 << 20
+"""So much the kernel is asked to take for a peer; it may allow less. What it does not take waits for this
+process to try again."""
 STRANGER_BYTES_MAX = 4096
 """The most that a connection may send as one message before it said Hello."""
 LARGE_BYTES = 131_072
@@ -63,6 +68,12 @@ def _room_for(length: int) -> bytearray | mmap.mmap:
         raise
 
 
+def _widen(sock: socket.socket) -> None:
+    """Ask for room for `SOCKET_BYTES`, of which Linux doubles the number. It takes no memory while unused."""
+    with contextlib.suppress(OSError):
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SOCKET_BYTES // 2)
+
+
 class Stream(Protocol):
     """What a connection needs of a socket."""
 
@@ -94,6 +105,8 @@ class Connection:
     )
 
     def __init__(self, sock: Stream, peer: PeerName = "") -> None:
+        if type(sock) is socket.socket:
+            _widen(sock)
         self.sock = sock
         self.peer = peer
         self.is_accepted = not peer
@@ -149,7 +162,7 @@ class Connection:
             return self._receive_large()
         try:
             if self.peer or type(self.sock) is not socket.socket:
-                data = self.sock.recv(READ_BYTES)
+                data = self.sock.recv(READ_BYTES if len(self.rest) < LONG_BYTES_MIN else LONG_READ_BYTES)
             else:
                 data, line = lines.accept(self.sock, READ_BYTES)
                 self.line = self.line or line
@@ -233,7 +246,7 @@ class Connection:
                 self.line.sent += len(data)
         if self.out:
             self.out.append(memoryview(data))
-            return True
+            return len(data) < LONG_BYTES_MIN or self.flush()  # or the peer idles while more are made
         try:
             sent = self.sock.send(data)
         except (BlockingIOError, InterruptedError):

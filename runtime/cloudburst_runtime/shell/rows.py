@@ -33,7 +33,7 @@ READS_MAX = 4
 
 
 def read_on(loop: Loop) -> None:
-    """Look for messages between two calls. One read brings two calls with arguments of 30 KB: the others
+    """Look for messages between two calls. One read brings a few calls with arguments of 30 KB: the others
     would wait in the socket and at their client, where they make no row and no thief finds them."""
     for _ in range(READS_MAX):
         loop.glance()
