@@ -16,9 +16,9 @@ from cloudburst_nb.future import CloudburstFuture
 from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_runtime.client.parts import Pick
-from cloudburst_runtime.glance import NUMBERS
 from cloudburst_runtime.messages import Args, Inline, Ref
 from cloudburst_runtime.texts import is_text
+from cloudburst_runtime.triage import NUMBERS
 from cloudburst_runtime.values import Value, encode, encode_numbers, explain
 
 if TYPE_CHECKING:

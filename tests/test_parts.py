@@ -170,7 +170,7 @@ def test_one_part_that_is_taken_again_and_again_is_no_reason_to_decode_the_whole
 
 def test_small_plain_items_are_not_looked_into_and_share_nothing(monkeypatch):
     same, looked_into = {"a": [1.5, b"\x93__main__"]}, []
-    monkeypatch.setattr(values, "glance", lambda value, _: looked_into.append(value))
+    monkeypatch.setattr(values, "triage", lambda value, _: looked_into.append(value))
     items = decode(encode(Parts([same, same, (), range(3), [4]])))
     assert (items, looked_into) == ([same, same, (), range(3), [4]], [range(3), [4]])
     assert items[0] is not items[1]

@@ -13,8 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cloudburst_runtime import spelling
-from cloudburst_runtime.glance import FEW
 from cloudburst_runtime.spelling import OUT_OF_BAND_BYTES_MIN, spelled
+from cloudburst_runtime.triage import FEW
 from cloudburst_runtime.values import Value, decode, decode_own, encode
 
 TYPES = "?", "i1", "u2", "i4", "i8", "u8", "f2", "f4", "f8", "g", "c16", ">f8", "M8[ns]", "S3", "U2", "i4,f8"

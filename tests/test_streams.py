@@ -13,8 +13,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from cloudburst_runtime import streams
-from cloudburst_runtime.glance import FEW
 from cloudburst_runtime.streams import LONG_BYTES_MIN, PIECES_MAX, pieces_in
+from cloudburst_runtime.triage import FEW
 from cloudburst_runtime.values import Value, decode, decode_own, encode, with_ends_apart
 
 LONG = bytes(range(256)) * (LONG_BYTES_MIN // 256)

@@ -18,10 +18,10 @@ from itertools import chain
 from typing import Any
 
 from . import unbuffered
-from .glance import FEW, NUMBERS
 from .imported import imported
 from .reducers import Reducer
 from .scalars import FLOATS, INTEGERS
+from .triage import FEW, NUMBERS
 
 OUT_OF_BAND_BYTES_MIN = 4096
 """A buffer below this is copied into the pickle: cheaper than a frame of its own."""

@@ -24,7 +24,6 @@ import msgspec
 from . import arrays, by_name, mutators, parted, streams
 from .by_value import BY_VALUE, MAIN, ValuePickler, dumps_by_value
 from .errors import SerializationError, fails
-from .glance import NUMBERS, Small, glance
 from .imported import imported
 from .mutables import Unsteady
 from .named import refers_to
@@ -35,6 +34,7 @@ from .series import Series
 from .shared import Shared
 from .spelling import KINDS, OUT_OF_BAND_BYTES_MIN, REDUCERS, collector, learn, spelled
 from .streams import LONG_BYTES_MIN, File
+from .triage import NUMBERS, Small, triage
 
 Numbers = tuple[float | None, ...]
 """Arguments that are `NUMBERS`: nobody can change them."""
@@ -140,7 +140,7 @@ def encode(value: object, same_bytes: bool = False, series: Series | None = None
 
     ``same_bytes``: a large part of it may be in other values, too, and is to be recognised by its bytes.
     ``series``: the same for values that are encoded one right after the other. After one with code by value
-    in it, the next goes by value at once.
+    in it, the next goes by value at once, unless it is `Small`.
 
     Raises
     ------
@@ -160,13 +160,13 @@ def encode(value: object, same_bytes: bool = False, series: Series | None = None
         return _in_parts(value)
     if not KINDS and "numpy" in sys.modules:
         learn()
-    kind = glance(value, KINDS)
+    kind = triage(value, KINDS)
     if kind is Small:
         return _whole(pickle.dumps(value, 5), NO_BUFFERS)
     if has_arrays := kind in KINDS:
         if (found := spelled(value)) is not None:
             return _whole(*found)
-        kind = glance(value, ())
+        kind = triage(value, ())
     if kind is not None or (series and (series.checked or series.has_code)):
         return encode_by_value(value, series)  # the notebook's objects: to try pickle doubles the time
     buffers: list[memoryview] = []

@@ -35,7 +35,6 @@ from cloudburst_runtime.executor.printed import Streams, flush_both
 from cloudburst_runtime.executor.seeding import Seeds
 from cloudburst_runtime.executor.tasks import LEFT_OUT, Outcome, Sessionless, Task, wanted_of
 from cloudburst_runtime.executor.whereabouts import Whereabouts
-from cloudburst_runtime.glance import NUMBERS
 from cloudburst_runtime.ids import TaskId
 from cloudburst_runtime.imported import imported
 from cloudburst_runtime.lattices import AnyLattice
@@ -43,6 +42,7 @@ from cloudburst_runtime.lattices.wrap import reveal
 from cloudburst_runtime.messages import Context, Failure, FunctionSpec
 from cloudburst_runtime.steady import monotonic
 from cloudburst_runtime.texts import sendable
+from cloudburst_runtime.triage import NUMBERS
 from cloudburst_runtime.values import Value, decode_own, encode, explain, size_of_number
 
 if TYPE_CHECKING:

@@ -1,7 +1,7 @@
 """One look at a value, which tells how it is best pickled.
 
-Law: it takes a bounded time, and runs no code of the user's. What it overlooks is pickled rightly all the
-same, only later; but `Small` is sure.
+Law: it takes a bounded time, and asks objects nothing but their types. What it overlooks is pickled rightly
+all the same, only later; but `Small` is sure.
 """
 
 from __future__ import annotations
@@ -23,15 +23,15 @@ class Small:
     """Stands for a few numbers and short texts in tuples, lists and dicts: ``pickle.dumps`` will do."""
 
 
-def glance(value: object, kinds: Container[type]) -> type | None:
+def triage(value: object, kinds: Container[type]) -> type | None:
     """The type of the first object in a value that is of ``kinds``, or of a notebook's class; else `Small`
     or None. Of many items the first alone is looked at: rows are likely to be alike.
 
     Examples
     --------
-    >>> glance({"a": (1, range(3))}, [range]), glance({"a": (1, "b")}, [range]) is Small
+    >>> triage({"a": (1, range(3))}, [range]), triage({"a": (1, "b")}, [range]) is Small
     (<class 'range'>, True)
-    >>> print(glance([1] * FEW + [range(3)], [range]))
+    >>> print(triage([1] * FEW + [range(3)], [range]))
     None
     """
     found: type | None = Small

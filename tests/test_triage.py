@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cloudburst_runtime.glance import FEW, PARTS_MAX, TEXT_LENGTH_MAX, Small, glance
 from cloudburst_runtime.streams import LONG_BYTES_MIN, pieces_in
+from cloudburst_runtime.triage import FEW, PARTS_MAX, TEXT_LENGTH_MAX, Small, triage
 from cloudburst_runtime.values import decode, encode
 from tests.test_growth import bytecodes
 
@@ -28,14 +28,14 @@ VALUES = st.recursive(
 
 @given(VALUES)
 def test_the_pickle_of_what_is_small_names_nothing(value: object) -> None:
-    if glance(value, ()) is Small:
+    if triage(value, ()) is Small:
         assert not any("GLOBAL" in step.name for step, _, _ in pickletools.genops(pickle.dumps(value, 5)))
 
 
 @pytest.mark.parametrize("hidden", [Own(), range(3), "a" * (TEXT_LENGTH_MAX + 1), bytes(TEXT_LENGTH_MAX + 1)])
 def test_what_is_not_gone_through_is_not_small(hidden: object) -> None:
     for value in ({hidden: 1}, [1] * FEW + [hidden], [[1] * FEW] * (FEW - 1) + [[hidden]]):
-        assert glance(value, ()) is not Small
+        assert triage(value, ()) is not Small
 
 
 @pytest.mark.parametrize("value", [(("a.txt", 1), {"how": None}), {"id": 1, "tags": ["a", b"b"]}, [], ()])
@@ -60,12 +60,12 @@ def test_a_long_number_makes_a_long_pickle() -> None:
 
 def test_the_first_of_many_rows_is_looked_into() -> None:
     rows = [(number, numpy.ones(1)) for number in range(1_000)]
-    assert glance(((rows,), {}), [numpy.ndarray]) is numpy.ndarray
-    assert glance([None, *rows], [numpy.ndarray]) is None
+    assert triage(((rows,), {}), [numpy.ndarray]) is numpy.ndarray
+    assert triage([None, *rows], [numpy.ndarray]) is None
 
 
 @pytest.mark.parametrize("width", [1, FEW, FEW + 1, 10_000])
 def test_only_few_parts_are_looked_at(width: int) -> None:
     endless: list[Any] = []
     endless += [endless] * width
-    assert bytecodes(lambda: glance(endless, ())) < 100 * PARTS_MAX
+    assert bytecodes(lambda: triage(endless, ())) < 100 * PARTS_MAX
