@@ -22,7 +22,7 @@ KEYS = st.none() | st.integers() | st.text(max_size=3) | st.sampled_from([Own(),
 VALUES = st.recursive(
     KEYS | st.floats() | st.binary(max_size=3),
     lambda inner: st.lists(inner) | st.lists(inner).map(tuple) | st.dictionaries(KEYS, inner),
-    max_leaves=2 * PARTS_MAX,
+    max_leaves=30,
 )
 
 
@@ -34,7 +34,7 @@ def test_the_pickle_of_what_is_small_names_nothing(value: object) -> None:
 
 @pytest.mark.parametrize("hidden", [Own(), range(3), "a" * (TEXT_LENGTH_MAX + 1), bytes(TEXT_LENGTH_MAX + 1)])
 def test_what_is_not_gone_through_is_not_small(hidden: object) -> None:
-    for value in ({hidden: 1}, [1] * FEW + [hidden], [[1] * FEW] * (FEW - 1) + [[hidden]]):
+    for value in ({hidden: 1}, [1] * FEW + [hidden], [[[1] * FEW] * FEW] * (FEW - 1) + [[[hidden]]]):
         assert triage(value, ()) is not Small
 
 
@@ -62,6 +62,12 @@ def test_the_first_of_many_rows_is_looked_into() -> None:
     rows = [(number, numpy.ones(1)) for number in range(1_000)]
     assert triage(((rows,), {}), [numpy.ndarray]) is numpy.ndarray
     assert triage([None, *rows], [numpy.ndarray]) is None
+
+
+def test_many_arrays_are_found_behind_settings() -> None:
+    """Overlooked, they took twice as long."""
+    settings = dict.fromkeys("abcdefgh", (1, 2))
+    assert triage(((settings, settings, [numpy.ones(1)] * 99), {}), [numpy.ndarray]) is numpy.ndarray
 
 
 @pytest.mark.parametrize("width", [1, FEW, FEW + 1, 10_000])

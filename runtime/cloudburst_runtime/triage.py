@@ -13,8 +13,8 @@ NUMBERS = frozenset((type(None), bool, int, float))
 """Types whose pickle has neither names nor buffers."""
 FEW = 8
 """Longer tuples, lists and dicts are not gone through."""
-PARTS_MAX = 24
-"""Nor any, once so many parts were found: that would take as long as it is likely to save."""
+PARTS_MAX = 128
+"""Nor any, once so many parts were found: to look at each takes longer than to pickle it."""
 TEXT_LENGTH_MAX = 512
 """So many characters or bytes in each of them make no long pickle."""
 
