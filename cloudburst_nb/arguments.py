@@ -17,6 +17,7 @@ from cloudburst_nb.part import Part
 from cloudburst_nb.reference import CloudburstReference
 from cloudburst_runtime.client.parts import Pick
 from cloudburst_runtime.messages import Args, Inline, Ref
+from cloudburst_runtime.shell.repeats import REPEATED_BYTES_MIN
 from cloudburst_runtime.texts import is_text
 from cloudburst_runtime.triage import NUMBERS
 from cloudburst_runtime.values import Value, encode, encode_numbers, explain
@@ -203,7 +204,7 @@ def encode_arguments(
     try:
         # what many calls get lies there once (`repeats`)
         value = encode((args, kwargs), same_bytes=True, series=series)
-        return settled(value) if value.buffers else value
+        return settled(value) if value.buffers or len(value.data) >= REPEATED_BYTES_MIN else value
     except SerializationError:
         known = runtimes.state.known.get(name)
         raise SerializationError(_blame(name, known, args, kwargs)) from None

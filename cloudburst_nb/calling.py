@@ -54,7 +54,7 @@ KINDS = ("function", "dag")
 TOGETHER_MIN = 32
 """So few calls of a ``map`` are sent in one piece at first, or the executors would wait for them."""
 TOGETHER_BYTES_MAX = 1 << 20
-"""No more are added to those that have about so many bytes: their memory is to serve later ones."""
+"""No more are added to those that have so many bytes: their memory is to serve later ones."""
 COMPARED_BYTES_MAX = 1 << 24
 """Calls with the same large value leave at so many bytes: to compare these takes a millisecond or two."""
 _NO_NODES: list[str] = []
@@ -236,6 +236,7 @@ class Caller(Connection):
         plain: list[CloudburstFuture] = []
         futures: list[CloudburstFuture] = []
         now, new_number, settled = now_ms(), self._shell.new_number, self._shell.settled
+        nbytes = 0
         for row in rows:
             call = OwnedCall(new_number(), "function", name, {}, True, True, submitted=now)
             packed = plain_arguments(name, row, {}, settled, series)
@@ -260,8 +261,10 @@ class Caller(Connection):
                 is_new = series.note_places(value.shared.places)
                 if is_new or len(calls) * value.nbytes > COMPARED_BYTES_MAX:
                     break
-            elif len(calls) * (value.nbytes if value.buffers else len(value.data)) > TOGETHER_BYTES_MAX:
-                break
+            else:
+                nbytes += value.nbytes if value.buffers else len(value.data)  # most are spared a call
+                if nbytes > TOGETHER_BYTES_MAX:
+                    break
         if calls:
             self._shell.submit_all(calls, plain, max(0, left - len(futures)))
         return futures

@@ -17,7 +17,7 @@ from cloudburst_runtime.launch.zygote import Supervisor
 from cloudburst_runtime.messages import Args, Call, Header, Hello, Peek
 from cloudburst_runtime.shell.catching_up import CatchingUp
 from cloudburst_runtime.shell.clock import now_ms
-from cloudburst_runtime.shell.connection import LONG_READ_BYTES, READ_BYTES, Connection, frame
+from cloudburst_runtime.shell.connection import LARGE_BYTES, READ_BYTES, Connection, frame
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import READS_MAX, SILENT_MS
 from cloudburst_runtime.shell.slate import Slate
@@ -61,7 +61,7 @@ def test_what_came_while_user_code_ran_for_long_is_read_before_the_next_task(too
 
 
 @pytest.mark.parametrize(
-    ("calls", "read"), [(1, 1), (4, 4), (20, 20), (99, (READ_BYTES + READS_MAX * LONG_READ_BYTES) // 30_100)]
+    ("calls", "read"), [(1, 1), (4, 4), (12, 12), (99, (READ_BYTES + READS_MAX * LARGE_BYTES) // 30_100)]
 )
 def test_calls_with_large_arguments_are_read_on_though_none_is_chosen(calls, read):
     """Each read brought two, and only when these had run: no thief found any."""

@@ -15,7 +15,8 @@ from cloudburst_runtime import messages
 from cloudburst_runtime.effects import PeerLost, Received
 from cloudburst_runtime.lattices import LWW
 from cloudburst_runtime.messages import Done, Entry, Failed, Failure, Hello, Message, Reported, Update, Wire
-from cloudburst_runtime.shell.connection import READ_BYTES, SOCKET_BYTES, Connection
+from cloudburst_runtime.shell import lines
+from cloudburst_runtime.shell.connection import READ_BYTES, WIDE_BYTES, Connection
 from cloudburst_runtime.shell.transport import BATCHED_BYTES_MAX, Hub
 from cloudburst_runtime.values import encode
 from cloudburst_runtime.wire import pack, unpack
@@ -270,10 +271,38 @@ def fill(connection: Connection, size: int) -> bytes:
     return data
 
 
-def test_a_connection_has_more_room_than_a_socket_has_by_itself(ends: tuple[Connection, Connection]) -> None:
+@pytest.mark.parametrize(
+    ("one", "other", "is_wide"),
+    [("c1", "e1", True), ("c1", "node", False), ("c1", "s2", False), ("e2", "e1", False)],
+)
+def test_both_ends_of_the_way_of_calls_have_more_room(
+    hubs: Callable[[str], Hub], one: str, other: str, is_wide: bool
+) -> None:
+    left, right = hubs(one), hubs(other)
+    right.listen()
+    left.connect(other)
+    arrive(right, 1)
     with socket.socket(socket.AF_UNIX) as plain:
-        rooms = [each.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF) for each in (plain, ends[0].sock)]
-    assert rooms[1] > rooms[0] or rooms[0] >= SOCKET_BYTES // 2
+        socks: list[Any] = [plain, left.peers[other].sock, right.peers[one].sock]
+        usual, *rooms = (each.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF) for each in socks)
+    is_widened = is_wide and usual < WIDE_BYTES // 2 and lines.POSSIBLE
+    assert [room > usual for room in rooms] == [is_widened] * 2
+
+
+def test_what_a_peer_has_said_is_heard_though_a_write_finds_it_gone(hubs: Callable[[str], Hub]) -> None:
+    """The results of an executor that had crashed were thrown away, and their calls made again."""
+    client, executor = hubs("c1"), Hub(hubs("e1").directory, Hello("e1", "test"))
+    said = [Failed(number, Failure("x", "y" * 30_000)) for number in range(5)]
+    with contextlib.closing(executor):
+        executor.listen()
+        client.connect("e1")
+        arrive(executor, 1)
+        for message in said:
+            executor.send("c1", message)
+    client.send("e1", said[0])
+    *heard, lost = arrive(client, 6)
+    assert heard == [Received("e1", message) for message in said]
+    assert isinstance(lost, PeerLost)
 
 
 def test_with_a_long_message_goes_what_has_waited(ends: tuple[Connection, Connection]) -> None:

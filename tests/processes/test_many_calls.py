@@ -389,7 +389,7 @@ def test_calls_wait_for_company_also_where_no_thread_can_be_started(client, monk
 def test_who_makes_call_after_call_reads_what_has_come_whatever_their_options(client, monkeypatch, options):
     cb.function(abs, name="absolute")(-1).get(LIMIT)
     looks = []
-    monkeypatch.setattr("cloudburst_runtime.shell.client.LOOK_MS", -1.0)
+    monkeypatch.setattr("cloudburst_runtime.shell.keeping_up.LOOK_MS", -1.0)
     monkeypatch.setattr(client._shell.loop, "glance", lambda: looks.append(1))
     future = client.call("absolute", (-1,), **options)
     assert looks

@@ -230,3 +230,20 @@ def test_what_is_too_large_to_be_packed_fails_its_writer_alone(pid, how):
     with pytest.raises(MemoryError, match="more than this process may have"):
         cb.function(writes, retries=0)().get(PATIENCE)
     assert pid().get(PATIENCE) == before
+
+
+def test_the_arguments_of_calls_that_wait_do_not_use_it_up(tmp_path):
+    """A map over more files than that ended its executor, and again after the retry."""
+    go = tmp_path / "go"
+
+    def number_of(file):
+        while not go.exists():
+            time.sleep(0.01)
+        return int.from_bytes(file[-8:]), os.getpid()
+
+    with cb.up(executors=(1, 1), memory_limit=128 << 20) as client:
+        pid = cb.function(lambda: os.getpid(), name="pid")().get(PATIENCE)
+        futures = cb.function(number_of).map([number.to_bytes(8) * 12_500 for number in range(1_500)])
+        eventually(lambda: not client._shell.core.leases.placing and not client._shell.hub.backlogs)
+        go.touch()
+        assert cb.gather(futures, timeout=PATIENCE) == [(number, pid) for number in range(1_500)]

@@ -79,8 +79,9 @@ def test_a_call_begins_while_the_notebook_does_something_else(unattended, tmp_pa
         else:
             pid = client.status().executors[0].pid
             os.kill(pid, signal.SIGSTOP)
-            for path in [None] * 6 + [done]:
-                touch(path, bytes(100_000))
+            while not client._shell.hub.backlogs:
+                touch(None, os.urandom(100_000))
+            touch(done, os.urandom(100_000))
             os.kill(pid, signal.SIGCONT)
         eventually(done.exists)
 

@@ -53,6 +53,7 @@ from cloudburst_runtime.shell.company import Company
 from cloudburst_runtime.shell.handoff import Handoff
 from cloudburst_runtime.shell.inlining import Waits
 from cloudburst_runtime.shell.interrupts import Interrupts
+from cloudburst_runtime.shell.keeping_up import KeepingUp
 from cloudburst_runtime.shell.loop import Loop
 from cloudburst_runtime.shell.names import SCHEME
 from cloudburst_runtime.shell.polling import Polling
@@ -68,9 +69,6 @@ from cloudburst_runtime.vectors import covers
 if TYPE_CHECKING:
     from cloudburst_runtime.shell.alarm import Alarm
     from cloudburst_runtime.shell.tracing import ClientTrace
-
-LOOK_MS = 5.0
-"""How often a thread that submits call after call looks for results."""
 
 POLL_MS = 0.05
 """How often one does that asks again and again whether calls are done."""
@@ -162,6 +160,7 @@ class ClientShell:
             carry |= {kind: _counted(carry[kind]) for kind in (Resolve, ResolveAll, Answered)}
         self._interrupts = Interrupts(mark)
         self.loop = Loop(self.core, self.hub, carry, interrupts=self._interrupts)
+        self._look = KeepingUp(self.loop).look
         self._polling = Polling(self.loop, POLL_MS, lambda: time.sleep(0))
         self._interrupts.amid = self.loop.amid
         self.loop.before_waiting = self._before_waiting
@@ -358,12 +357,6 @@ class ClientShell:
                 self.loop.post(CancelCall(call.number))
             else:
                 self._sinks.pop(call.number, None)
-
-    def _look(self, now: Millis) -> None:
-        """Read what has come, now and then: a thread that submits call after call would leave that to the
-        background thread, and the two would take turns with the interpreter."""
-        if now > self.loop.read_at + LOOK_MS:
-            self.loop.glance()
 
     def poll(self) -> None:
         """Read what has come, for somebody who asks and does not wait. The background thread would do so

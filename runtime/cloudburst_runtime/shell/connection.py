@@ -23,11 +23,11 @@ from cloudburst_runtime.shell import lines
 from cloudburst_runtime.wire import pack, unpack
 
 READ_BYTES = 65_536
-LONG_BYTES_MIN, LONG_READ_BYTES = 4_096, 262_144
-"""After so much of a message, more is read at once. As much of short ones would keep other peers waiting."""
-SOCKET_BYTES = 1 << 20
-"""So much the kernel is asked to take for a peer; it may allow less. What it does not take waits for this
-process to try again."""
+BULKY_BYTES_MIN = 4_096
+"""With a message of this length, what waits is tried again. After so much of one, `LARGE_BYTES` are read at
+once: as much of short ones would keep other peers waiting."""
+WIDE_BYTES = 1 << 20
+"""What a socket is to hold after `Connection.widen`; the system may allow less."""
 STRANGER_BYTES_MAX = 4096
 """The most that a connection may send as one message before it said Hello."""
 LARGE_BYTES = 131_072
@@ -68,12 +68,6 @@ def _room_for(length: int) -> bytearray | mmap.mmap:
         raise
 
 
-def _widen(sock: socket.socket) -> None:
-    """Ask for room for `SOCKET_BYTES`, of which Linux doubles the number. It takes no memory while unused."""
-    with contextlib.suppress(OSError):
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, SOCKET_BYTES // 2)
-
-
 class Stream(Protocol):
     """What a connection needs of a socket."""
 
@@ -105,8 +99,6 @@ class Connection:
     )
 
     def __init__(self, sock: Stream, peer: PeerName = "") -> None:
-        if type(sock) is socket.socket:
-            _widen(sock)
         self.sock = sock
         self.peer = peer
         self.is_accepted = not peer
@@ -118,6 +110,13 @@ class Connection:
         self.read = 0  # bytes out of the socket, but for rings
         self.handed: deque[tuple[int, Any]] = deque()
         """What is to stay until the peer has taken so many bytes out of the socket."""
+
+    def widen(self) -> None:
+        """Ask for room for what is sent; Linux doubles the number. It takes no memory while it is unused."""
+        sock, option = self.sock, (socket.SOL_SOCKET, socket.SO_SNDBUF)
+        with contextlib.suppress(OSError):
+            if type(sock) is socket.socket and sock.getsockopt(*option) < WIDE_BYTES // 2:
+                sock.setsockopt(*option, WIDE_BYTES // 2)
 
     def keeps(self) -> bool:
         """Whether anything is to stay until the peer has read it."""
@@ -162,7 +161,7 @@ class Connection:
             return self._receive_large()
         try:
             if self.peer or type(self.sock) is not socket.socket:
-                data = self.sock.recv(READ_BYTES if len(self.rest) < LONG_BYTES_MIN else LONG_READ_BYTES)
+                data = self.sock.recv(READ_BYTES if len(self.rest) < BULKY_BYTES_MIN else LARGE_BYTES)
             else:
                 data, line = lines.accept(self.sock, READ_BYTES)
                 self.line = self.line or line
@@ -246,7 +245,7 @@ class Connection:
                 self.line.sent += len(data)
         if self.out:
             self.out.append(memoryview(data))
-            return len(data) < LONG_BYTES_MIN or self.flush()  # or the peer idles while more are made
+            return len(data) < BULKY_BYTES_MIN or self.flush()  # or the peer idles while more are made
         try:
             sent = self.sock.send(data)
         except (BlockingIOError, InterruptedError):

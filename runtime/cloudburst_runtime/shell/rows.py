@@ -29,7 +29,7 @@ SILENT_MS = 100.0
 """Who reads nothing for so long may be taken for silent."""
 
 READS_MAX = 4
-"""So many reads take what a socket holds."""
+"""So many reads bring calls enough for a row and a thief."""
 
 
 def read_on(loop: Loop) -> None:

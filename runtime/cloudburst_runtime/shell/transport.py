@@ -71,7 +71,8 @@ class Hub:
         self.peers: dict[PeerName, Connection] = {}
         self._chimes: dict[int, Connection] = {}
         self.held: dict[PeerName, list[bytes]] = {}
-        self.lost: list[PeerLost] = []
+        self.lost: list[PeerLost | Received] = []
+        """For `collect` to report: losses, and the last words of those that a write has found gone."""
         self._refusing: set[PeerName] = set()
         self.tells_unreached = False
         """Whether a connection that there is no descriptor for is an event (`Unreached`), not an OSError."""
@@ -196,6 +197,8 @@ class Hub:
         if former is None or former.is_accepted or not connection.is_accepted:
             self.peers[peer] = connection
         if (line := connection.line) is not None:
+            if _carries_calls(self.hello.name, peer):
+                connection.widen()  # both ends of a map go on while the other is at work
             line.name_seat(self._seat)
             if not line.begins:
                 self._leaving[peer] = connection
@@ -235,6 +238,13 @@ class Hub:
             self.lost.append(PeerLost(connection.peer, reason, self._listens(connection.peer)))
             self.on_peers()
             self.wake()
+
+    def _drop_broken(self, connection: Connection) -> None:
+        """A write has failed. What the peer has said by then is heard first: calls need not run again."""
+        read = -1
+        while self.peers.get(connection.peer) is connection and read < (read := connection.read):
+            self._receive(connection, READABLE, self.lost)
+        self.drop(connection, "the connection broke")
 
     def disown(self) -> None:
         """In a forked child: whoever is connected to its parent is to notice when that ends."""
@@ -368,7 +378,7 @@ class Hub:
         if connection.line is not None and not connection.line.near:
             self._poller.lines.use(connection.line)
         if not connection.send(data, near):
-            self.drop(connection, "the connection broke")
+            self._drop_broken(connection)
         elif connection.out:
             self._flush_later(connection)
 
@@ -376,7 +386,7 @@ class Hub:
         if self._batch is not None:
             self._send_batch()
         if not connection.send_long(body):
-            self.drop(connection, "the connection broke")
+            self._drop_broken(connection)
         elif connection.out:
             self._flush_later(connection)
 
@@ -512,6 +522,10 @@ class Hub:
         line = connection.line  # another thread may have heard its ring, and wait for the lock
         return (line is not None and line.words[line.into] != 0) or self._poller.has_news()
 
+    def bytes_read(self) -> int:
+        """How much was taken out of the sockets of the present peers; from any thread."""
+        return sum(connection.read for connection in list(self.peers.values()))
+
     def has_any_news(self) -> bool:
         """Whether there is anything to read now, also of who is about to connect; False if nothing tells."""
         return self._poller.live and self._poller.has_news()
@@ -578,7 +592,7 @@ class Hub:
         """Send what had to wait, if there is room now; returns whether there is something to read, too."""
         if flags & select.POLLOUT:
             if not connection.flush():
-                self.drop(connection, "the connection broke")
+                self._drop_broken(connection)
                 return False
             if not connection.out:
                 self.backlogs.discard(connection)
@@ -608,6 +622,11 @@ class Hub:
                 sock.close()
                 continue
             self._add(Connection(sock))
+
+
+def _carries_calls(*ends: PeerName) -> bool:
+    """Whether a connection is between a client and an executor."""
+    return any(map(is_client, ends)) and NODE not in ends and not any(map(is_store, ends))
 
 
 def bind(path: str) -> socket.socket:
