@@ -161,6 +161,18 @@ def test_what_cannot_be_delivered_waits_for_a_client_to_call_back(hubs: Callable
     assert [event.message for event in arrive(client, 2)] == [Done(1), Done(2)]
 
 
+def test_answers_are_not_kept_for_each_client_that_was_killed(hubs: Callable[[str], Hub]) -> None:
+    hub = hubs("node")
+    hub.listen()
+    for name in ("c1", "c2", "c3"):
+        with stranger(hub) as sock:
+            sock.sendall(frame(Hello(name, "client")))
+        arrive(hub, 2)
+        hub.send(name, Done(1))
+    hub.send("c4", Done(1))
+    assert list(hub.held) == ["c3", "c4"]
+
+
 def test_an_end_is_noticed_after_all_that_was_said(hubs: Callable[[str], Hub]) -> None:
     hub = hubs("e1")
     hub.listen()

@@ -1,7 +1,8 @@
 """Reading for a thread that submits call after call.
 
 Law: it takes bulky results as fast as they come, before it makes further calls: else these pile up in the
-executors, whose memory may be limited. Other results are looked for now and then.
+executors, whose memory may be limited. Other results are looked for now and then. While another thread
+reads, this one goes on.
 
 The background thread would read, too, but the two would take turns with the interpreter.
 """

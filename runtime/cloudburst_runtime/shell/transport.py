@@ -71,6 +71,8 @@ class Hub:
         self.peers: dict[PeerName, Connection] = {}
         self._chimes: dict[int, Connection] = {}
         self.held: dict[PeerName, list[bytes]] = {}
+        self._gone: PeerName = ""
+        """The client that was lost last: answers to its last requests are `held` until another one is."""
         self.lost: list[PeerLost | Received] = []
         """For `collect` to report: losses, and the last words of those that a write has found gone."""
         self._refusing: set[PeerName] = set()
@@ -235,6 +237,9 @@ class Hub:
                 self._poller.remove(line.bell.chime)
         if connection.peer and self.peers.get(connection.peer) is connection:
             del self.peers[connection.peer]
+            if is_client(connection.peer):
+                self.held.pop(self._gone, None)
+                self._gone = connection.peer
             self.lost.append(PeerLost(connection.peer, reason, self._listens(connection.peer)))
             self.on_peers()
             self.wake()
