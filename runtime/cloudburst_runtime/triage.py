@@ -16,7 +16,7 @@ FEW = 8
 PARTS_MAX = 128
 """Nor any, once so many parts were found: to look at each takes longer than to pickle it."""
 TEXT_LENGTH_MAX = 512
-"""So many characters or bytes in each of them make no long pickle."""
+"""Characters or bytes of a short text: a long one had better not be copied into a pickle."""
 
 
 class Small:
