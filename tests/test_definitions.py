@@ -309,11 +309,11 @@ def test_it_takes_no_more_beside_hundreds_of_modules(
     modules = [types.ModuleType(f"beside{number}") for number in range(300)]
     for module in modules:
         monkeypatch.setitem(sys.modules, module.__name__, module)
-    for some in (modules, modules[:1], []):
+    for some in (modules, []):
         BY_VALUE.set(some)
         usual(value)
         counts.append(bytecodes(lambda: encode(value)))
-    assert counts[2] < counts[0] < 1.1 * counts[1]
+    assert counts[0] < 1.1 * counts[1]
 
 
 def test_a_class_that_comes_back_is_not_made_a_second_time() -> None:

@@ -58,7 +58,6 @@ BESIDE_MAX = 16
 """So many functions may go beside definitions: to look at more takes as long as to pickle a class."""
 STRUCT = type(msgspec.Struct)
 """The class of classes that `structs` takes apart."""
-_AS_IT_IS = contextlib.nullcontext()
 _MAKERS = frozenset(
     (definitions.defined, bytecode.code, members.member, _make_function, _function_setstate, subimport)
 ) | {inplace.identity, inplace.new_module, inplace.complete, definitions.family}
@@ -94,12 +93,9 @@ class ByValueModules:
         self.tops = [name for name in self.names if name.rpartition(".")[0] not in self.names]
         self.marks = (MAIN, *(name.encode() for name in self.tops))
 
-    def registered(self) -> contextlib.AbstractContextManager[None]:
-        """Within this block, in which several threads may be, cloudpickle takes these modules by value."""
-        return self._block() if self.names or self._registered != _PICKLE_BY_VALUE_MODULES else _AS_IT_IS
-
     @contextlib.contextmanager
-    def _block(self) -> Iterator[None]:
+    def registered(self) -> Iterator[None]:
+        """Within this block, in which several threads may be, cloudpickle takes these modules by value."""
         user = object()
         try:
             with self._lock:
@@ -346,7 +342,6 @@ class ValuePickler(SlicingPickler):
         self.defines = defines
         self._ordinary: set[type] = set()
         self._defined: list[definitions.Definition] = []
-        self._families: list[definitions.Definition] = []
         self._beside: list[types.FunctionType] = []
 
     @property
@@ -364,19 +359,24 @@ class ValuePickler(SlicingPickler):
     def dump(self, value: object) -> None:
         try:
             super().dump(value)
-            if self._families and self._has_copies():
+            if self._has_copies():
                 raise Unsteady
         except Unsteady:
             self._checked.clear()
-            for each in self._families:
+            for each in self._families():
                 definitions.pause(each.classes[0])
             raise
         if not self._defined:
             self._checked.clear()
 
+    def _families(self) -> list[definitions.Definition]:
+        return [each for each in self._defined if each.makeup.is_family]
+
     def _has_copies(self) -> bool:
         """Whether something of a family's tables would arrive twice. Nothing can be dumped after this."""
-        families = [each.makeup for each in self._families]
+        families = [each.makeup for each in self._families()]
+        if not families:
+            return False
         others = [each.makeup for each in self._defined]
         if any(one is not other and one.overlaps(other) for one in families for other in others):
             return True
@@ -423,13 +423,10 @@ class ValuePickler(SlicingPickler):
             return None
         if known.is_sure:
             self._checked[cls] = known
-        if known.makeup.is_family:
-            self._families.append(known)
         self._defined.append(known)
-        if len(self._defined) > 1:
-            lengths = [len(each.data) for each in self._defined]
-            if sum(lengths) - max(lengths) > definitions.FURTHER_BYTES_MAX:
-                raise Unsteady
+        lengths = [len(each.data) for each in self._defined]
+        if sum(lengths) - max(lengths) > definitions.FURTHER_BYTES_MAX:
+            raise Unsteady
         return known.reduced(cls)
 
     def _meet_code(self, code: Any) -> None:
