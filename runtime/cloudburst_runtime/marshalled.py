@@ -20,6 +20,8 @@ from operator import call
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
+from .triage import NUMBERS
+
 VERSION = 4
 """The format that Python has since 3.4. Values are kept on disks, so it does not follow the latest."""
 NOTED_MIN = 80_000
@@ -42,7 +44,6 @@ COMMON_REFERENCES_MIN = 1_000
 
 _INTERNED = b"tAZ"
 """How `marshal` begins such a text, but for the highest bit."""
-_NUMBERS = frozenset((type(None), bool, int, float))
 _TEXTS = frozenset((str, bytes))
 _CONTAINERS = frozenset((tuple, list, dict))
 _OWN_REFERENCES = next(map(sys.getrefcount, [object()]))
@@ -129,7 +130,7 @@ def _estimate(value: Any, looks: Iterator[int], depth: int) -> tuple[float, floa
             raise _Unfit
         references = max(1, counted - _OWN_REFERENCES)
         is_rare = references < COMMON_REFERENCES_MIN
-        if type(item) in _NUMBERS:  # `marshal` notes these, too
+        if type(item) in NUMBERS:  # `marshal` notes these, too
             steps += STEPS_PER_NOTED_MAX if is_rare and references > 1 else 0
         elif type(item) in _TEXTS:
             noted += 1 / references
