@@ -232,6 +232,14 @@ def test_what_is_too_large_to_be_packed_fails_its_writer_alone(pid, how):
     assert pid().get(PATIENCE) == before
 
 
+def test_a_result_that_there_is_no_room_to_pickle_names_the_limit(pid):
+    """Its type was blamed, as if that could not travel."""
+    before = pid().get(PATIENCE)
+    with pytest.raises(MemoryError, match="memory_limit"):
+        cb.function(lambda: [os.urandom(10_000) for _ in range(3_500)], name="parts")().get(PATIENCE)
+    assert pid().get(PATIENCE) == before
+
+
 def test_the_arguments_of_calls_that_wait_do_not_use_it_up(tmp_path):
     """A map over more files than that ended its executor, and again after the retry."""
     go = tmp_path / "go"

@@ -216,7 +216,7 @@ class Sandbox:
                 if value.buffers:
                     value = self._share(value, task) or _settled(value, task, waits)
             except BaseException as error:
-                value, failure = None, _unsendable(error, result, task)
+                value, failure = None, self._unsendable(error, result, task)
             else:
                 assert task.node is not None
                 if task.node.invalid:
@@ -387,7 +387,7 @@ class Sandbox:
                 shared = None if member.targets else self._share(value, walk.whole)
                 value = shared or _settled(value, member, True)
         except BaseException as error:
-            return 0, _unsendable(error, result, walk.member())
+            return 0, self._unsendable(error, result, walk.member())
         walk.values[walk.whole.doing] = value
         return value.nbytes, None
 
@@ -420,6 +420,17 @@ class Sandbox:
         hints.add_to(error, task)
         self.ballast.explain(error)
         return failures.failure_of(error, name, OWN_FILES)
+
+    def _unsendable(self, error: BaseException, result: Any, task: Task) -> Failure:
+        """Why a result cannot be sent back: encoding it raised this."""
+        assert task.function is not None
+        name = task.function.name
+        if not isinstance(error, SerializationError):
+            return failures.failure_of(error, name, OWN_FILES)  # a __reduce__ of the user's raised it
+        if isinstance(error.__cause__, MemoryError):
+            return self._failure(error.__cause__, task, 0.0)
+        culprit = sendable(explain(result, "the result"))
+        return Failure("SerializationError", f"{name!r} returned what cannot be sent back: {culprit}")
 
     def _tidy(self) -> None:
         """See to what user code seldom leaves behind."""
@@ -504,7 +515,7 @@ class Sandbox:
             if value.buffers:
                 value = self._share(value, task) or _settled(value, task, waits)
         except BaseException as error:
-            return None, _unsendable(error, result, task), False
+            return None, self._unsendable(error, result, task), False
         assert task.node is not None
         return value, None, races.is_invalid(result, task.node.invalid or [])
 
@@ -623,13 +634,3 @@ def _settled(value: Value, task: Task, waits: bool) -> Value:
         return value
     sole = large and task.known is not None and len(task.targets) == 1
     return value.copied(writable=sole)
-
-
-def _unsendable(error: BaseException, result: Any, task: Task) -> Failure:
-    """Why a result cannot be sent back: encoding it raised this."""
-    assert task.function is not None
-    name = task.function.name
-    if isinstance(error, SerializationError):
-        culprit = sendable(explain(result, "the result"))
-        return Failure("SerializationError", f"{name!r} returned what cannot be sent back: {culprit}")
-    return failures.failure_of(error, name, OWN_FILES)  # a __reduce__ of the user's raised something else
