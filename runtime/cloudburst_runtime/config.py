@@ -181,7 +181,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     outputs_kept_max: int = 512
     """Finished tasks whose outcome an executor keeps, to answer a repeated request."""
     output_kept_bytes_max: int = 65_536
-    """An outcome larger than this is not kept."""
+    """An outcome larger than this is not kept; under a low ``memory_limit``, nor are smaller ones."""
     trail_bytes_max: int = 4_096
     """The steps that led to a task go on with its triggers up to this size; more go to the client."""
     unsure_max: int = 32

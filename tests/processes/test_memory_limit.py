@@ -240,6 +240,14 @@ def test_a_result_that_there_is_no_room_to_pickle_names_the_limit(pid):
     assert pid().get(PATIENCE) == before
 
 
+def test_results_that_are_kept_for_a_repetition_leave_functions_room(pid):
+    """The last 512 took 32 of the 48 MB."""
+    file_of = cb.function(lambda number: number.to_bytes(8) * 8_000, name="file_of")
+    for number in range(600):
+        file_of(number).get(PATIENCE)
+    assert cb.function(lambda: len(bytearray(30 << 20)), name="takes")().get(PATIENCE) == 30 << 20
+
+
 def test_the_arguments_of_calls_that_wait_do_not_use_it_up(tmp_path):
     """A map over more files than that ended its executor, and again after the retry."""
     go = tmp_path / "go"

@@ -93,8 +93,11 @@ class Endings:
         releases: Releases,
         deliver: Callable[[Outputs, Millis], Effects],
     ) -> None:
-        self._output_kept_bytes_max = config.output_kept_bytes_max
-        self._packed_bytes_max = min(PACKED_BYTES_MAX, config.output_kept_bytes_max)
+        count = max(1, 2 * config.outputs_kept_max)  # together they take half as much as the cache may
+        self._output_kept_bytes_max = (
+            config.within_memory_limit(count * config.output_kept_bytes_max) // count
+        )
+        self._packed_bytes_max = min(PACKED_BYTES_MAX, self._output_kept_bytes_max)
         self._trail_bytes_max = config.trail_bytes_max
         self._name = name
         self._clock = clock
