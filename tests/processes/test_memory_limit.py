@@ -248,18 +248,46 @@ def test_results_that_are_kept_for_a_repetition_leave_functions_room(pid):
     assert cb.function(lambda: len(bytearray(30 << 20)), name="takes")().get(PATIENCE) == 30 << 20
 
 
-def test_the_arguments_of_calls_that_wait_do_not_use_it_up(tmp_path):
-    """A map over more files than that ended its executor, and again after the retry."""
-    go = tmp_path / "go"
+def waiting_for(go, then):
+    """A function of one argument, which begins when a file is there."""
 
-    def number_of(file):
+    def waits(given):
         while not go.exists():
             time.sleep(0.01)
-        return int.from_bytes(file[-8:]), os.getpid()
+        return then(given), os.getpid()
+
+    return cb.function(waits)
+
+
+def have_left(shell):
+    return not (shell.core.leases.placing or shell.hub.backlogs)
+
+
+@pytest.mark.parametrize(("count", "nbytes"), [(1_500, 100_000), (12_000, 8_000)])
+def test_the_arguments_of_calls_that_wait_do_not_use_it_up(tmp_path, count, nbytes):
+    """A map over more files than that ended its executor, and again after the retry."""
+    with cb.up(executors=(1, 1), memory_limit=128 << 20) as client:
+        pid = cb.function(lambda: os.getpid(), name="pid")().get(PATIENCE)
+        number_of = waiting_for(tmp_path / "go", lambda file: int.from_bytes(file[-8:]))
+        futures = number_of.map([number.to_bytes(8) * (nbytes // 8) for number in range(count)])
+        eventually(lambda: have_left(client._shell))
+        (tmp_path / "go").touch()
+        assert cb.gather(futures, timeout=PATIENCE) == [(number, pid) for number in range(count)]
+
+
+@pytest.mark.parametrize(("count", "nbytes"), [(1_500, 100_000), (12_000, 8_000)])
+def test_results_that_a_busy_notebook_does_not_take_do_not_use_it_up(tmp_path, count, nbytes):
+    def file_of(number):
+        if number == count - 1:
+            (tmp_path / "done").touch()
+        return number.to_bytes(8) * (nbytes // 8)
 
     with cb.up(executors=(1, 1), memory_limit=128 << 20) as client:
         pid = cb.function(lambda: os.getpid(), name="pid")().get(PATIENCE)
-        futures = cb.function(number_of).map([number.to_bytes(8) * 12_500 for number in range(1_500)])
-        eventually(lambda: not client._shell.core.leases.placing and not client._shell.hub.backlogs)
-        go.touch()
-        assert cb.gather(futures, timeout=PATIENCE) == [(number, pid) for number in range(1_500)]
+        futures = waiting_for(tmp_path / "go", file_of).map(range(count))
+        eventually(lambda: have_left(client._shell))
+        with client._shell.loop.lock:  # as if C code kept the interpreter
+            (tmp_path / "go").touch()
+            eventually(lambda: (tmp_path / "done").exists() or not os.path.exists(f"/proc/{pid}"))
+        for number, found in enumerate(cb.gather(futures, timeout=PATIENCE)):
+            assert found == (number.to_bytes(8) * (nbytes // 8), pid)

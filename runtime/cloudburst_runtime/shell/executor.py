@@ -77,6 +77,7 @@ from cloudburst_runtime.shell.loop import AMID, Loop
 from cloudburst_runtime.shell.mailing import Mailing
 from cloudburst_runtime.shell.memory import check, places, total
 from cloudburst_runtime.shell.names import LOG_NAME
+from cloudburst_runtime.shell.parking import ParkingHub
 from cloudburst_runtime.shell.polling import Polling
 from cloudburst_runtime.shell.precedence import Precedence
 from cloudburst_runtime.shell.reporting import Reporting
@@ -137,7 +138,11 @@ class ExecutorProcess:
         self._slate = slate
         self._board = board
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
-        self.hub = Hub(directory, hello)
+        if limit := config.executor_memory_bytes:
+            piled_max = config.within_memory_limit(limit) // 4
+            self.hub: Hub = ParkingHub(directory, hello, piled_max, lambda: len(self.core.tasks))
+        else:
+            self.hub = Hub(directory, hello)
         self.hub.spin_for(config.spin_us, EXECUTOR_TURNS_MAX)
         self.core = ExecutorCore(
             config, name, RuntimeClock(directory), self.hub.is_amid, self.hub.peers.keys, self._can_reach

@@ -19,16 +19,12 @@ from cloudburst_runtime.shell import arena_file, backing
 from cloudburst_runtime.shell.arena import SPARE_SECONDS, Arena
 from cloudburst_runtime.shell.copying import Copy
 from cloudburst_runtime.shell.memory import spare
-from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, REPEATED_BYTES_MIN, Section
+from cloudburst_runtime.shell.repeats import APART_BYTES_MIN, Section
 from cloudburst_runtime.steady import monotonic
-from cloudburst_runtime.values import Value, in_buffers
+from cloudburst_runtime.values import Value
 
 FILL_MAX = 1 / 3
 """Of what arenas may take: by default a quarter of the room that the disk has besides what is `_promised`."""
-
-PILED_MAX = 1 / 8
-"""Of an executor's ``memory_limit``: no more arguments travel in the messages of the calls under way, if
-these are alike. Without a limit all do, which is quicker."""
 
 KEPT = arena_file.FURTHER + "kept"
 """After the name of a store: the node has an arena for functions, too."""
@@ -74,16 +70,8 @@ class Spilling(Arena):
     def __init__(self, runtime: str, name: str, config: Config, section: Section) -> None:
         super().__init__(runtime, name, config.arena_bytes_max, section)
         self._disk = _OnDisk(runtime, name, config, section)
-        self._piled_max = PILED_MAX * config.executor_memory_bytes
         self._is_short, self._looks_at = False, 0.0
         self._refused, self._refused_until = 0, 0.0
-
-    def arguments(self, value: Value, under_way: int) -> Value | None:
-        """As of `Once`. Executors read all that they are sent, and what waits in them is their own memory."""
-        shared, nbytes = super().arguments(value, under_way), value.nbytes
-        if shared is None and nbytes >= REPEATED_BYTES_MIN and 0 < self._piled_max < under_way * nbytes:
-            return self.written(in_buffers(value), lambda: None, 0)
-        return shared
 
     def written(self, value: Value, soon: Callable[[], None], bytes_min: int) -> Value | None:
         """As of `Once`. To find that there is no room takes long, so that is remembered for a moment."""
