@@ -318,9 +318,10 @@ def test_the_output_key_is_written_before_the_result_is_sent(bench):
 
 @pytest.mark.parametrize("session", [None, Session("atomic")], ids=["put", "published"])
 @pytest.mark.parametrize("end", ["refused", "cancelled"])
-def test_a_task_that_stores_waits_while_much_is_on_its_way_to_the_store(bench, monkeypatch, session, end):
+def test_a_task_that_stores_waits_while_much_is_on_its_way_to_the_store(monkeypatch, session, end):
     """A burst of 1,000 calls with outputs of 1 MB reached the store as one transaction."""
     monkeypatch.setattr(endings, "STORING_BYTES_MAX", 1_000)
+    bench = Bench()
     bench.call(1, output_key="k", session=session)
     assert bench.core.endings.may_end(bench.core.running[0])
     _, asked = one(bench.ran(bytes(2_000)), Put if session is None else Get)

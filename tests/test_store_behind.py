@@ -61,6 +61,17 @@ def test_a_task_waits_by_what_it_adds(behind):
     assert [wait_ms(behind, size) for size in (None, 10, 30_000, MUCH)] == [0, 0, 30, 1_000]
 
 
+@pytest.mark.parametrize(("limit", "waits"), [(0, False), (128 << 20, True), (512 << 20, False)])
+def test_less_may_be_on_its_way_under_a_low_memory_limit(monkeypatch, limit, waits):
+    """Atomic calls with writes of 50 KB failed with MemoryError."""
+    monkeypatch.undo()
+    bench = Bench(executor_memory_bytes=limit)
+    bench.call(1, output_key="k")
+    bench.ran(bytes(2 * MUCH))
+    bench.call(2, output_key="other")
+    assert bool(wait_ms(bench, MUCH)) == waits
+
+
 def test_only_the_last_step_of_a_dag_waits(behind):
     behind.call(2, CHAIN, ["e1", "e1"], output_key="other")
     assert wait_ms(behind, MUCH) == 0

@@ -97,6 +97,7 @@ class Endings:
         self._output_kept_bytes_max = (
             config.within_memory_limit(count * config.output_kept_bytes_max) // count
         )
+        self._storing_bytes_max = config.within_memory_limit(4 * STORING_BYTES_MAX) // 4
         self._packed_bytes_max = min(PACKED_BYTES_MAX, self._output_kept_bytes_max)
         self._trail_bytes_max = config.trail_bytes_max
         self._name = name
@@ -231,7 +232,7 @@ class Endings:
 
     def wait_ms(self, tasks: list[Task], outcomes: list[Outcome]) -> Millis:
         """How long at most the shell is to wait until these `may_end`, which have run."""
-        if self._storing.nbytes <= STORING_BYTES_MAX:
+        if self._storing.nbytes <= self._storing_bytes_max:
             return 0.0
         nbytes = sum(
             _stored_bytes(task, outcome.value)
@@ -242,9 +243,9 @@ class Endings:
 
     def may_end(self, task: Task) -> bool:
         """Whether the shell need not wait to say that a task has run."""
-        if self._storing.nbytes <= STORING_BYTES_MAX or task.cancelled or task.targets:
+        if self._storing.nbytes <= self._storing_bytes_max or task.cancelled or task.targets:
             return True
-        return self._storing.ahead_of(task) <= STORING_BYTES_MAX
+        return self._storing.ahead_of(task) <= self._storing_bytes_max
 
     def _store(self, task: Task, value: Value, then: Stored, now: Millis) -> Effects:
         if self._operations.levels.level(task) == "atomic":
