@@ -9,6 +9,7 @@ import os
 import resource
 import sys
 import time
+from functools import partial
 
 import numpy as np
 import pytest
@@ -291,3 +292,10 @@ def test_results_that_a_busy_notebook_does_not_take_do_not_use_it_up(tmp_path, c
             eventually(lambda: (tmp_path / "done").exists() or not os.path.exists(f"/proc/{pid}"))
         for number, found in enumerate(cb.gather(futures, timeout=PATIENCE)):
             assert found == (number.to_bytes(8) * (nbytes // 8), pid)
+
+
+def test_functions_that_are_only_registered_do_not_use_it_up(pid):
+    """Each executor ended when it was sent them, and so did all that replaced it."""
+    before = pid().get(PATIENCE)
+    sizes = [cb.function(partial(len, os.urandom(500_000)), name=f"size{number}") for number in range(120)]
+    assert (sizes[-1]().get(PATIENCE), pid().get(PATIENCE)) == (500_000, before)

@@ -138,7 +138,7 @@ def run_node(
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
     node.scheduler.pool.is_waiting = board.waits
-    supervised = _Supervised(node, directory, heir, Payloads(directory, config.arena_bytes_max))
+    supervised = _Supervised(node, directory, heir, Payloads(directory, config))
     core = Journal(
         supervised,
         None if disk is None else disk.storage,

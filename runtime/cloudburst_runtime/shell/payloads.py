@@ -10,6 +10,7 @@ from contextlib import nullcontext
 
 from msgspec.structs import replace
 
+from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Received
 from cloudburst_runtime.ids import NODE
 from cloudburst_runtime.messages import Fetch, FunctionSpec, Pin
@@ -17,6 +18,8 @@ from cloudburst_runtime.shell.arena import Arena
 from cloudburst_runtime.values import Value
 
 PAYLOAD_BYTES_MIN = 1 << 20
+LIMITED_BYTES_MIN = 1 << 14
+"""Under a ``memory_limit``: each new executor is sent all functions, and would end before it has run one."""
 FILL_MAX = 0.25
 """Functions go there only while the arenas are no fuller: they stay for long, and values gain more by it."""
 
@@ -26,12 +29,15 @@ class Payloads:
 
     Parameters
     ----------
-    runtime, bytes_max
-        As for an `Arena`.
+    runtime
+        Its directory.
+    config
+        For the size of arenas, and whether executors have a ``memory_limit``.
     """
 
-    def __init__(self, runtime: str, bytes_max: int | None) -> None:
-        self._arena = Arena(runtime, NODE, bytes_max, nullcontext, FILL_MAX)
+    def __init__(self, runtime: str, config: Config) -> None:
+        self._arena = Arena(runtime, NODE, config.arena_bytes_max, nullcontext, FILL_MAX)
+        self._bytes_min = LIMITED_BYTES_MIN if config.executor_memory_bytes else PAYLOAD_BYTES_MIN
         self._pinned: dict[str, tuple[FunctionSpec, FunctionSpec]] = {}
         """By name: as it is registered, and as it is sent."""
 
@@ -46,7 +52,7 @@ class Payloads:
             if self._pinned[spec.name][0] is spec:
                 return self._pinned[spec.name][1]
             del self._pinned[spec.name]
-        value = self._arena.written(Value(b"", [memoryview(spec.payload)]), lambda: None, PAYLOAD_BYTES_MIN)
+        value = self._arena.written(Value(b"", [memoryview(spec.payload)]), lambda: None, self._bytes_min)
         if value is None:
             return spec
         light = replace(spec, payload=b"", shared=value.shared)
