@@ -457,3 +457,19 @@ def test_who_asks_what_the_core_knows_is_not_away(
     assert loop.known(lambda: "this", "e1") is None
     loop.glance()
     assert loop.known(lambda: "this", "e1") == "this"
+
+
+def test_who_finds_nothing_has_missed_no_message_and_no_timer_and_is_not_away(
+    loop: Loop, peer: Hub, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop.post(Say([Send("e1", Done(1))]))
+    assert pending(peer)
+    for bring in (lambda: peer.send("c1", Done(2)), lambda: loop.set_timer(SetTimer("tea", 0.0))):
+        bring()
+        assert not loop.finds_nothing()
+        loop.glance()
+        before = now_ms()
+        assert loop.finds_nothing()
+        assert loop.read_at >= before
+    monkeypatch.setattr(loop._background.bell, "wait", lambda timeout: loop.finds_nothing())
+    assert not loop._background._is_away()

@@ -36,6 +36,9 @@ class Reads:
         self.lock = threading.Lock()
         self.hub = SimpleNamespace(half_read=b"")
 
+    def finds_nothing(self) -> bool:
+        return False
+
     def glance(self) -> None:
         self.looks += 1
         self.read_at = now_ms()

@@ -489,6 +489,15 @@ class Loop:
         else:
             self._refuse()
 
+    def finds_nothing(self) -> bool:
+        """Whether a `glance` would; then this counts as one. It takes an eighth of the time."""
+        with self.lock:
+            if self.hub.may_have_news() or self._has_due():
+                return False
+            self.read_at = now_ms()
+        self.pass_by()
+        return True
+
     def pass_by(self) -> None:
         """Count as a visit of one who will glance in a moment: the background thread is to stay away."""
         self._background.visits += 1

@@ -35,6 +35,8 @@ READS_MAX = 4
 def read_on(loop: Loop) -> None:
     """Look for messages between two calls. One read brings a few calls with arguments of 30 KB: the others
     would wait in the socket and at their client, where they make no row and no thief finds them."""
+    if loop.finds_nothing():
+        return
     for _ in range(READS_MAX):
         loop.glance()
         if not loop.hub.half_read:

@@ -535,6 +535,10 @@ class Hub:
         """Whether there is anything to read now, also of who is about to connect; False if nothing tells."""
         return self._poller.live and self._poller.has_news()
 
+    def may_have_news(self) -> bool:
+        """The same, but True if nothing tells."""
+        return self._poller.has_news()
+
     def break_off(self) -> None:
         """A `wait` was interrupted: what it had found, the next one finds."""
         self._poller.break_off()
