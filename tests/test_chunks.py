@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner
+from cloudburst_runtime.executor.chunks import LATE_MS
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack, UsedClient
 from cloudburst_runtime.messages import Args, Call, Cancel, Header
 from cloudburst_runtime.shell.executor import ExecutorProcess
@@ -35,14 +36,38 @@ def call(executor, number, client="c1", plan=F, **options):
 
 @pytest.mark.parametrize(
     ("count", "run_ms", "length"),
-    [(1_000, 2.0, 10), (200, 0.5, 23), (73, 2.0, 8), (72, 2.0, 1), (1_000, 10.0, 1), (3_000, 0.125, 64)],
+    [
+        (1_000, 2.0, 30),
+        (200, 0.5, 23),
+        (73, 2.0, 8),
+        (64, 2.0, 1),
+        (1_000, 12.0, 5),
+        (1_000, 30.0, 1),
+        (3_000, 0.125, 64),
+    ],
 )
 def test_a_chunk_is_short_in_time_and_beside_its_queue(count, run_ms, length):
     assert learned(queued(count), run_ms).row() == [*range(9, 9 + length)]
 
 
+def test_a_queue_that_was_long_has_them_nearly_to_its_end():
+    """Of 32 executors, each ran its last 64 calls one by one."""
+    executor, lengths = learned(queued(73)), []
+    while row := executor.row():
+        lengths.append(len(row))
+        executor.ran(2.0)
+    assert lengths == [8, 7, 6, 5, 4, 4, 3, 3, 3, 2, 2, 2] + [1] * 16
+
+
+@pytest.mark.parametrize(("count", "length"), [(1_000, 30), (81, 7)])
+def test_one_is_late_when_it_has_taken_some_more_than_was_to_be_expected(count, length):
+    executor = learned(queued(count))
+    (timer,) = [each for each in executor.ran(2.0) if type(each) is SetTimer and each.key == runner.TIMER]
+    assert timer.due - executor.now == pytest.approx(length * 2.0 + LATE_MS)
+
+
 def test_its_results_leave_together():
-    assert shapes(learned(queued()).ran(2.0)) == [("c1", "Returns", [*range(9, 19)])]
+    assert shapes(learned(queued()).ran(2.0)) == [("c1", "Returns", [*range(9, 39)])]
 
 
 def test_tiny_calls_keep_their_rows():
@@ -95,7 +120,7 @@ def test_a_call_that_passes_the_queue_ends_it(passing):
     executor.ran(2.0)
     assert executor.row() == [1_002]
     executor.ran(2.0)
-    assert executor.row() == [*range(10, 20)]
+    assert executor.row() == [*range(10, 40)]
 
 
 def test_clients_that_take_turns_have_none():
@@ -123,7 +148,7 @@ def test_the_slate_knows_of_its_first_call_though_an_urgent_one_has_come_just_be
     ExecutorProcess._execute(process, chosen)
     call(executor, 1_001, urgent=True)
     process._rows.run_row(chosen.tasks)
-    slate.enter.assert_any_call(19, ANY)
+    slate.enter.assert_any_call(39, ANY)
 
 
 def test_a_function_that_takes_the_library_and_leaves_it_alone_has_chunks(monkeypatch):

@@ -188,7 +188,7 @@ def learned(executor):
 
 
 @pytest.mark.parametrize("kind", [Convoy, Calls])
-@pytest.mark.parametrize(("left", "length"), [(0, 1), (1_000, 10)])
+@pytest.mark.parametrize(("left", "length"), [(0, 1), (1_000, 30)])
 def test_a_piece_of_a_long_queue_runs_in_chunks(kind, left, length):
     executor = Executor()
     executor.tell(piece(kind, 40, left))

@@ -251,7 +251,8 @@ def test_of_calls_that_take_long_a_lost_executor_had_begun_one(bench):
 
 
 @pytest.mark.parametrize(
-    ("count", "run_ms", "begun"), [(98, 2.0, [*range(2, 14)]), (98, 50.0, [2]), (63, 2.0, [2])]
+    ("count", "run_ms", "begun"),
+    [(98, 2.0, [*range(2, 14)]), (98, 60.0, [2]), (16, 2.0, [2, 3]), (15, 2.0, [2])],
 )
 def test_of_very_many_it_may_have_begun_a_chunk(bench, count, run_ms, begun):
     bench.running(1)

@@ -155,10 +155,10 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     """The most calls in a row; 1: none are run so."""
     row_ms: float = 1.0
     """How long the calls of a row should take together: so late the result of the first may leave."""
-    chunk_ms: float = 20.0
+    chunk_ms: float = 60.0
     """The same in a long queue, of calls that take less than half of it; 0: no row is longer there."""
     chunk_queued_min: int = 64
-    """A queue of so many calls is long."""
+    """A queue that has had so many calls is long."""
     chunks_min: int = 8
     """A row there is so short that the queue would make at least this many."""
     fuse_ms: float = 1.0

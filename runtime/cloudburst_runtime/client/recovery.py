@@ -143,12 +143,12 @@ def _row_max(had: list[OwnedCall], count: int, config: Config) -> int:
     """How many of an executor's calls may have run as one row, or chunk (`executor.chunks`).
 
     Rather too many: it goes by the mean of its own runs, of which the last one says little; and it
-    may have counted all the client's calls, which are ``count``, as one queue.
+    may have counted all the client's calls, which are ``count``, as what is left of one long queue.
     """
     if any(map(_may_be_short, had)):
         return config.row_max
     steps = (call.held.last[0] for call in had if call.held is not None)
-    if count < config.chunk_queued_min or all(step.ended - step.started >= config.chunk_ms for step in steps):
+    if all(step.ended - step.started >= config.chunk_ms for step in steps):
         return 1
     return max(1, min(config.row_max, count // config.chunks_min))
 

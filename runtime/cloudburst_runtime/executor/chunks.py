@@ -5,7 +5,9 @@ anyway (C. Polychronopoulos and D. Kuck, "Guided self-scheduling", IEEE Trans. C
 pass its calls in the queue ends it.
 
 After a millisecond of user code the processor's caches have forgotten ours, and the client is asleep: to end
-such a call by itself costs several times what a whole tiny one does.
+such a call by itself costs several times what a whole tiny one does. Where calls wait for something, dozens
+of executors share a processor, and that cost is what they all queue for: so calls of a millisecond seem to
+take ten, and chunks have to go on then.
 
 A crash repeats all of a chunk. So no call is in one that may not be repeated, nor one that may write: it has
 an output key, uses the user library or was seen to use a client. What else it changes is not known here.
@@ -23,6 +25,9 @@ from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.tasks import Task
 from cloudburst_runtime.ids import Millis
 
+LATE_MS = 30.0
+"""A chunk that takes so much longer than was to be expected ends."""
+
 
 class Chunks:
     """Those of one executor.
@@ -36,8 +41,8 @@ class Chunks:
     elsewhere
         How much longer the queue is than it seems, until it is empty: by the rest of a map that its client
         has yet to send, or by what went on waiting where a convoy came from.
-    late_ms
-        When one has taken longer than was to be expected.
+    is_long
+        Whether the queue has been, since it was last empty.
     """
 
     def __init__(self, config: Config, row_max: int) -> None:
@@ -48,11 +53,13 @@ class Chunks:
         self.each_ms = self._runs.each_ms
         self.asking: dict[int, None] = BoundedDict(PLANS_MAX)
         self.elsewhere = 0
-        self.late_ms = 1.5 * config.chunk_ms
+        self.is_long = False
 
     def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
-        """Plain calls like this one have run. That says nothing of the next long queue."""
-        if queue.count + self.elsewhere >= self._queued_min:
+        """Plain calls like this one have run. That holds for as long as this queue makes chunks, and says
+        nothing of the next long one."""
+        waiting = queue.count + self.elsewhere
+        if waiting >= self._queued_min or (self.is_long and waiting >= 2 * self._config.chunks_min):
             self._runs.note(task.header.plan, busy_ms, runs)
         elif self.each_ms:
             self._runs.clear()
@@ -66,7 +73,8 @@ class Chunks:
         """The next tasks that make one with this one; none if an ordinary row is about as long."""
         config, plan = self._config, first.header.plan
         each_ms, waiting = self.each_ms.get(plan), queue.count + self.elsewhere
-        if not (each_ms and first.plain) or waiting < self._queued_min:
+        self.is_long |= waiting >= self._queued_min
+        if not (each_ms and first.plain and self.is_long):
             return []
         most = min(self._row_max, waiting // config.chunks_min, int(config.chunk_ms / each_ms))
         if each_ms < config.short_run_ms and most * each_ms <= 2 * config.row_ms:
@@ -80,6 +88,10 @@ class Chunks:
 
         further = min(most, queue.count) if first.hops else most  # the last one is measured (`Computed`)
         return list(takewhile(fits, islice(queue, max(0, further - 1))))
+
+    def late_ms(self, chunk: list[Task]) -> Millis:
+        """How long it may take."""
+        return len(chunk) * self.each_ms[chunk[0].header.plan] + LATE_MS
 
 
 def _may_lead(task: Task) -> bool:

@@ -183,14 +183,15 @@ class Runner:
     def run_next(self, now: Millis) -> Effects:
         """Run the first in the queue, with its companions."""
         if not self.queue.count:
-            self.chunks.elsewhere = 0
+            self.chunks.elsewhere, self.chunks.is_long = 0, False
             effects = self._load.at_rest(now)
             return effects + self._stealing.at_rest() if self._stealing.is_asked else effects
         task = self.queue.begin_run(now)
         self.since = now
         if rest := self.chunks.after(task, self.queue):
             self.chunk_for, self._is_mixed = task.id.client, False
-            effects = self._begin_row([task, *rest], now + self.chunks.late_ms)
+            chunk = [task, *rest]
+            effects = self._begin_row(chunk, now + self.chunks.late_ms(chunk))
             return effects + self._stealing.waits(self, now) + self._stealing.flows(self, now)
         if self.queue.count and len(row := self._row(task) if task.plain else self._siblings(task)) > 1:
             return self._begin_row(row, now + REMINDER_MS) + self._stealing.flows(self, now)
