@@ -26,9 +26,9 @@ from cloudburst_runtime.messages import (
     Triggers,
 )
 from cloudburst_runtime.shell.parking import BLOCK_BYTES, PARKED_BYTES_MIN, Lot, ParkingHub
-from cloudburst_runtime.shell.transport import Hub
+from cloudburst_runtime.shell.transport import COPIED_BYTES_MAX, Hub
 from cloudburst_runtime.trails import trail_of
-from cloudburst_runtime.values import decode_own, encode
+from cloudburst_runtime.values import Value, decode_own, encode
 from tests.test_transport import PATIENCE_MS, arrive
 
 PILED_MAX = 1 << 20
@@ -56,7 +56,7 @@ def as_it_arrives(ends, message):
 
 
 def is_parked(value):
-    return {type(buffer.obj) for buffer in value.buffers} == {mmap.mmap}
+    return {type(memoryview(piece).obj) for piece in [value.data, *value.buffers]} == {mmap.mmap}
 
 
 @given(st.lists(st.integers(0, 100) | st.integers(0, 2 * BLOCK_BYTES), max_size=12))
@@ -79,7 +79,7 @@ def test_without_such_memory_it_stays_where_it_is(monkeypatch):
         raise OSError(errno.ENOMEM, "Cannot allocate memory")
 
     monkeypatch.setattr(mmap, "mmap", refuse)
-    assert Lot().park(data := memoryview(b"waits")) is data
+    assert Lot().park(data := memoryview(bytes(2_000))) is data
 
 
 def trigger(value):
@@ -114,13 +114,21 @@ def test_but_not_of_few_tasks_nor_small_ones(ends, tasks, text):
     assert not is_parked(as_it_arrives(ends, trigger(encode(text))).value)
 
 
-def test_what_a_peer_does_not_read_is_parked_and_arrives_in_its_order(ends):
+def test_it_is_all_the_values_of_a_task_that_count(ends):
+    """Calls with 200 futures of 8 KB each ended their executor."""
+    ends[2][:] = [None] * 50
+    args = Args(encode(0), inline=[Inline(slot, encode(TEXT)) for slot in range(3)])
+    assert all(is_parked(each.value) for each in as_it_arrives(ends, Call(HEADER, 0, args)).args.inline)
+
+
+@pytest.mark.parametrize(("count", "length"), [(1_000, 10_000), (40, 2 * COPIED_BYTES_MAX)])
+def test_what_a_peer_does_not_read_is_parked_and_arrives_in_its_order(ends, count, length):
     client, executor, _ = ends
-    values = [encode(str(number) + TEXT) for number in range(1_000)]
+    values = [Value(number.to_bytes(8) + bytes(length)) for number in range(count)]
     for value in values:
         executor.send("c1", trigger(value))
     unparked = [piece for piece in executor.peers["c1"].out if type(piece.obj) is not mmap.mmap]
-    assert 0 < sum(map(len, unparked)) <= PILED_MAX
+    assert 0 < sum(map(len, unparked)) <= PILED_MAX + length
     events = []
     while len(events) < len(values):
         executor.collect(executor.wait(0))

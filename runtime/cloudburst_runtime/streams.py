@@ -94,7 +94,7 @@ def stream(count: int, arrays: int) -> bytes:
 
 def pieces_in(data: bytes) -> int:
     """How many of the buffers that go with a pickle are pieces: none, unless it is a `stream`."""
-    return data[len(_CALL)] if data.startswith(_CALL) else 0
+    return data[len(_CALL)] if data[: len(_CALL)] == _CALL else 0
 
 
 def load_buffers(count: int, *buffers: Any) -> Any:

@@ -60,7 +60,8 @@ class Value(msgspec.Struct, array_like=True, gc=False):
     Attributes
     ----------
     data
-        The pickle stream; the mark of `mutators` may be behind it.
+        The pickle stream; the mark of `mutators` may be behind it. Of what waits in an executor it may be a
+        read-only view (`shell.parking`).
     buffers
         The stream's out-of-band buffers, in order; decoded arrays are views of them.
     shared

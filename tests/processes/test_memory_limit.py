@@ -249,49 +249,51 @@ def test_results_that_are_kept_for_a_repetition_leave_functions_room(pid):
     assert cb.function(lambda: len(bytearray(30 << 20)), name="takes")().get(PATIENCE) == 30 << 20
 
 
-def waiting_for(go, then):
-    """A function of one argument, which begins when a file is there."""
+def in_piles(tmp_path, function, rows):
+    """What a map gives whose calls have all waited in one executor, and so have its results."""
+    go, done, count = tmp_path / "go", tmp_path / "done", len(rows)
 
-    def waits(given):
+    def waits(number, row):
         while not go.exists():
             time.sleep(0.01)
-        return then(given), os.getpid()
+        if number == count - 1:
+            done.touch()
+        return function(row)
 
-    return cb.function(waits)
-
-
-def have_left(shell):
-    return not (shell.core.leases.placing or shell.hub.backlogs)
+    with cb.up(executors=(1, 1), memory_limit=128 << 20) as client:
+        pid, shell = cb.function(lambda: os.getpid(), name="pid"), client._shell
+        before = pid().get(PATIENCE)
+        futures = cb.function(waits).map(range(count), rows)
+        eventually(lambda: not (shell.core.leases.placing or shell.hub.backlogs))
+        with shell.loop.lock:  # as if C code kept the notebook's interpreter
+            go.touch()
+            eventually(lambda: done.exists() or not os.path.exists(f"/proc/{before}"))
+        results = cb.gather(futures, timeout=PATIENCE)
+        assert pid().get(PATIENCE) == before
+        return results
 
 
 @pytest.mark.parametrize(("count", "nbytes"), [(1_500, 100_000), (12_000, 8_000)])
 def test_the_arguments_of_calls_that_wait_do_not_use_it_up(tmp_path, count, nbytes):
     """A map over more files than that ended its executor, and again after the retry."""
-    with cb.up(executors=(1, 1), memory_limit=128 << 20) as client:
-        pid = cb.function(lambda: os.getpid(), name="pid")().get(PATIENCE)
-        number_of = waiting_for(tmp_path / "go", lambda file: int.from_bytes(file[-8:]))
-        futures = number_of.map([number.to_bytes(8) * (nbytes // 8) for number in range(count)])
-        eventually(lambda: have_left(client._shell))
-        (tmp_path / "go").touch()
-        assert cb.gather(futures, timeout=PATIENCE) == [(number, pid) for number in range(count)]
+    files = [number.to_bytes(8) * (nbytes // 8) for number in range(count)]
+    assert in_piles(tmp_path, lambda file: int.from_bytes(file[-8:]), files) == [*range(count)]
 
 
 @pytest.mark.parametrize(("count", "nbytes"), [(1_500, 100_000), (12_000, 8_000)])
-def test_results_that_a_busy_notebook_does_not_take_do_not_use_it_up(tmp_path, count, nbytes):
+def test_nor_do_results_that_a_busy_notebook_has_yet_to_take(tmp_path, count, nbytes):
     def file_of(number):
-        if number == count - 1:
-            (tmp_path / "done").touch()
         return number.to_bytes(8) * (nbytes // 8)
 
-    with cb.up(executors=(1, 1), memory_limit=128 << 20) as client:
-        pid = cb.function(lambda: os.getpid(), name="pid")().get(PATIENCE)
-        futures = waiting_for(tmp_path / "go", file_of).map(range(count))
-        eventually(lambda: have_left(client._shell))
-        with client._shell.loop.lock:  # as if C code kept the interpreter
-            (tmp_path / "go").touch()
-            eventually(lambda: (tmp_path / "done").exists() or not os.path.exists(f"/proc/{pid}"))
-        for number, found in enumerate(cb.gather(futures, timeout=PATIENCE)):
-            assert found == (number.to_bytes(8) * (nbytes // 8), pid)
+    assert all(file == file_of(at) for at, file in enumerate(in_piles(tmp_path, file_of, range(count))))
+
+
+def test_nor_do_both_if_only_an_array_of_theirs_is_in_shared_memory(tmp_path):
+    """As in ``score(file, weights)``."""
+    weights = np.ones(20_000)
+    rows = [(number.to_bytes(8) * 6_000, weights) for number in range(1_500)]
+    for row, (file, array) in zip(rows, in_piles(tmp_path, lambda row: row, rows), strict=True):
+        assert (file, array.sum()) == (row[0], 20_000)
 
 
 def test_functions_that_are_only_registered_do_not_use_it_up(pid):

@@ -15,10 +15,22 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from cloudburst_runtime.effects import Received
-from cloudburst_runtime.messages import Call, Calls, Convoy, Handover, Handovers, Hello, Trigger, Triggers
+from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.messages import (
+    Args,
+    Call,
+    Calls,
+    Convoy,
+    Handover,
+    Handovers,
+    Hello,
+    Result,
+    Trigger,
+    Triggers,
+)
 from cloudburst_runtime.shell.connection import Connection
 from cloudburst_runtime.shell.transport import Hub
-from cloudburst_runtime.values import Value, in_buffers
+from cloudburst_runtime.values import Value
 
 BLOCK_BYTES = 1 << 20
 """About so much is mapped at a time, and given back when nothing in it waits any more."""
@@ -33,20 +45,23 @@ class Lot:
 
     Examples
     --------
-    >>> bytes(Lot().park(memoryview(b"waits")))
-    b'waits'
+    >>> parked = Lot().park(b"waits" * 1_000)
+    >>> bytes(parked[:5]), type(parked.obj)
+    (b'waits', <class 'mmap.mmap'>)
     """
 
     def __init__(self) -> None:
         self._block: Callable[[], mmap.mmap | None] = lambda: None
         self._filled = 0
 
-    def park(self, data: memoryview) -> memoryview:
-        """A read-only copy of some bytes; the same ones, if the system has no such memory."""
+    def park(self, data: bytes | memoryview) -> Any:
+        """A read-only view of a copy; the same bytes if they are few, or the system has no such memory."""
         block, nbytes = self._block(), len(data)
+        if nbytes < PARKED_BYTES_MIN:
+            return data
         if block is None or self._filled + nbytes > len(block):
             try:
-                block = mmap.mmap(-1, BLOCK_BYTES + -BLOCK_BYTES % max(1, nbytes))  # the next are like it
+                block = mmap.mmap(-1, BLOCK_BYTES + -BLOCK_BYTES % nbytes)  # the next are like it
             except OSError:
                 return data
             self._block, self._filled = weakref.ref(block), 0
@@ -75,36 +90,59 @@ class ParkingHub(Hub):
     def collect(self, ready: list[tuple[int, int]]) -> list[Any]:
         """As of `Hub`."""
         events = super().collect(ready)
-        if (count := self._count_tasks()) >= PILE_MIN:
-            for event in events:
-                for part in _parts(event.message) if type(event) is Received else ():
-                    value = part.value
-                    if value is not None and value.shared is None and self._piles(count, value.nbytes):
-                        value = in_buffers(value)
-                        part.value = Value(value.data, list(map(self._coming.park, value.buffers)))
+        count = self._count_tasks()
+        for event in events if count >= PILE_MIN else ():
+            for parts in _by_task(event.message) if type(event) is Received else ():
+                self._park(parts, count, self._coming)
         return events
+
+    def hand(self, peer: PeerName, message: Any) -> None:
+        """As of `Hub`, which keeps the message, and so the pickles of its values."""
+        super().hand(peer, message)
+        if (connection := self.peers.get(peer)) is not None:
+            for parts in _by_task(message):
+                self._park(parts, len(connection.handed), self._going)
 
     def _flush_later(self, connection: Connection) -> None:
         out = connection.out
-        if self._piles(len(out), len(out[-1])):
-            out[-1] = self._going.park(out[-1])
+        for at in (-2, -1) if len(out) >= PILE_MIN else ():  # a long message is two pieces
+            if type(out[at].obj) is bytes and self._is_pile(len(out), len(out[at])):
+                out[at] = self._going.park(out[at])
         super()._flush_later(connection)
 
-    def _piles(self, count: int, nbytes: int) -> bool:
-        return count >= PILE_MIN and nbytes >= PARKED_BYTES_MIN and count * nbytes > self._piled_max
+    def _park(self, parts: list[Any], count: int, lot: Lot) -> None:
+        """The values of one task, if so many like it are too much."""
+        parts = [part for part in parts if part.value is not None]
+        nbytes = sum(len(piece) for part in parts for piece in _pieces(part.value))
+        if nbytes >= PARKED_BYTES_MIN and self._is_pile(count, nbytes):
+            for part in parts:
+                data, *buffers = map(lot.park, _pieces(part.value))
+                part.value = Value(data, buffers, part.value.shared)
+
+    def _is_pile(self, count: int, nbytes: int) -> bool:
+        return count >= PILE_MIN and count * nbytes > self._piled_max
 
 
-def _parts(message: Any) -> Iterator[Any]:
-    """Those with a ``value`` that a task is to get."""
+def _pieces(value: Value) -> list[Any]:
+    """What of it takes the memory of this process."""
+    return [value.data, *value.buffers]
+
+
+def _by_task(message: Any) -> Iterator[list[Any]]:
+    """The parts of a message that have a ``value``."""
     kind = type(message)
-    if kind is Trigger:
-        yield message
-    elif kind is Handovers:
-        for each in message.tasks:
-            yield from _parts(each)
-    elif kind is Triggers or kind is Handover:
-        yield from message.inputs
-    if kind in (Call, Handover, Calls, Convoy) and message.args:
-        for args in message.args if type(message.args) is list else [message.args]:
-            yield args
-            yield from args.inline
+    if kind is Trigger or kind is Result:
+        yield [message]
+    elif kind is Triggers:
+        yield message.inputs
+    elif kind is Call:
+        yield _of_args(message.args)
+    elif kind is Calls or kind is Convoy:
+        yield from map(_of_args, message.args)
+    elif kind is Handover or kind is Handovers:
+        for task in message.tasks if kind is Handovers else [message]:
+            yield _of_args(task.args) + task.inputs
+
+
+def _of_args(args: Args | None) -> list[Any]:
+    return [] if args is None else [args, *args.inline]
