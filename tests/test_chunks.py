@@ -9,7 +9,7 @@ from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner
 from cloudburst_runtime.executor.chunks import LATE_MS
 from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack, UsedClient
-from cloudburst_runtime.messages import Args, Call, Cancel, Header
+from cloudburst_runtime.messages import Args, Call, Cancel, Failure, Header
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import Rows
 from cloudburst_runtime.values import encode
@@ -64,6 +64,16 @@ def test_one_is_late_when_it_has_taken_some_more_than_was_to_be_expected(count, 
     executor = learned(queued(count))
     (timer,) = [each for each in executor.ran(2.0) if type(each) is SetTimer and each.key == runner.TIMER]
     assert timer.due - executor.now == pytest.approx(length * 2.0 + LATE_MS)
+
+
+@pytest.mark.parametrize("given", [{"value": bytes(125_000)}, {"failure": Failure("user", "x" * 125_000)}])
+def test_one_holds_back_a_megabyte_at_most(given):
+    """64 results of 600 KB for another host ended an executor with a ``memory_limit``."""
+    executor = learned(queued())
+    executor.ran(2.0, **given)
+    assert len(executor.row()) == 8
+    executor.ran(2.0)
+    assert len(executor.row()) == 30
 
 
 def test_its_results_leave_together():

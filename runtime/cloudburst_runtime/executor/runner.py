@@ -305,6 +305,8 @@ class Runner:
             now = outcomes[-1].ended
         took_ms, self.since = now - self.since, now
         self.ran_count += count
+        if self.chunks.is_long:
+            self.chunks.weigh(first)
         is_short = first.ended - first.started + first.decode_ms < self._short_ms
         self.short_count = self.short_count + count if is_short else 0
         if not is_short:
