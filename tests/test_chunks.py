@@ -8,11 +8,11 @@ from msgspec.structs import replace
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor import runner
 from cloudburst_runtime.executor.chunks import LATE_MS
-from cloudburst_runtime.executor.tasks import Execute, TakeBack, TakenBack, UsedClient
+from cloudburst_runtime.executor.tasks import Execute, Ran, TakeBack, TakenBack, UsedClient
 from cloudburst_runtime.messages import Args, Call, Cancel, Failure, Header
 from cloudburst_runtime.shell.executor import ExecutorProcess
 from cloudburst_runtime.shell.rows import Rows
-from cloudburst_runtime.values import encode
+from cloudburst_runtime.values import Value, encode
 from tests import together_bench
 from tests.together_bench import FUNCTIONS, PLANS, Executor, F, G, shapes
 
@@ -66,7 +66,9 @@ def test_one_is_late_when_it_has_taken_some_more_than_was_to_be_expected(count, 
     assert timer.due - executor.now == pytest.approx(length * 2.0 + LATE_MS)
 
 
-@pytest.mark.parametrize("given", [{"value": bytes(125_000)}, {"failure": Failure("user", "x" * 125_000)}])
+@pytest.mark.parametrize(
+    "given", [{"value": bytes(125_000)}, {"failure": Failure("user", "", "", Value(bytes(125_000)))}]
+)
 def test_one_holds_back_a_megabyte_at_most(given):
     """64 results of 600 KB for another host ended an executor with a ``memory_limit``."""
     executor = learned(queued())
@@ -74,6 +76,13 @@ def test_one_holds_back_a_megabyte_at_most(given):
     assert len(executor.row()) == 8
     executor.ran(2.0)
     assert len(executor.row()) == 30
+
+
+def test_so_it_is_if_only_some_results_are_large():
+    executor = learned(queued())
+    tasks = list(executor.core.running)
+    executor.take(Ran(tasks, [executor.outcome(bytes(at % 2 * 250_000), run_ms=2.0) for at in range(30)]))
+    assert len(executor.row()) == 8
 
 
 def test_its_results_leave_together():

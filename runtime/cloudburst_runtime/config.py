@@ -250,8 +250,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     hot_key_operations_per_s: float = 1_000.0
     """A key that is read and written more often than this on each of its stores is kept by one more."""
 
-    def within_memory_limit(self, nbytes: int) -> int:
-        """How much of these an executor may keep for one purpose: a quarter of the memory that is left to it.
+    def within_memory_limit(self, nbytes: int, share: float = 1 / 4) -> int:
+        """How much of these an executor may keep for one purpose: a share of the memory that is left to it.
 
         Examples
         --------
@@ -261,7 +261,7 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
         """
         if not self.executor_memory_bytes:
             return nbytes
-        return min(nbytes, max(0, self.executor_memory_bytes - BARE_EXECUTOR_BYTES) // 4)
+        return min(nbytes, int(share * max(0, self.executor_memory_bytes - BARE_EXECUTOR_BYTES)))
 
     def fuse_ms_of(self, nodes: int) -> float:
         """How long the functions of a DAG of this size may take together, if it is to run as one task.

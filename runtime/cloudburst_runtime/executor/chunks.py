@@ -20,13 +20,15 @@ from itertools import islice, takewhile
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import functions_of, has_one_chance
+from cloudburst_runtime.executor.outgoing import said_bytes
 from cloudburst_runtime.executor.pace import PLANS_MAX, ShortRuns
 from cloudburst_runtime.executor.queue import Queue
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.ids import Millis
 
 LATE_MS = 30.0
-"""A chunk that takes so much longer than was to be expected ends."""
+"""A chunk that takes so much longer than was to be expected ends: with ``chunk_ms`` that stays below the
+100 ms from which a run counts as pressure, and its executor as silent."""
 HELD_BYTES_MAX = 1 << 20
 """What the calls of one give lies in this process until all have run: so much, if they are alike."""
 
@@ -56,25 +58,26 @@ class Chunks:
         self.asking: dict[int, None] = BoundedDict(PLANS_MAX)
         self.elsewhere = 0
         self.is_long = False
-        self._held_max = row_max
+        self._calls_max = row_max
 
     def note(self, task: Task, busy_ms: Millis, runs: int, queue: Queue) -> None:
         """Plain calls like this one have run. That holds for as long as this queue makes chunks, and says
         nothing of the next long one."""
         waiting = queue.count + self.elsewhere
-        if waiting >= self._queued_min or (self.is_long and waiting >= 2 * self._config.chunks_min):
+        makes_chunks = self.is_long and waiting // self._config.chunks_min > 1
+        if makes_chunks or waiting >= self._queued_min:
             self._runs.note(task.header.plan, busy_ms, runs)
         elif self.each_ms:
             self._runs.clear()
 
-    def weigh(self, outcome: Outcome) -> None:
-        """A call of a long queue has given this."""
-        value, failure, nbytes = outcome.value, outcome.failure, len(outcome.stdout) + len(outcome.stderr)
-        if value is not None:
-            nbytes += value.nbytes if value.shared is None else len(value.data)
-        if failure is not None:
-            nbytes += len(failure.message) + len(failure.traceback)
-        self._held_max = min(self._row_max, HELD_BYTES_MAX // max(1, nbytes))
+    def weigh(self, outcomes: list[Outcome]) -> None:
+        """Calls of a long queue have given these."""
+        nbytes = 0
+        for outcome in outcomes:
+            nbytes += said_bytes(outcome.failure, (outcome,))
+            if (value := outcome.value) is not None:
+                nbytes += value.nbytes if value.shared is None else len(value.data)
+        self._calls_max = min(self._row_max, HELD_BYTES_MAX * len(outcomes) // max(1, nbytes))
 
     def note_client(self, task: Task) -> None:
         """It has used a client of its own."""
@@ -88,7 +91,7 @@ class Chunks:
         self.is_long |= waiting >= self._queued_min
         if not (each_ms and first.plain and self.is_long):
             return []
-        most = min(self._held_max, waiting // config.chunks_min, int(config.chunk_ms / each_ms))
+        most = min(self._calls_max, waiting // config.chunks_min, int(config.chunk_ms / each_ms))
         if each_ms < config.short_run_ms and most * each_ms <= 2 * config.row_ms:
             return []
         if plan in self.asking or not (queue.is_in_order_for(first.id.client) and _may_lead(first)):

@@ -32,6 +32,7 @@ from cloudburst_runtime.executor.outgoing import (
     outputs,
     plain_result,
     returns,
+    said_bytes,
     sending,
     step_of,
 )
@@ -93,11 +94,9 @@ class Endings:
         releases: Releases,
         deliver: Callable[[Outputs, Millis], Effects],
     ) -> None:
-        count = max(1, 2 * config.outputs_kept_max)  # together they take half as much as the cache may
-        self._output_kept_bytes_max = (
-            config.within_memory_limit(count * config.output_kept_bytes_max) // count
-        )
-        self._storing_bytes_max = config.within_memory_limit(4 * STORING_BYTES_MAX) // 4
+        share = 1 / 8 / max(1, config.outputs_kept_max)
+        self._output_kept_bytes_max = config.within_memory_limit(config.output_kept_bytes_max, share)
+        self._storing_bytes_max = config.within_memory_limit(STORING_BYTES_MAX, 1 / 16)
         self._packed_bytes_max = min(PACKED_BYTES_MAX, self._output_kept_bytes_max)
         self._trail_bytes_max = config.trail_bytes_max
         self._name = name
@@ -396,13 +395,7 @@ class Endings:
     def _says_much(self, sent: Any) -> bool:
         """Whether the failure in a result or trigger, and what a result's steps have printed and shown, are
         too large to be kept for a repetition."""
-        nbytes = 0
-        if (failure := sent.failure) is not None:
-            nbytes = len(failure.message) + len(failure.traceback)
-            nbytes += 0 if failure.exception is None else failure.exception.nbytes
-        for step in sent.steps if type(sent) is Result else ():
-            if step.stdout or step.stderr or step.figures:
-                nbytes += len(step.stdout) + len(step.stderr) + sum(map(len, step.figures or ()))
+        nbytes = said_bytes(sent.failure, sent.steps if type(sent) is Result else ())
         return nbytes > self._output_kept_bytes_max
 
     def _is_kept(self, value: Value | None, given: dict[int, Value] | None = None) -> bool:

@@ -6,6 +6,7 @@ goes out with an outcome is what its step has seen of the store, so that whoever
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TypeAlias
 
 from cloudburst_runtime.anna import sessions
@@ -303,6 +304,18 @@ def copied_bytes(task: Task) -> int:
     if task.args is not None:
         values += [task.args.value, *(inline.value for inline in task.args.inline)]
     return sum(value.nbytes for value in values if value is not None and value.shared is None)
+
+
+def said_bytes(failure: Failure | None, runs: Iterable[Step | Outcome]) -> int:
+    """How large a failure is, with what some runs have printed and shown."""
+    nbytes = 0
+    if failure is not None:
+        nbytes = len(failure.message) + len(failure.traceback)
+        nbytes += 0 if failure.exception is None else failure.exception.nbytes
+    for run in runs:
+        if run.stdout or run.stderr or run.figures:
+            nbytes += len(run.stdout) + len(run.stderr) + sum(map(len, run.figures or ()))
+    return nbytes
 
 
 def probes_behind(header: Header, node: int, known: Known | None, asked: int) -> Outputs:

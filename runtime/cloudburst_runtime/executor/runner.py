@@ -300,13 +300,13 @@ class Runner:
     def ended(self, tasks: list[Task], outcomes: list[Outcome], now: Millis) -> None:
         """What ran has ended; of a row, perhaps only some."""
         count, task, first = len(tasks), tasks[0], outcomes[0]
+        if self.chunks.is_long:  # to weigh all of a row would show in tiny calls
+            self.chunks.weigh(outcomes if self.chunk_for else [first])
         self.running, self.chunk_for = self.running[count:], ""
         if self.running and not task.plain:  # the time since is that of the sibling that runs on
             now = outcomes[-1].ended
         took_ms, self.since = now - self.since, now
         self.ran_count += count
-        if self.chunks.is_long:
-            self.chunks.weigh(first)
         is_short = first.ended - first.started + first.decode_ms < self._short_ms
         self.short_count = self.short_count + count if is_short else 0
         if not is_short:

@@ -139,7 +139,7 @@ class ExecutorProcess:
         self._board = board
         hello = Hello(name, "executor", os.getpid(), config.gpus, os.uname().nodename)
         if limit := config.executor_memory_bytes:
-            piled_max = config.within_memory_limit(limit) // 4
+            piled_max = config.within_memory_limit(limit, 1 / 16)
             self.hub: Hub = ParkingHub(directory, hello, piled_max, lambda: len(self.core.tasks))
         else:
             self.hub = Hub(directory, hello)
