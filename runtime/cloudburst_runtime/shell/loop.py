@@ -492,10 +492,10 @@ class Loop:
     def finds_nothing(self) -> bool:
         """Whether a `glance` would; then this counts as one. It takes an eighth of the time."""
         with self.lock:
-            if self.hub.may_have_news() or self._has_due():
+            if self._reader or self.hub.may_have_news() or self._has_due():  # a reader may have taken a ring
                 return False
             self.read_at = now_ms()
-        self.pass_by()
+            self._background.visits += 1
         return True
 
     def pass_by(self) -> None:
