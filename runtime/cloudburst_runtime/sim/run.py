@@ -305,7 +305,7 @@ def _setting(seed: int, scenario: str, plan: Faults) -> tuple[Faults, Config]:
     if scenario in IN_COMPANY or scenario.endswith(VOLLEYS):
         config = faults.with_company(seed, config)
     if scenario == MANY and seed % 2 == 0:
-        config = replace(config, chunk_queued_min=2, chunks_min=1)
+        config = replace(config, chunk_queued_min=6 if seed % 8 == 6 else 2, chunks_min=1)
     if FUSED in scenario or scenario.startswith(KEYED):
         config = faults.with_fusing(seed, config)
     if (scenario == BACKLOGS and seed % 2) or scenario.endswith((OVERTAKING, f"{NESTED}/deep")):
