@@ -112,7 +112,8 @@ def up(
         So do up to 20 MiB to get out of that error; an executor that keeps these, too, is replaced.
         Of what is over 80 MiB its cache takes up to a quarter, and so does what it keeps for
         ``ref(key, copy=False)``. Where neither ``/dev/shm`` nor the disk has room, large values that it holds
-        or sends count, too. A call that waits there counts with 1 KB, and with its values that are smaller.
+        or sends count, too. The values of calls that wait in an executor, and results that the notebook has
+        yet to take, are not limited from 1 KB on; such a call itself counts with 1 KB.
     seed
         Give each call its own random numbers, for ``random``, ``numpy.random`` and PyTorch on the CPU, that
         follow from this whole number and from which call of its client it is: the same in each run, with

@@ -22,6 +22,7 @@ from cloudburst_runtime.messages import (
     Hello,
     Inline,
     Input,
+    Result,
     Trigger,
     Triggers,
 )
@@ -74,6 +75,11 @@ def test_memory_is_given_back_with_the_last_that_waits_in_it():
     assert block() is None
 
 
+def test_nothing_is_parked_twice():
+    lot = Lot()
+    assert lot.park(parked := lot.park(bytes(2_000))) is parked
+
+
 def test_without_such_memory_it_stays_where_it_is(monkeypatch):
     def refuse(*_):
         raise OSError(errno.ENOMEM, "Cannot allocate memory")
@@ -112,6 +118,20 @@ def test_values_are_parked_in_whatever_message_they_come(ends, carrying, found):
 def test_but_not_of_few_tasks_nor_small_ones(ends, tasks, text):
     ends[2][:] = [None] * tasks
     assert not is_parked(as_it_arrives(ends, trigger(encode(text))).value)
+
+
+def test_a_parked_value_can_be_handed_on_and_is_kept_parked_until_it_is_read(ends):
+    client, executor, _ = ends
+    value = as_it_arrives(ends, trigger(encode([TEXT, np.arange(2_000.0)]))).value
+    results = [Result(number, 0, encode(TEXT), []) for number in range(200)]
+    for message in (*results, trigger(value)):
+        executor.hand("c1", message)
+    assert (is_parked(results[0].value), is_parked(results[-1].value)) == (False, True)
+    events = []
+    while len(events) <= len(results):
+        executor.collect(executor.wait(0))
+        events += client.collect(client.wait(PATIENCE_MS))
+    assert [event.message.value for event in events] == [encode(TEXT)] * len(results) + [value]
 
 
 def test_it_is_all_the_values_of_a_task_that_count(ends):

@@ -425,10 +425,11 @@ class Sandbox:
         """Why a result cannot be sent back: encoding it raised this."""
         assert task.function is not None
         name = task.function.name
+        cause = error.__cause__ if isinstance(error, SerializationError) else error
+        if isinstance(cause, MemoryError):
+            return self._failure(cause, task, 0.0)
         if not isinstance(error, SerializationError):
             return failures.failure_of(error, name, OWN_FILES)  # a __reduce__ of the user's raised it
-        if isinstance(error.__cause__, MemoryError):
-            return self._failure(error.__cause__, task, 0.0)
         culprit = sendable(explain(result, "the result"))
         return Failure("SerializationError", f"{name!r} returned what cannot be sent back: {culprit}")
 

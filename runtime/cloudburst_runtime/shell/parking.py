@@ -55,9 +55,9 @@ class Lot:
         self._filled = 0
 
     def park(self, data: bytes | memoryview) -> Any:
-        """A read-only view of a copy; the same bytes if they are few, or the system has no such memory."""
+        """A read-only view of a copy; the same bytes if they are few, do not count, or cannot be parked."""
         block, nbytes = self._block(), len(data)
-        if nbytes < PARKED_BYTES_MIN:
+        if nbytes < PARKED_BYTES_MIN or (type(data) is memoryview and type(data.obj) is mmap.mmap):
             return data
         if block is None or self._filled + nbytes > len(block):
             try:
@@ -106,7 +106,7 @@ class ParkingHub(Hub):
     def _flush_later(self, connection: Connection) -> None:
         out = connection.out
         for at in (-2, -1) if len(out) >= PILE_MIN else ():  # a long message is two pieces
-            if type(out[at].obj) is bytes and self._is_pile(len(out), len(out[at])):
+            if self._is_pile(len(out), len(out[at])):
                 out[at] = self._going.park(out[at])
         super()._flush_later(connection)
 
