@@ -1,9 +1,10 @@
-"""No executor is started for calls that are done here before it would have imported or decoded for them."""
+"""A queue whose pace is known: how many of its calls a helper gets, and that no executor is started for those
+that are done here before it would have imported or decoded for them."""
 
 import pytest
 
 from cloudburst_runtime.effects import Timer
-from cloudburst_runtime.executor.load import PRESSURE_TIMER
+from cloudburst_runtime.executor.load import PACED_MIN, PRESSURE_TIMER
 from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, Ran
 from cloudburst_runtime.messages import Args, Calls, Convoy, FunctionSpec, Header, Load, Pin, Ref
 from cloudburst_runtime.values import encode
@@ -55,6 +56,50 @@ def test_what_helpers_take_counts():
     bench = flowing(importing(), 5.0, 500)
     shed(bench, *["e2"] * 40)
     assert look(bench).worth == 0
+
+
+@pytest.mark.parametrize(("run_ms", "paced"), [(1.0, 50), (5.0, PACED_MIN), (20.0, 0)])
+def test_a_share_is_worth_what_it_costs_to_hand_it_over(run_ms, paced):
+    assert look(flowing(importing(0.0), run_ms, 2_000)).paced == paced
+
+
+@pytest.mark.parametrize(
+    ("given", "ran", "paced"), [(50, 10, 50), (50, 2, 50), (50, 200, 100), (0, 10, PACED_MIN), (0, 2, 0)]
+)
+def test_the_time_that_it_takes_to_hand_calls_over_makes_shares_no_smaller(given, ran, paced):
+    """Else there are ever more of them: a map of 20,000 was handed over three calls at a time."""
+    bench = flowing(importing(0.0), 1.0, 2_000)
+    assert look(bench).paced == 50
+    shed(bench, *["e2"] * given)
+    run(bench, ran, 100 / ran)
+    assert look(bench).paced == paced
+
+
+def helping(left):
+    """Its share has lasted for 100 ms, and so many calls of 2 ms are left."""
+    bench, numbers = importing(0.0), [*range(1, 52 + left)]
+    bench.tell("e2", Convoy(Header("c1", 1, 0, FETCH, ["e2"]), numbers, [ARGS] * len(numbers), 1))
+    run(bench, 50, 2.0)
+    return bench
+
+
+@pytest.mark.parametrize(("left", "queued"), [(45, 0), (55, 55)])
+def test_a_helper_that_is_nearly_done_asks_for_more_and_not_for_help(left, queued):
+    bench = helping(left)
+    assert Measure() in bench.take(Timer(PRESSURE_TIMER))
+    assert one(bench.take(Measured(0.1)), Load)[1].queued == queued
+
+
+def test_not_behind_a_call_that_lasts():
+    bench = helping(20)
+    assert look(bench) is None
+    shed(bench, "e3")
+    bench.now += 100
+    assert look(bench).queued == 19
+
+
+def test_nor_one_that_has_the_calls_from_their_client():
+    assert look(flowing(importing(0.0), 2.0, 45)).queued == 45
 
 
 @pytest.mark.parametrize(("left", "is_told"), [(2_000, False), (4_000, True)])

@@ -20,6 +20,7 @@ from cloudburst_runtime.messages import (
     Shed,
     Steal,
     Trigger,
+    WhenFree,
 )
 from tests.executor_bench import BATCH, JOIN, SHARED, SINGLE, Bench, executed, messages, one, shed
 from tests.scheduling import World, fn, receivers
@@ -173,6 +174,33 @@ def test_a_helper_is_given_as_many_as_it_will_soon_be_done_with_and_others_are_l
     world.hello("e1", "e2")
     world.register("c1", fn("f"))
     assert one(world.say("e1", Load(queued, "f", ["f"], 0, paced=paced)), Shed)[1].to == ["e2"] * given
+
+
+def flowing_to_e2(paced):
+    world = World(executors_min=3, executors_max=8)
+    world.hello("e1", "e2", "e3")
+    world.register("c1", fn("f"))
+    world.say("e3", Load(0, "f"))
+    assert one(world.say("e1", Load(8_000, "f", ["f"], 0, paced=paced)), Shed)[1].to == ["e2"] * paced
+    return world
+
+
+def test_who_is_soon_free_again_has_shown_what_it_can_do_with_its_share_and_no_more():
+    """After a dozen shares of forty, one helper was given thousands of calls."""
+    world = flowing_to_e2(40)
+    for _ in range(12):
+        assert one(world.say("e2", Load(0)), Shed)[1].to == ["e2"] * 40
+    world.say("e1", Load(7_000, "f", ["f"], 0))
+    assert one(world.say("e2", Load(0)), Shed)[1].to == ["e2"] * 80
+
+
+@pytest.mark.parametrize(("paced", "after_ms", "victims"), [(40, 0, []), (40, 100, ["e3"]), (2, 0, ["e3"])])
+def test_who_has_many_calls_coming_does_not_steal(paced, after_ms, victims):
+    world = flowing_to_e2(paced)
+    world.wait(after_ms)
+    world.say("e3", Backlog(30, ["f"], ["c1"]))
+    assert receivers(world.say("e2", Free(["c1"])), Steal) == victims
+    assert "e2" in receivers(world.say("e3", Backlog(15, ["f"], ["c1"])), WhenFree)
 
 
 def test_a_new_one_is_given_a_single_call_to_load_their_function():

@@ -20,6 +20,8 @@ class Flow:
         How many runs have ended between the last two looks, and how far apart these were.
     each_ms
         How long one of them took; 0 if they were too few to tell.
+    own_ms
+        The same, but it does not grow while runs go to helpers, which takes the time between those that stay.
 
     Examples
     --------
@@ -32,12 +34,14 @@ class Flow:
 
     def __init__(self) -> None:
         self.ran = self._ran_count = self._gone = self._shed = 0
-        self.span_ms = self.each_ms = self._looked_at = 0.0
+        self.span_ms = self.each_ms = self.own_ms = self._looked_at = 0.0
 
     def look(self, ran_count: int, now: Millis) -> None:
         """So many runs have ended since the executor began."""
         self.ran, self.span_ms = ran_count - self._ran_count, now - self._looked_at
         self.each_ms = self.span_ms / self.ran if self.ran >= RUNS_MIN else 0.0
+        if not (self._shed and self.own_ms) or 0 < self.each_ms < self.own_ms:
+            self.own_ms = self.each_ms
         self._gone, self._shed = self.ran + self._shed, 0
         self._ran_count, self._looked_at = ran_count, now
 

@@ -63,6 +63,10 @@ AHEAD_MAX = 1_000
 MANY = 64
 """So many runs are a long queue, and a large share for one helper (`scheduler.shedding`)."""
 
+PACED_MIN = 32
+"""So many runs of a queue that flows are given at once, also if they take longer than a report is away: each
+share costs the giver, the helper and the node about a millisecond together."""
+
 GATHERING_MS = 1.0
 """Tasks that are held up by a long run are reported with those that come within this time."""
 
@@ -86,6 +90,10 @@ def _is_loading_alone(event: Measured) -> bool:
 def _may_await(event: Measured, load: Load) -> bool:
     """Whether what runs may be waiting for some of the tasks behind it."""
     return event.calling and not (event.called and {A_DAG, *load.functions}.isdisjoint(event.called))
+
+
+def _told(cleared: list[str]) -> Effects:
+    return [Send(NODE, Cleared(cleared))] if cleared else []
 
 
 def _since(since: Millis | None, does: bool, runner: Runner, now: Millis) -> Millis | None:
@@ -218,7 +226,7 @@ class LoadWatch:
             self.loading.loaded(runner.running[0], event.load_ms)
         is_trial, cleared = self.trials.has_asked, self.trials.cleared(event, runner, now)
         if is_trial:
-            return [Send(NODE, Cleared(cleared))] if cleared else []
+            return _told(cleared)
         if event.calling and runner.running:
             self.callers[name_of_first(runner.running)] = None
         self._asks_since = _since(self._asks_since, event.looking or event.calling, runner, now)
@@ -229,7 +237,7 @@ class LoadWatch:
             return self._calm(runner, now, event.calling and event.share <= COMPUTING_SHARE)
         is_brisk, self._is_brisk = self._is_brisk, False
         if is_brisk and not self._may_be_helped(event, runner):
-            return ([Send(NODE, Cleared(cleared))] if cleared else []) + self._calm(runner, now)
+            return _told(cleared) + self._calm(runner, now)
         report = self._report(event, cleared, runner, now)
         return [SetTimer(PRESSURE_TIMER, now + self._config.pressure_after_ms + self._pause_ms), *report]
 
@@ -285,9 +293,15 @@ class LoadWatch:
         counts = ahead.counts
         if event.calling and set(event.called).isdisjoint(counts):
             counts = Ahead(runner.queue).counts  # its calls may be the last ones
-        is_overdue = now - runner.since >= max(self._config.pressure_after_ms, 2 * runner.mean_run_ms)
+        period_ms = self._config.pressure_after_ms
+        is_overdue = now - runner.since >= max(period_ms, 2 * runner.mean_run_ms)
         if not (event.calling or (event.looking and is_overdue)) and self._is_done_sooner(runner, ahead, now):
             return self._calm(runner, now)
+        is_alike = list(counts) == [name_of_first(runner.running)] and not event.calling
+        is_steady = is_alike and not (is_overdue or runner.running[0].batching)
+        own_ms = self._flow.own_ms if is_steady and not self.loading.until_helped(ahead.kinds) else 0.0
+        if ahead.tasks[-1].hops and 0 < len(runner.queue) * own_ms <= period_ms:  # a helper, nearly done
+            return _told(cleared) + self._calm(runner, now)
         was_held_up, self._is_held_up = self._is_held_up, False
         load = self._press(runner, ahead, counts)
         load.calling, load.asking = event.calling, _is_long(self._asks_since, now)
@@ -298,10 +312,8 @@ class LoadWatch:
         load.loading = event.share > COMPUTING_SHARE and event.loaded_ago_ms < LOADING_MS
         load.runs, load.served = self._runs(runner, ahead), self._served(load.functions, ahead, now)
         load.worth = self._worth(runner, load.runs, now)
-        is_alike = load.functions == [load.running] and not event.calling
-        flows = is_alike and self._flow.each_ms > 0 and not (is_overdue or runner.running[0].batching)
-        if flows and not load.load_ms:
-            load.paced = int(self._config.pressure_after_ms / 2 / self._flow.each_ms)
+        load.paced = max(PACED_MIN, int(period_ms / 2 / own_ms)) if own_ms else 0
+        flows = is_steady and self._flow.each_ms > 0
         if load.runs > MANY and now < self._drains_until and not load.paced:
             load.computing = True
         elif load.runs > MANY and load.running not in load.functions:  # its waiting says nothing of them

@@ -59,7 +59,7 @@ class Load(Wire, tag=83):
     that computed more than slept. ``needs``: what may take another executor long to load, by those of
     ``functions`` that have any (`executor.needs`). ``cleared``: such functions that were seen to sleep, or to
     load quickly after all. ``ran``, looked at if it is ``calling``: how many runs have ended there.
-    ``paced``: how many of these tasks another would be done with well before it reports; 0: not known.
+    ``paced``: how many of these tasks another would soon be done with; 0: not known.
     ``loading``: it computes to import or build something.
     """
 

@@ -412,6 +412,9 @@ class SchedulerCore:
 
     def _free(self, peer: PeerName, message: Free, now: Millis) -> list[Effect]:
         self.pool.note_queue(peer, 0)
+        if self.pool.is_supplied(peer, now):  # it would halve the share of another, who then has to steal
+            self.broker.forget(peer)
+            return []
         steals = self.broker.on_free(peer, message)
         for steal in steals:
             self.pool.note_takers(steal.peer, [peer])

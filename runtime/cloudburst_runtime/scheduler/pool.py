@@ -135,7 +135,7 @@ class Executor(msgspec.Struct):
     building: bool = False
     """Whether it has yet to answer that."""
     share: int = 1
-    """How many it is given at a time."""
+    """How many it was given last; once it is free again, how many it is to be given."""
     paced: int = 0
     """How many of its own tasks may be given to another at once (`Load.paced`)."""
     loading: bool = False
@@ -363,8 +363,7 @@ class Pool:
         elif message.calling:
             self.reserve.renew(now)
         free = not message.queued and not message.running
-        soon = executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
-        executor.share = 2 * executor.share if free and soon else 1
+        executor.share = 2 * executor.share if free and self._was_just_given(executor, now) else 1
         _note_progress(executor, message, now)
         _note_waiting(executor, message, now)
         self._relax(executor)
@@ -393,6 +392,14 @@ class Pool:
         executor.load_ms, executor.places = message.load_ms, message.places
         executor.avoided_until = now + self.config.avoid_busy_ms
         return [SetTimer("avoid", self._earliest_avoided())]
+
+    def _was_just_given(self, executor: Executor, now: Millis) -> bool:
+        return executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
+
+    def is_supplied(self, name: PeerName, now: Millis) -> bool:
+        """Whether many tasks are on their way to it."""
+        executor = self.executors[name]
+        return executor.share >= self.config.convoy_min and self._was_just_given(executor, now)
 
     def _is_stalled(self, caller: Executor, now: Millis) -> bool:
         """Whether it runs a caller that waits for calls, and these can run nowhere."""

@@ -123,7 +123,7 @@ class Shedding:
         if loaded.paced and (free.regular or loaded.running in free.functions):  # a first call loads it
             share = min(max(share, loaded.runs // self._pool.maximum), loaded.paced)
         count = loaded.runs if loaded.building else min(share, loaded.runs)
-        tasks = count * loaded.queued // loaded.runs
+        free.share, tasks = count, count * loaded.queued // loaded.runs
         _take(loaded, tasks, but)
         loaded.queued -= tasks
         loaded.runs -= count
