@@ -59,15 +59,15 @@ def test_waiting_tasks_are_handed_over_and_the_client_is_told(bench):
     assert executed(bench.ran()) == []
 
 
-@pytest.mark.parametrize(("surplus_ms", "computed"), [(1.0, "f"), (-1.0, "")])
-def test_who_is_free_again_says_once_whether_what_it_ran_last_has_computed(bench, surplus_ms, computed):
+@pytest.mark.parametrize(("surplus_ms", "said"), [(1.0, Load(0, computed="f")), (-1.0, Load(0, slept="f"))])
+def test_who_is_free_again_says_once_whether_what_it_ran_last_has_computed(bench, surplus_ms, said):
     for number in (1, 2, 3):
         bench.call(number)
     first, second = (one(shed(bench, "e2"), Handover)[1] for _ in range(2))
     bench.ran()
     bench.tell("e2", msgspec.structs.replace(first, hops=2))
     assert [bench.core.handle(Computed(each), bench.now) for each in (1.0, surplus_ms)] == [[], []]
-    assert one(bench.ran(), Load) == ("node", Load(0, computed=computed))
+    assert one(bench.ran(), Load) == ("node", said)
     bench.tell("e2", msgspec.structs.replace(second, hops=2))
     assert one(bench.ran(), Load) == ("node", Load(0))
 

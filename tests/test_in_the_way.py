@@ -140,6 +140,31 @@ def test_else_it_gets_one(report: Load, said: Load | None) -> None:
     assert first_share(report, said) == 1
 
 
+def test_one_more_that_computes_among_them_says_nothing_of_the_others() -> None:
+    assert first_share(Load(21, "work", ["work", "other"], 21, computing=True, counts=[1, 20])) == 10
+
+
+@pytest.mark.parametrize(
+    ("waiting", "since", "share"),
+    [("other", None, 10), ("work", None, 10), ("serve", None, 1), ("other", "serve", 1)],
+)
+def test_who_has_slept_in_one_of_them_gets_half(waiting: str, since: str | None, share: int) -> None:
+    """Behind a training, 200 downloads of 0.1 s went to the other executor one by one, for 17 s."""
+    world = World(executors_min=2, executors_max=2, cores=2)
+    world.hello("e1", "e2")
+    world.register("c1", fn("serve"), fn("work"), fn("other"))
+    report = Load(21, "work", [waiting], 21, computing=True)
+    world.say("e2", Doing("other"))
+    if since is None:
+        world.say("e1", report)
+        world.wait(100)
+    effects = world.say("e2", Load(0, slept="work" if waiting == "work" else "other"))
+    if since is not None:
+        world.say("e2", Doing(since))
+        effects = world.say("e1", report)
+    assert sent(effects, Shed) == [Shed(["e2"] * share)]
+
+
 @pytest.mark.parametrize(("most", "started", "sheds"), [(3, ["e3"], []), (2, [], [Shed(["e2"])])])
 def test_a_task_goes_behind_another_long_call_only_if_no_executor_comes(most, started, sheds):
     world = World(executors_min=2, executors_max=most)

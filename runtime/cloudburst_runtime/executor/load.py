@@ -130,8 +130,8 @@ class LoadWatch:
         """Whether tasks have come to wait behind a long run, and it has not been measured since."""
         self._retiring = False
         self._said_doing = ""
-        self._computed = ""
-        """The function that was `Computed` since the node was last told that this executor is free."""
+        self._when_free = Load(0)
+        """What was `Computed` since the node was last told that this executor is free."""
         self.rounds = Rounds(config)
         self._asks_since: Millis | None = None
         self._polls_since: Millis | None = None
@@ -412,12 +412,13 @@ class LoadWatch:
     def _free_again(self) -> Effects:
         if not self._pressed:
             return []
-        self._pressed, computed, self._computed = False, self._computed, ""
-        return [Send(NODE, Load(0, computed=computed))]
+        self._pressed, load, self._when_free = False, self._when_free, Load(0)
+        return [Send(NODE, load)]
 
     def on_computed(self, surplus_ms: Millis, runner: Runner) -> Effects:
         """More executors would not help with calls like the one that ends, if it computed more than slept."""
-        self._computed = name_of_first(runner.running) if surplus_ms > 0 else ""
+        name = name_of_first(runner.running)
+        self._when_free = Load(0, computed=name) if surplus_ms > 0 else Load(0, slept=name)
         return []
 
     def helps(self) -> None:

@@ -60,7 +60,7 @@ class Load(Wire, tag=83):
     ``functions`` that have any (`executor.needs`). ``cleared``: such functions that were seen to sleep, or to
     load quickly after all. ``ran``, looked at if it is ``calling``: how many runs have ended there.
     ``paced``: how many of these tasks another would soon be done with; 0: not known.
-    ``loading``: it computes to import or build something.
+    ``loading``: it computes to import or build something. ``slept``: as ``computed``, if it did not.
     """
 
     queued: int
@@ -83,6 +83,7 @@ class Load(Wire, tag=83):
     ran: int = 0
     paced: int = 0
     loading: bool = False
+    slept: str = ""
 
 
 class Cleared(Wire, tag=181):

@@ -421,7 +421,7 @@ class SchedulerCore:
         return [*steals]
 
     def _doing(self, peer: PeerName, message: Doing, now: Millis) -> list[Effect]:
-        self.pool.executors[peer].doing = message.running
+        self.pool.note_doing(peer, message.running)
         return []
 
     def _inherited(self, peer: PeerName, message: Inherited, now: Millis) -> list[Effect]:

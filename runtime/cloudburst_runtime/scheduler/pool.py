@@ -92,6 +92,8 @@ class Executor(msgspec.Struct):
     """For how many more there is memory, as far as that counts for what waits in it."""
     worth: int = 0
     """How many more executors its waiting tasks would keep busy."""
+    slept: str = ""
+    """As of the last `Load` in which it was free again, unless it has been in a long call since."""
     computing: bool = False
     calling: bool = False
     """What it runs has made calls that have not ended, and does nothing meanwhile."""
@@ -321,6 +323,13 @@ class Pool:
         if not queued:
             self.executors[name].takers.clear()
 
+    def note_doing(self, name: PeerName, function: str) -> None:
+        """It says which function it runs for long, or that this is over."""
+        executor = self.executors[name]
+        executor.doing = function
+        if function:
+            executor.slept = ""
+
     def take_back(self, executor: Executor) -> None:
         """One that was leaving stays."""
         executor.phase, executor.retiring = READY, False
@@ -476,7 +485,7 @@ def _note_progress(executor: Executor, message: Load, now: Millis) -> None:
     if not 0 < executor.queued <= message.queued:
         executor.moved_at = now
     if not (message.queued or message.running):
-        executor.computed, executor.computed_at = message.computed, now
+        executor.computed, executor.computed_at, executor.slept = message.computed, now, message.slept
     elif message.calling or message.asking or (message.worth and not message.computing):
         executor.computed = ""
     elif message.computing:

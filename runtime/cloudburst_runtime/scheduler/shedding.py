@@ -156,13 +156,17 @@ def _need(executor: Executor, now: Millis) -> tuple[bool, Millis, int, int]:
 def _half(loaded: Executor, free: Executor) -> int:
     """How many runs a helper is given at once in order that they are measured; mostly none.
 
-    That a function computes says nothing of others behind it, and who gets one of these at a time has no
-    queue, so never says whether they sleep. He gets half, as a thief would, unless he has computed one.
+    That a call computes says nothing of others behind it, and who gets one of these at a time has no queue,
+    so never asks for help with them. He gets half, as a thief would: of the function in which he has just
+    slept; or, if he came under load, of those that were not seen to compute.
     """
-    if free.regular or free.doing or loaded.silent or loaded.load_ms or not loaded.computing:
+    if loaded.silent or loaded.load_ms or not loaded.computing:
         return 0
-    are_known = not loaded.waiting.keys().isdisjoint((loaded.running, free.computed))
-    return 0 if are_known else min(loaded.runs // 2, HALF_MAX)
+    if free.slept in loaded.waiting:  # that it is `doing` nothing, it says only afterwards
+        return min(loaded.left[free.slept] // 2, loaded.runs // 2, HALF_MAX)
+    if free.regular or free.doing or free.computed in loaded.waiting:
+        return 0
+    return min((loaded.runs - loaded.left.get(loaded.running, 0)) // 2, HALF_MAX)
 
 
 def _sample(loaded: Executor, free: Executor, rations: list[str], cores: int) -> int:
