@@ -64,15 +64,25 @@ def test_a_share_is_worth_what_it_costs_to_hand_it_over(run_ms, paced):
 
 
 @pytest.mark.parametrize(
-    ("given", "ran", "paced"), [(50, 10, 50), (50, 2, 50), (50, 200, 100), (0, 10, PACED_MIN), (0, 2, 0)]
+    ("given", "ran", "paced"), [(50, 10, 45), (50, 2, 45), (50, 200, 100), (0, 10, PACED_MIN), (0, 2, 0)]
 )
-def test_the_time_that_it_takes_to_hand_calls_over_makes_shares_no_smaller(given, ran, paced):
+def test_the_time_that_it_takes_to_hand_calls_over_makes_shares_little_smaller(given, ran, paced):
     """Else there are ever more of them: a map of 20,000 was handed over three calls at a time."""
     bench = flowing(importing(0.0), 1.0, 2_000)
     assert look(bench).paced == 50
     shed(bench, *["e2"] * given)
     run(bench, ran, 100 / ran)
     assert look(bench).paced == paced
+
+
+def test_calls_that_have_become_long_show_though_some_are_handed_over_all_the_time():
+    bench = flowing(importing(0.0), 1.0, 2_000)
+    paced = []
+    for _ in range(30):
+        paced.append(look(bench).paced)
+        shed(bench, "e2")
+        run(bench, 2, 50.0)
+    assert paced[0] > PACED_MIN == paced[10] > paced[-1] == 0
 
 
 def helping(left):

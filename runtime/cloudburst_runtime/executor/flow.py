@@ -9,6 +9,8 @@ from cloudburst_runtime.ids import Millis
 
 RUNS_MIN = 8
 """So many runs tell how long the next ones take."""
+GROWTH_MAX = 1.1
+"""Of `Flow.own_ms`, from one look to the next: runs that have really become long show within seconds."""
 
 
 class Flow:
@@ -21,7 +23,7 @@ class Flow:
     each_ms
         How long one of them took; 0 if they were too few to tell.
     own_ms
-        The same, but it does not grow while runs go to helpers, which takes the time between those that stay.
+        The same, but it grows slowly while runs go to helpers, which takes the time between those that stay.
 
     Examples
     --------
@@ -40,8 +42,9 @@ class Flow:
         """So many runs have ended since the executor began."""
         self.ran, self.span_ms = ran_count - self._ran_count, now - self._looked_at
         self.each_ms = self.span_ms / self.ran if self.ran >= RUNS_MIN else 0.0
-        if not (self._shed and self.own_ms) or 0 < self.each_ms < self.own_ms:
-            self.own_ms = self.each_ms
+        grown_ms = GROWTH_MAX * self.own_ms
+        is_held_back = self._shed and 0 < grown_ms < (self.each_ms or self.span_ms / RUNS_MIN)
+        self.own_ms = grown_ms if is_held_back else self.each_ms
         self._gone, self._shed = self.ran + self._shed, 0
         self._ran_count, self._looked_at = ran_count, now
 

@@ -64,8 +64,7 @@ MANY = 64
 """So many runs are a long queue, and a large share for one helper (`scheduler.shedding`)."""
 
 PACED_MIN = 32
-"""So many runs of a queue that flows are given at once, also if they take longer than a report is away: each
-share costs the giver, the helper and the node about a millisecond together."""
+"""`Load.paced` is no less: each share costs giver, helper and node about a millisecond together."""
 
 GATHERING_MS = 1.0
 """Tasks that are held up by a long run are reported with those that come within this time."""

@@ -406,7 +406,7 @@ class Pool:
         return executor.given_at is not None and now - executor.given_at < self.config.pressure_after_ms
 
     def is_supplied(self, name: PeerName, now: Millis) -> bool:
-        """Whether many tasks are on their way to it."""
+        """Whether it was just given many tasks, and has not said since that it is done with them."""
         executor = self.executors[name]
         return executor.share >= self.config.convoy_min and self._was_just_given(executor, now)
 

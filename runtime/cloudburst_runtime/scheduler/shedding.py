@@ -4,8 +4,8 @@ Law: this file starts no executor; it notes in those of the pool what they give 
 
 How long tasks will take is not known, so each free executor gets one at first; who is soon free again gets
 twice as many, and so on, and new executors are started only for what still waits at the next report: so
-hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes. Only in order
-that they are measured does a helper get more at once (`_half`, `_sample`).
+hundreds of tiny calls behind a long one are a matter of milliseconds, and of no more processes. A helper gets
+more at once only of a queue whose pace is known, or in order that they are measured (`_half`, `_sample`).
 """
 
 from __future__ import annotations
