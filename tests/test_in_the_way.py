@@ -7,7 +7,7 @@ import pytest
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.load import HELD_UP_TIMER, MANY
 from cloudburst_runtime.executor.tasks import Measured
-from cloudburst_runtime.messages import A_DAG, Doing, Load, Shed
+from cloudburst_runtime.messages import A_DAG, Doing, Load, Shed, Unread
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
 from cloudburst_runtime.scheduler.shedding import HALF_MAX
 from tests.executor_bench import BATCH, Bench, one
@@ -173,3 +173,25 @@ def test_a_task_goes_behind_another_long_call_only_if_no_executor_comes(most, st
     world.say("e2", Doing("f"))
     effects = world.say("e1", Load(1, "f", ["f"], 1))
     assert (spawned(effects), sent(effects, Shed)) == (started, sheds)
+
+
+def test_callers_take_no_core_from_their_calls_that_wait_behind_long_ones() -> None:
+    """Five callers waited for the end of two trainings: with seven executors no other was started."""
+    world = world_with(Load(0, "work"))
+    callers = spawned(world.say("e1", Load(5, "serve", ["serve"], 5)))
+    world.hello(*callers)
+    for name in callers:
+        world.say(name, Load(0, "serve", calling=True))
+    report, started = Load(30, "work", ["serve", "other"], 30, computing=True, counts=[5, 25]), []
+    for _ in range(15):
+        world.wait(100)
+        started += spawned(world.say("e1", report))
+    assert (len(callers), len(started)) == (5, 1)
+
+
+def test_what_a_silent_one_was_doing_before_does_not_run_there() -> None:
+    """It had said so of a download, and C code kept it from saying that a training came next."""
+    world = world_with(Load(0, "work"))
+    world.say("e1", Doing("other"))
+    world.wait(1_000)
+    assert spawned(world.say("c1", Unread("e1", Load(9, "work", ["other"], 9, computing=True)))) == ["e3"]

@@ -125,7 +125,8 @@ class Growth:
         }
         running.update(name for executor in loaded if executor.waiting for name in executor.served)
         if any(name not in running for executor in loaded for name in executor.waiting):
-            return min(self._pool.maximum, 2 * self._config.cores)
+            callers = sum(map(self._pool.waits_for_calls, loaded))  # which use no core
+            return min(self._pool.maximum, 2 * self._config.cores + callers)
         return 0
 
     def _grow_for_computing(self, worth: int, total: int, asleep: int, useful: int, now: Millis) -> int:

@@ -354,9 +354,10 @@ class Pool:
     def is_exhausted(self) -> bool:
         """Whether there may be no more, and each runs a function that waits for calls."""
         ready = self.ready()
-        return len(ready) >= self.maximum and all(map(self._waits, ready))
+        return len(ready) >= self.maximum and all(map(self.waits_for_calls, ready))
 
-    def _waits(self, executor: Executor) -> bool:
+    def waits_for_calls(self, executor: Executor) -> bool:
+        """Whether the function that it runs does, as far as that is known."""
         hint = self.is_waiting(executor.name)
         return executor.waited_at is not None if hint is None else hint
 
@@ -422,6 +423,8 @@ class Pool:
         self.loaded(replace(message, needs=needs), name, now)
         executor = self.executors[name]
         executor.silent, executor.avoided_until = True, now + SILENT_MS
+        if executor.doing and message.running:  # it may have gone on to this with no time to say so
+            executor.doing = message.running
         return [SetTimer("avoid", self._earliest_avoided())]
 
     def calm(self, now: Millis) -> list[Effect]:
