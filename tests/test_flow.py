@@ -5,7 +5,7 @@ import pytest
 
 from cloudburst_runtime.effects import Timer
 from cloudburst_runtime.executor.load import PACED_MIN, PRESSURE_TIMER
-from cloudburst_runtime.executor.tasks import Measure, Measured, Outcome, Ran
+from cloudburst_runtime.executor.tasks import Computed, Measure, Measured, Outcome, Ran
 from cloudburst_runtime.messages import Args, Calls, Convoy, FunctionSpec, Header, Load, Pin, Ref
 from cloudburst_runtime.values import encode
 from tests.executor_bench import Bench, messages, one, plan, shed
@@ -98,6 +98,16 @@ def test_a_helper_that_is_nearly_done_asks_for_more_and_not_for_help(left, queue
     bench = helping(left)
     assert Measure() in bench.take(Timer(PRESSURE_TIMER))
     assert one(bench.take(Measured(0.1)), Load)[1].queued == queued
+
+
+def test_it_does_not_tell_of_its_last_call_with_some_later_share():
+    bench = helping(5)
+    assert look(bench) is None
+    run(bench, 5, 2.0)
+    bench.take(Computed(1.0))
+    run(bench, 1, 2.0)
+    bench.tell("e2", Convoy(Header("c1", 99, 0, FETCH, ["e2"]), [99], [ARGS], 1))
+    assert one(bench.ran(), Load)[1] == Load(0)
 
 
 def test_not_behind_a_call_that_lasts():

@@ -144,24 +144,25 @@ def test_one_more_that_computes_among_them_says_nothing_of_the_others() -> None:
     assert first_share(Load(21, "work", ["work", "other"], 21, computing=True, counts=[1, 20])) == 10
 
 
+def test_nor_does_one_other_among_thousands_that_compute() -> None:
+    assert first_share(Load(3_000, "work", ["work", "other"], 3_000, computing=True, counts=[999, 1])) == 1
+
+
 @pytest.mark.parametrize(
-    ("waiting", "since", "share"),
-    [("other", None, 10), ("work", None, 10), ("serve", None, 1), ("other", "serve", 1)],
+    ("slept", "ago_ms", "waiting", "share"),
+    [("other", 0, "other", 10), ("work", 0, "work", 10), ("other", 0, "work", 1), ("work", 100, "work", 1)],
 )
-def test_who_has_slept_in_one_of_them_gets_half(waiting: str, since: str | None, share: int) -> None:
+def test_who_has_just_slept_in_one_of_them_gets_half(
+    slept: str, ago_ms: int, waiting: str, share: int
+) -> None:
     """Behind a training, 200 downloads of 0.1 s went to the other executor one by one, for 17 s."""
     world = World(executors_min=2, executors_max=2, cores=2)
     world.hello("e1", "e2")
-    world.register("c1", fn("serve"), fn("work"), fn("other"))
-    report = Load(21, "work", [waiting], 21, computing=True)
-    world.say("e2", Doing("other"))
-    if since is None:
-        world.say("e1", report)
-        world.wait(100)
-    effects = world.say("e2", Load(0, slept="work" if waiting == "work" else "other"))
-    if since is not None:
-        world.say("e2", Doing(since))
-        effects = world.say("e1", report)
+    world.register("c1", fn("work"), fn("other"))
+    world.say("e2", Doing(slept))  # that this is over, it says last
+    world.say("e2", Load(0, slept=slept))
+    world.wait(ago_ms)
+    effects = world.say("e1", Load(20, "work", [waiting], 20, computing=True))
     assert sent(effects, Shed) == [Shed(["e2"] * share)]
 
 

@@ -194,6 +194,14 @@ def test_who_is_soon_free_again_has_shown_what_it_can_do_with_its_share_and_no_m
     assert one(world.say("e2", Load(0)), Shed)[1].to == ["e2"] * 80
 
 
+def test_the_next_load_begins_with_single_calls_again():
+    world = flowing_to_e2(400)
+    for name in ("e3", "e1", "e2"):
+        world.say(name, Load(0))
+    world.wait(3_600_000)
+    assert one(world.say("e1", Load(20, "f", ["f"], 20, computing=True)), Shed)[1].to == ["e2", "e3"]
+
+
 @pytest.mark.parametrize(("paced", "after_ms", "victims"), [(40, 0, []), (40, 100, ["e3"]), (2, 0, ["e3"])])
 def test_who_has_many_calls_coming_does_not_steal(paced, after_ms, victims):
     world = flowing_to_e2(paced)

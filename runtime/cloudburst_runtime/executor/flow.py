@@ -23,7 +23,7 @@ class Flow:
     each_ms
         How long one of them took; 0 if they were too few to tell.
     own_ms
-        The same, but it grows slowly while runs go to helpers, which takes the time between those that stay.
+        The same, but it grows only slowly while runs go to helpers: to hand these over takes time, too.
 
     Examples
     --------

@@ -415,9 +415,10 @@ class LoadWatch:
         return [Send(NODE, load)]
 
     def on_computed(self, surplus_ms: Millis, runner: Runner) -> Effects:
-        """More executors would not help with calls like the one that ends, if it computed more than slept."""
-        name = name_of_first(runner.running)
-        self._when_free = Load(0, computed=name) if surplus_ms > 0 else Load(0, slept=name)
+        """More executors would help with calls like the one that ends, if it slept more than it computed."""
+        if self._pressed:  # else it has said already that it is free
+            name = name_of_first(runner.running)
+            self._when_free = Load(0, computed=name) if surplus_ms > 0 else Load(0, slept=name)
         return []
 
     def helps(self) -> None:

@@ -421,7 +421,7 @@ class SchedulerCore:
         return [*steals]
 
     def _doing(self, peer: PeerName, message: Doing, now: Millis) -> list[Effect]:
-        self.pool.note_doing(peer, message.running)
+        self.pool.executors[peer].doing = message.running
         return []
 
     def _inherited(self, peer: PeerName, message: Inherited, now: Millis) -> list[Effect]:

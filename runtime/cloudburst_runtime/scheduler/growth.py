@@ -114,18 +114,18 @@ class Growth:
 
         Beyond the cores nothing is done sooner, and each takes memory. But functions may wait for each other
         by asking again and again; and among those that run nowhere there may be a quick one. If callers
-        wait for that, it does not matter how many others compute.
+        wait for that, it does not matter how many others compute; and callers that wait take no core.
         """
         if any(executor.asking for executor in loaded) or self._reserve.is_starved(
             self._pool.executors.values()
         ):
             return self._pool.maximum
-        running = {
-            name for executor in self._pool.executors.values() for name in (executor.running, executor.doing)
-        }
+        executors = self._pool.executors.values()
+        running = {executor.running for executor in executors}
+        running.update(e.doing for e in executors if not e.silent)  # else it may be in another call by now
         running.update(name for executor in loaded if executor.waiting for name in executor.served)
         if any(name not in running for executor in loaded for name in executor.waiting):
-            callers = sum(map(self._pool.waits_for_calls, loaded))  # which use no core
+            callers = sum(map(self._pool.waits_for_calls, loaded))
             return min(self._pool.maximum, 2 * self._config.cores + callers)
         return 0
 

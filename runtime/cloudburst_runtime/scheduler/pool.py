@@ -81,6 +81,8 @@ class Executor(msgspec.Struct):
     computed: str = ""
     computed_at: Millis = 0.0
     """The function that it was last seen to compute, unless it was seen to wait since; and when."""
+    slept: str = ""
+    """As of the last `Load` in which it was free again; that sets ``computed_at``, too."""
     began: Millis = 0.0
     """When it was started."""
     joined_at: Millis = -math.inf
@@ -92,8 +94,6 @@ class Executor(msgspec.Struct):
     """For how many more there is memory, as far as that counts for what waits in it."""
     worth: int = 0
     """How many more executors its waiting tasks would keep busy."""
-    slept: str = ""
-    """As of the last `Load` in which it was free again, unless it has been in a long call since."""
     computing: bool = False
     calling: bool = False
     """What it runs has made calls that have not ended, and does nothing meanwhile."""
@@ -323,13 +323,6 @@ class Pool:
         if not queued:
             self.executors[name].takers.clear()
 
-    def note_doing(self, name: PeerName, function: str) -> None:
-        """It says which function it runs for long, or that this is over."""
-        executor = self.executors[name]
-        executor.doing = function
-        if function:
-            executor.slept = ""
-
     def take_back(self, executor: Executor) -> None:
         """One that was leaving stays."""
         executor.phase, executor.retiring = READY, False
@@ -370,6 +363,8 @@ class Pool:
         executor = self.executors[name]
         if self.is_calm():
             self.reserve.begin(now)
+            for each in self.executors.values():
+                each.share = 1
         elif message.calling:
             self.reserve.renew(now)
         free = not message.queued and not message.running
@@ -423,8 +418,6 @@ class Pool:
         self.loaded(replace(message, needs=needs), name, now)
         executor = self.executors[name]
         executor.silent, executor.avoided_until = True, now + SILENT_MS
-        if executor.doing and message.running:  # it may have gone on to this with no time to say so
-            executor.doing = message.running
         return [SetTimer("avoid", self._earliest_avoided())]
 
     def calm(self, now: Millis) -> list[Effect]:

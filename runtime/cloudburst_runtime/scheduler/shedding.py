@@ -119,7 +119,9 @@ class Shedding:
     def _give(self, loaded: Executor, free: Executor, but: set[str], now: Millis) -> int:
         """Note what goes from one to the other, and return how many runs that are."""
         rations = [name for name in self._rations.rationed(loaded, now) if name not in but]
-        share = max(free.share, _half(loaded, free), _sample(loaded, free, rations, self._pool.config.cores))
+        config = self._pool.config
+        slept = free.slept if now - free.computed_at < config.pressure_after_ms else ""
+        share = max(free.share, _half(loaded, free, slept), _sample(loaded, free, rations, config.cores))
         if loaded.paced and (free.regular or loaded.running in free.functions):  # a first call loads it
             share = min(max(share, loaded.runs // self._pool.maximum), loaded.paced)
         count = loaded.runs if loaded.building else min(share, loaded.runs)
@@ -153,20 +155,21 @@ def _need(executor: Executor, now: Millis) -> tuple[bool, Millis, int, int]:
     return not executor.computing, overdue_ms, executor.pressing, executor.queued
 
 
-def _half(loaded: Executor, free: Executor) -> int:
+def _half(loaded: Executor, free: Executor, slept: str) -> int:
     """How many runs a helper is given at once in order that they are measured; mostly none.
 
     That a call computes says nothing of others behind it, and who gets one of these at a time has no queue,
     so never asks for help with them. He gets half, as a thief would: of the function in which he has just
-    slept; or, if he came under load, of those that were not seen to compute.
+    ``slept``; or, if he came under load, of those that were not seen to compute.
     """
     if loaded.silent or loaded.load_ms or not loaded.computing:
         return 0
-    if free.slept in loaded.waiting:  # that it is `doing` nothing, it says only afterwards
-        return min(loaded.left[free.slept] // 2, loaded.runs // 2, HALF_MAX)
+    if slept in loaded.waiting:  # that it is `doing` nothing, it says only afterwards
+        return min(loaded.left[slept] // 2, loaded.runs // 2, HALF_MAX)
     if free.regular or free.doing or free.computed in loaded.waiting:
         return 0
-    return min((loaded.runs - loaded.left.get(loaded.running, 0)) // 2, HALF_MAX)
+    known = loaded.left.get(loaded.running, 0)
+    return min((min(loaded.runs, sum(loaded.left.values())) - known) // 2, HALF_MAX)
 
 
 def _sample(loaded: Executor, free: Executor, rations: list[str], cores: int) -> int:
