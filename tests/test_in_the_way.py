@@ -176,6 +176,18 @@ def test_a_task_goes_behind_another_long_call_only_if_no_executor_comes(most, st
     assert (spawned(effects), sent(effects, Shed)) == (started, sheds)
 
 
+@pytest.mark.parametrize(("most", "started"), [(3, ["e3"]), (2, [])])
+@pytest.mark.parametrize("doing", ["", "f"])
+def test_none_goes_to_one_whose_heartbeat_is_overdue(most: int, started: list[str], doing: str) -> None:
+    world = World(executors_min=2, executors_max=most)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"))
+    world.say("e2", Doing(doing))
+    world.core.pool.is_silent = lambda name, now: name == "e2"
+    effects = world.say("e1", Load(1, "f", ["f"], 1))
+    assert (spawned(effects), sent(effects, Shed)) == (started, [])
+
+
 def test_callers_take_no_core_from_their_calls_that_wait_behind_long_ones() -> None:
     """Five callers waited for the end of two trainings: with seven executors no other was started."""
     world = world_with(Load(0, "work"))

@@ -18,6 +18,8 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable
+from cloudburst_runtime.shell.board import OVERDUE_MS
+from cloudburst_runtime.shell.loop import REPORT_MS
 from tests.processes.watching import (
     PATIENCE,
     alive,
@@ -230,6 +232,35 @@ def test_a_call_has_an_executor_though_such_code_keeps_all(alone, tmp_path):
         assert cb.function(lambda: "soon", name="beside")().get(3 * LIMIT) == "soon"
         fcntl.flock(lock, fcntl.LOCK_UN)
         cb.gather(held, timeout=LIMIT)
+
+
+def holder():
+    """A function that says that it has begun when it keeps the interpreter already."""
+
+    def hold(place):
+        ctypes.PyDLL(None).system(f"touch {place}/begins; flock -s {place}/lock true".encode())
+
+    return cb.function(hold)
+
+
+def test_a_call_is_not_handed_to_an_executor_that_such_code_keeps(alone, tmp_path):
+    """That had said nothing, so it was taken for free; and a call without retries stays where it is."""
+
+    @cb.function
+    def block(place):
+        with open(place / "lock") as lock:
+            (place / "blocks").touch()
+            fcntl.flock(lock, fcntl.LOCK_SH)
+
+    once = cb.function(lambda: "soon", name="once", retries=0)
+    with cb.up(executors=(2, 3)), open(tmp_path / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        block(tmp_path)
+        eventually((tmp_path / "blocks").exists)
+        holder()(tmp_path)
+        eventually((tmp_path / "begins").exists)
+        time.sleep((REPORT_MS + OVERDUE_MS) / 1000)  # at least so long: no client has noticed by then
+        assert once().get(3 * LIMIT) == "soon"
 
 
 HOLDER = """

@@ -62,7 +62,7 @@ class Shedding:
         return effects, gives
 
     def _free(self, held: bool, now: Millis) -> list[Executor]:
-        """Those with no report of load that were not given a task just now.
+        """Those with no report of load that were not given a task just now, and would read of one.
 
         New ones come first. Callers are among them only at the maximum: that is how a `standstill` comes
         to be known.
@@ -74,6 +74,7 @@ class Shedding:
             if bool(e.doing) == held
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
             if len(self._pool.executors) >= self._pool.maximum or not self._pool.is_calling(e.name)
+            if not self._pool.is_silent(e.name, now)
         ]
         return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
 

@@ -1,4 +1,5 @@
-"""Which executors run a function that has made calls, written where they and the scheduler can read it.
+"""Hints about executors, written where they and the scheduler can read them: whose function has made calls,
+and whose *heartbeat* is overdue, as when C code keeps the interpreter.
 
 Law: the board is a hint. It may miss an executor whose place another has taken, or mistake the two, and name
 one that was killed; nobody waits for it, and nothing is locked.
@@ -11,10 +12,13 @@ from __future__ import annotations
 import mmap
 from zlib import crc32
 
-from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.ids import Millis, PeerName
 
 PLACES = 4_096
 """An executor's place follows from its name. It writes a checksum of that, for names are never used again."""
+
+OVERDUE_MS = 75.0
+"""A heartbeat may be so late: the thread that gives them steps in after two `background.AWAY_MS` at most."""
 
 _UNSEEN, _WAITS, _GOES_ON = range(3)
 
@@ -43,13 +47,30 @@ class Board:
     >>> board.wipe()
     >>> board.names("e1")
     False
+    >>> board.heartbeat("e1")[0] = 1_000.0
+    >>> board.is_silent("e1", now=1_010.0), board.is_silent("e1", now=2_000.0)
+    (False, True)
     """
 
     def __init__(self) -> None:
         self._marks = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
         self._states = mmap.mmap(-1, PLACES)
+        self._beating = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
+        self._beats = memoryview(mmap.mmap(-1, 8 * PLACES)).cast("d")
         self._place = 0
         self.own: PeerName = ""
+
+    def heartbeat(self, name: PeerName) -> memoryview[float]:
+        """The word in which an executor says when its next one is due; 0 while it runs no user code."""
+        mark = crc32(name.encode())
+        word = self._beats[mark % PLACES :]
+        word[0], self._beating[mark % PLACES] = 0.0, mark
+        return word
+
+    def is_silent(self, name: PeerName, now: Millis) -> bool:
+        """Whether that of this executor is overdue."""
+        mark = crc32(name.encode())
+        return self._beating[mark % PLACES] == mark and 0 < self._beats[mark % PLACES] < now - OVERDUE_MS
 
     def write(self, name: PeerName) -> None:
         """What the executor of this process runs has made a call."""

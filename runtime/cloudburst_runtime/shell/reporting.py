@@ -1,6 +1,7 @@
 """Callers are told that a long call still runs, with its progress and its output.
 
-Law: only when that has changed; and by the main thread at most once in `REPORT_MS`.
+Law: only when that has changed; and by the main thread at most once in `REPORT_MS`. Each occasion for it is a
+heartbeat on the `board`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ LIVE_CHARACTERS_MAX = 10_000
 class Reporting:
     """That of one executor."""
 
-    def __init__(self, core: ExecutorCore, loop: Loop, streams: Streams) -> None:
+    def __init__(
+        self, core: ExecutorCore, loop: Loop, streams: Streams, heartbeat: memoryview[float]
+    ) -> None:
+        self._heartbeat = heartbeat
         self._core = core
         self._loop = loop
         self._streams = streams
@@ -42,6 +46,8 @@ class Reporting:
     def effects(self) -> list[Any]:
         """Those of a report, for who holds the loop's lock."""
         running, streams = self._core.running, self._streams
+        if running:  # else the word is cleared, or about to be
+            self._heartbeat[0] = now_ms() + REPORT_MS
         if not running or (len(running) > 1 and not running[0].batching):  # a row: soon it is known which
             return []
         printed = [stream.last(LIVE_CHARACTERS_MAX) for stream in (streams.stdout, streams.stderr)]

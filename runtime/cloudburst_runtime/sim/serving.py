@@ -108,6 +108,8 @@ class NodeProcess(ServingProcess):
             _write(self.disk, self.replica, world.mutant.finish(self.replica, partial(_read, self.disk)))
         mutant, uniform = world.mutant, world.random("node").random
         self.core = mutant.node(world.config, self.replica, uniform, found, mutant.store)
+        if world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
+            self.core.scheduler.pool.is_silent = self._is_silent
         self.carry[Spawn] = lambda effect: world.spawn(effect.name, effect.estates)
         self.carry[Kill] = self._kill
         self.carry[Peek] = lambda effect: world.after(PEEK_MS, self._peek, effect)
@@ -121,6 +123,10 @@ class NodeProcess(ServingProcess):
     def take(self, event: Any) -> None:
         """Let the core take an event, after all that was left before it."""
         self._take_all_left(TakeLeft(event))
+
+    def _is_silent(self, name: PeerName, now: Millis) -> bool:
+        process = self.world.processes.get(name)
+        return process is not None and process.silent_until > self.world.now
 
     def _slate(self, name: PeerName) -> tuple[TaskId, ...] | None:
         process = self.world.processes.get(name)
