@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from cloudburst_runtime.client.calls import CancelCall
-from cloudburst_runtime.client.relief import LOOK_MS, RECLAIM_MS, RECLAIM_TIMER, STUCK_MS
+from cloudburst_runtime.client.relief import HELD_MS, LOOK_MS, RECLAIM_MS, RECLAIM_TIMER, STUCK_MS
 from cloudburst_runtime.client.relief import TIMER as RELIEF_TIMER
 from cloudburst_runtime.client.silence import PATIENCE_MS, TIMER
 from cloudburst_runtime.effects import Received, Rouse, Send, SetTimer, Timer
@@ -150,6 +150,29 @@ def test_where_nobody_has_time_the_scheduler_is_told_what_waits(client: Client) 
     told = [effect.message for effect in waits.look() if isinstance(effect, Send)]
     load = Load(2, "again", ["again"], 2, computing=True)
     assert told == [Unread("e1", load), Unread("e2", load)]
+
+
+def test_who_reads_and_has_long_ended_nothing_is_given_some(client: Client) -> None:
+    """Its calls waited for these at a barrier: so none was ever free, and none was started."""
+    waits = Waits(client)
+    client.silent.add("e1")
+    while not (made := places(waits.look())):
+        assert waits.now < 10 * HELD_MS
+    assert (made, waits.now > HELD_MS) == (["e2"], True)
+
+
+@pytest.mark.parametrize("why", ["it gets on", "it is silent now and then"])
+def test_not_so_another_busy_one(client: Client, why: str) -> None:
+    waits = Waits(client)
+    for _ in range(20):
+        client.call("again")
+    client.silent.add("e1")
+    for turn in range(12):
+        if why == "it gets on" and turn % 2:
+            waits.end(waits.at("e2")[0])
+        elif why != "it gets on" and not turn % 2:
+            client.silent ^= {"e2"}
+        assert places(waits.look()) == []
 
 
 def test_so_it_is_of_those_where_nothing_waits_and_nobody_may_go(client: Client) -> None:

@@ -263,6 +263,20 @@ def test_a_call_is_not_handed_to_an_executor_that_such_code_keeps(alone, tmp_pat
         assert once().get(3 * LIMIT) == "soon"
 
 
+def test_calls_behind_such_code_meet_those_that_wait_for_them(alone, tmp_path):
+    @cb.function
+    def meet(place, n):
+        (place / f"{n}.here").touch()
+        while len(list(place.glob("*.here"))) < 4:
+            time.sleep(0.01)
+
+    with cb.up(executors=(2, 8)), open(tmp_path / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        holder()(tmp_path)
+        eventually((tmp_path / "begins").exists)
+        cb.gather([meet(tmp_path, n) for n in range(4)], timeout=3 * LIMIT)
+
+
 HOLDER = """
 import ctypes, fcntl, os, signal, sys
 import cloudburst_nb as cb

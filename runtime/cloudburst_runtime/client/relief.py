@@ -1,4 +1,4 @@
-"""Calls that wait where nothing is read are made again by executors that have nothing to do.
+"""Calls that wait where nothing is read are made again by executors that have nothing to do, or get nowhere.
 
 Law: only what has not begun goes elsewhere, and only if it may be made again. (So does what is
 stuck in a chunk beside the call that keeps the interpreter: `STUCK_MS`.)
@@ -48,6 +48,10 @@ STUCK_MS = 5_000.0
 """A call that has kept its chunk for so long may do so for ever. The others then count as not begun, so that
 they are made elsewhere; also those before it, whose results cannot leave."""
 
+HELD_MS = 500.0
+"""An executor that reads, but has ended none of this client's calls for so long, is given some as if it had
+none: its own may be waiting for these, and it can have others started for them, or hand them on."""
+
 MANY = 1_000
 """So many calls are looked at in a millisecond or so; a `Reclaim` names no more."""
 
@@ -90,6 +94,8 @@ class Relief:
     ) -> None:
         self._name = name
         self._spells: dict[PeerName, _Spell] = {}
+        self._unchanged: dict[PeerName, tuple[int, Millis]] = {}
+        """While some are silent: the load of each other one, and since when it has been that."""
         self._serial = 0
         self._calls = calls
         self._leases = leases
@@ -124,6 +130,8 @@ class Relief:
         """Ask what silent executors have begun; all else follows on the answer."""
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         self._spells = {peer: self._spells.get(peer) or _Spell() for peer in self._silence.doubted}
+        before, reading = self._unchanged, self._load.keys() - silent if silent else ()
+        self._unchanged = {peer: _since(before.get(peer), self._load[peer], now) for peer in reading}
         first = min(self._calls, default=maxsize) if silent else 0
         return [Send(NODE, Peek(peer, self._name, now, first, self._spells[peer].serial)) for peer in silent]
 
@@ -149,7 +157,7 @@ class Relief:
         had = [call for call in self._calls.values() if call.header and peer in call.header.schedule]
         waiting = [call for call in _unbegun(had, word, now) if may_be_spared(call)]
         keys = [_key(call) for call in waiting]
-        has_room = {key: self._has_room(key) for key in dict.fromkeys(keys)}
+        has_room = {key: self._has_room(key, now) for key in dict.fromkeys(keys)}
         moving = [call for call, key in zip(waiting, keys, strict=True) if has_room[key]]
         if not moving:
             unknown = [key for key in has_room if key not in self._leases.held]
@@ -195,18 +203,26 @@ class Relief:
             call.spared += 1
         return [effect for call in calls for effect in self._begin_again(call, now, False)]
 
-    def _has_room(self, key: LeaseKey) -> bool:
-        """Whether a lease is held that has an executor without work, and no step for silent ones alone."""
+    def _has_room(self, key: LeaseKey, now: Millis) -> bool:
+        """Whether a lease is held that has an executor to take calls, and no step for silent ones alone."""
         held, doubted = self._leases.held.get(key), self._silence.doubted
-        if held is None or all(map(self._load.get, held.executors)):
+        if held is None or not any(self._may_take(peer, now) for peer in held.executors):
             return False
         return not any(all(map(doubted.get, names)) for names in held.lease.placement)
+
+    def _may_take(self, peer: PeerName, now: Millis) -> bool:
+        load, since = self._unchanged.get(peer, (0, now))
+        return not self._load.get(peer) or (self._load[peer] == load and now - since >= HELD_MS)
 
     def _ask(self, keys: Iterable[LeaseKey], now: Millis) -> Effects:
         """Find out who may run some calls, which stay where they are: it may be that all are silent."""
         new = [key for key in keys if key not in self._leases.placing]
         nobody = [OwnedCall(0, kind, target, {}) for kind, target, _, _ in new]
         return [effect for call in nobody for effect in self._place(call, now)]
+
+
+def _since(before: tuple[int, Millis] | None, load: int, now: Millis) -> tuple[int, Millis]:
+    return before if before is not None and before[0] == load else (load, now)
 
 
 def reclaims_of(calls: list[OwnedCall]) -> list[Reclaim]:
