@@ -183,7 +183,7 @@ def test_none_goes_to_one_whose_heartbeat_is_overdue(most: int, started: list[st
     world.hello("e1", "e2")
     world.register("c1", fn("f"))
     world.say("e2", Doing(doing))
-    world.core.pool.is_silent = lambda name, now: name == "e2"
+    world.core.pool.is_silent = "e2".__eq__
     effects = world.say("e1", Load(1, "f", ["f"], 1))
     assert (spawned(effects), sent(effects, Shed)) == (started, [])
 

@@ -259,7 +259,7 @@ def test_a_call_is_not_handed_to_an_executor_that_such_code_keeps(alone, tmp_pat
         eventually((tmp_path / "blocks").exists)
         holder()(tmp_path)
         eventually((tmp_path / "begins").exists)
-        time.sleep((REPORT_MS + OVERDUE_MS) / 1000)  # at least so long: no client has noticed by then
+        time.sleep((REPORT_MS + OVERDUE_MS) / 1000)  # until its heartbeat is overdue
         assert once().get(3 * LIMIT) == "soon"
 
 

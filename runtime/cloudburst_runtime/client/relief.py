@@ -49,8 +49,8 @@ STUCK_MS = 5_000.0
 they are made elsewhere; also those before it, whose results cannot leave."""
 
 HELD_MS = 500.0
-"""An executor that reads, but has ended none of this client's calls for so long, is given some as if it had
-none: its own may be waiting for these, and it can have others started for them, or hand them on."""
+"""An executor that reads, and has had equally many of this client's tasks for so long, is given some as if it
+had none: its own may be waiting for these, and it can have others started for them, or hand them on."""
 
 MANY = 1_000
 """So many calls are looked at in a millisecond or so; a `Reclaim` names no more."""
@@ -130,8 +130,8 @@ class Relief:
         """Ask what silent executors have begun; all else follows on the answer."""
         silent = sorted(self._silence.silent(), key=self._load.__getitem__)  # first, who takes nothing over
         self._spells = {peer: self._spells.get(peer) or _Spell() for peer in self._silence.doubted}
-        before, reading = self._unchanged, self._load.keys() - silent if silent else ()
-        self._unchanged = {peer: _since(before.get(peer), self._load[peer], now) for peer in reading}
+        reading = self._load.keys() - silent if silent else ()
+        self._unchanged = {peer: _since(self._unchanged.get(peer), self._load[peer], now) for peer in reading}
         first = min(self._calls, default=maxsize) if silent else 0
         return [Send(NODE, Peek(peer, self._name, now, first, self._spells[peer].serial)) for peer in silent]
 

@@ -185,7 +185,7 @@ class Pool:
         """A hint whether what an executor runs has made calls: without a queue it reports nothing."""
         self.is_waiting: Callable[[PeerName], bool | None] = lambda executor: None
         """The same whether it waits for them just now; None: there is no hint."""
-        self.is_silent: Callable[[PeerName, Millis], bool] = lambda executor, now: False
+        self.is_silent: Callable[[PeerName], bool] = lambda executor: False
         """A hint whether it reads nothing: it cannot say so, and no client may have noticed."""
         self._count = 0
         self.reserve = Reserve(self.maximum, config.cores)

@@ -10,17 +10,29 @@ To tell each other by messages, all would have to wake all at the beginning and 
 from __future__ import annotations
 
 import mmap
+from typing import NamedTuple
 from zlib import crc32
 
-from cloudburst_runtime.ids import Millis, PeerName
+from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.shell.clock import now_ms
 
 PLACES = 4_096
 """An executor's place follows from its name. It writes a checksum of that, for names are never used again."""
 
 OVERDUE_MS = 75.0
-"""A heartbeat may be so late: the thread that gives them steps in after two `background.AWAY_MS` at most."""
+"""A heartbeat may be so late: the thread that gives them takes up to two `background.AWAY_MS` to step in."""
 
 _UNSEEN, _WAITS, _GOES_ON = range(3)
+
+
+class Heartbeat(NamedTuple):
+    """The words of one executor."""
+
+    due: memoryview[float]
+    """When the next one is; 0 while no user code runs."""
+    listeners: memoryview[int]
+    """How many threads of user code wait, and read meanwhile. Then none is due: to wake up for it would take
+    twenty times what a server uses that waits for mail."""
 
 
 class Board:
@@ -47,30 +59,33 @@ class Board:
     >>> board.wipe()
     >>> board.names("e1")
     False
-    >>> board.heartbeat("e1")[0] = 1_000.0
-    >>> board.is_silent("e1", now=1_010.0), board.is_silent("e1", now=2_000.0)
-    (False, True)
+    >>> board.enrol("e1").due[0] = now_ms() - 100
+    >>> board.is_silent("e1"), board.is_silent("e2")
+    (True, False)
     """
 
     def __init__(self) -> None:
         self._marks = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
         self._states = mmap.mmap(-1, PLACES)
-        self._beating = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
-        self._beats = memoryview(mmap.mmap(-1, 8 * PLACES)).cast("d")
+        self._enrolled = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("I")
+        self._dues = memoryview(mmap.mmap(-1, 8 * PLACES)).cast("d")
+        self._listeners = memoryview(mmap.mmap(-1, 4 * PLACES)).cast("i")
         self._place = 0
         self.own: PeerName = ""
 
-    def heartbeat(self, name: PeerName) -> memoryview[float]:
-        """The word in which an executor says when its next one is due; 0 while it runs no user code."""
+    def enrol(self, name: PeerName) -> Heartbeat:
+        """Take a place for the heartbeats of a new executor, whoever had it before."""
         mark = crc32(name.encode())
-        word = self._beats[mark % PLACES :]
-        word[0], self._beating[mark % PLACES] = 0.0, mark
-        return word
+        place = mark % PLACES
+        self._dues[place], self._listeners[place], self._enrolled[place] = 0.0, 0, mark
+        return Heartbeat(self._dues[place : place + 1], self._listeners[place : place + 1])
 
-    def is_silent(self, name: PeerName, now: Millis) -> bool:
-        """Whether that of this executor is overdue."""
+    def is_silent(self, name: PeerName) -> bool:
+        """Whether the heartbeat of this executor is overdue."""
         mark = crc32(name.encode())
-        return self._beating[mark % PLACES] == mark and 0 < self._beats[mark % PLACES] < now - OVERDUE_MS
+        place = mark % PLACES
+        is_overdue = 0 < self._dues[place] < now_ms() - OVERDUE_MS
+        return is_overdue and not self._listeners[place] and self._enrolled[place] == mark
 
     def write(self, name: PeerName) -> None:
         """What the executor of this process runs has made a call."""

@@ -13,7 +13,6 @@ import itertools
 import os
 import signal
 import sys
-import threading
 import traceback
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -218,7 +217,7 @@ class ExecutorProcess:
         self._polling = Polling(self.loop, FRESH_MS)
         self._mailing = Mailing(self.hub)
         self._sentry = Sentry(self.loop)
-        self._heartbeat = board.heartbeat(name)
+        self._heartbeat = board.enrol(name)
         self._reporting = Reporting(self.core, self.loop, self.streams, self._heartbeat)
         self._catching_up = CatchingUp(self.loop, slate, self.core.arrears)
         self._calling = Calling(
@@ -263,7 +262,7 @@ class ExecutorProcess:
         todo, sandbox, loop, eager = self.todo, self.sandbox, self.loop, self.core.config.spins_for_work
         loans, stored = self._lending.loans, self._stored.loans
         news, chore = self._slate.news, self._rest_briefly
-        heartbeat, turns = self._heartbeat, self.core.runner
+        beat_due, turns = self._heartbeat.due, self.core.runner
         client = followed = ""
         heap.keep()
         if self.core.config.executor_memory_bytes:
@@ -274,9 +273,9 @@ class ExecutorProcess:
                 if not loop.wait(todo.__len__, self.counter.due or self._rests_at, eager, chore):  # type: ignore[arg-type]
                     self._rest(now_ms())
             client, before = todo[0][0].id.client, client
-            heartbeat[0] = turns.since
+            beat_due[0] = turns.since
             self._run_next(self._take_next() if news[0] else todo.popleft())
-            heartbeat[0] = 0.0
+            beat_due[0] = 0.0
             self._slate.unmark()
             sandbox.whereabouts.look_back()
             sandbox.tasks = []  # their values may be large, and the next call hours away
@@ -585,10 +584,11 @@ class ExecutorProcess:
             due = self._reporting.report_if_due()
             until = deadline if due is None or (deadline is not None and deadline < due) else due
             self._sentry.pause()
-            self._heartbeat[0] = 0.0  # it reads, and wakes up for no heartbeat
-            finished = self.loop.wait(lambda: done() or self.sandbox.is_unwanted(task), until)
-            if threading.get_ident() == self.sandbox.thread:  # another may outlast the run
-                self._heartbeat[0] = now_ms()
+            self._heartbeat.listeners[0] += 1
+            try:
+                finished = self.loop.wait(lambda: done() or self.sandbox.is_unwanted(task), until)
+            finally:
+                self._heartbeat.listeners[0] -= 1
             self._sentry.resume()
             if finished or (deadline is not None and now_ms() >= deadline):
                 return finished

@@ -12,6 +12,7 @@ from cloudburst_runtime.executor.core import ExecutorCore
 from cloudburst_runtime.executor.printed import Streams
 from cloudburst_runtime.executor.tasks import StillRunning
 from cloudburst_runtime.ids import Millis
+from cloudburst_runtime.shell.board import Heartbeat
 from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import REPORT_MS, Loop
 
@@ -22,9 +23,7 @@ LIVE_CHARACTERS_MAX = 10_000
 class Reporting:
     """That of one executor."""
 
-    def __init__(
-        self, core: ExecutorCore, loop: Loop, streams: Streams, heartbeat: memoryview[float]
-    ) -> None:
+    def __init__(self, core: ExecutorCore, loop: Loop, streams: Streams, heartbeat: Heartbeat) -> None:
         self._heartbeat = heartbeat
         self._core = core
         self._loop = loop
@@ -47,7 +46,7 @@ class Reporting:
         """Those of a report, for who holds the loop's lock."""
         running, streams = self._core.running, self._streams
         if running:  # else the word is cleared, or about to be
-            self._heartbeat[0] = now_ms() + REPORT_MS
+            self._heartbeat.due[0] = now_ms() + REPORT_MS
         if not running or (len(running) > 1 and not running[0].batching):  # a row: soon it is known which
             return []
         printed = [stream.last(LIVE_CHARACTERS_MAX) for stream in (streams.stdout, streams.stderr)]

@@ -124,7 +124,7 @@ class NodeProcess(ServingProcess):
         """Let the core take an event, after all that was left before it."""
         self._take_all_left(TakeLeft(event))
 
-    def _is_silent(self, name: PeerName, now: Millis) -> bool:
+    def _is_silent(self, name: PeerName) -> bool:
         process = self.world.processes.get(name)
         return process is not None and process.silent_until > self.world.now
 
