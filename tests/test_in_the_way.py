@@ -11,7 +11,7 @@ from cloudburst_runtime.messages import A_DAG, Doing, Load, Shed, Unread
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
 from cloudburst_runtime.scheduler.shedding import HALF_MAX
 from tests.executor_bench import BATCH, Bench, one
-from tests.scheduling import World, fn, sent, spawned
+from tests.scheduling import World, dag, fn, sent, spawned
 
 COMPUTES = Load(20, "work", ["work"], 20, computing=True)
 BEHIND = Load(20, "serve", ["work"], 20)
@@ -186,6 +186,19 @@ def test_none_goes_to_one_whose_heartbeat_is_overdue(most: int, started: list[st
     world.core.pool.is_silent = "e2".__eq__
     effects = world.say("e1", Load(1, "f", ["f"], 1))
     assert (spawned(effects), sent(effects, Shed)) == (started, [])
+
+
+@pytest.mark.parametrize(("silent", "places"), [([], ["e2"]), (["e2"], ["e1"]), (["e1", "e2"], ["e2"])])
+def test_nor_is_that_the_only_place_for_steps(silent: list[str], places: list[str]) -> None:
+    """It cannot report, so it seemed better than one that had: 36 of 100 calls stayed there halfway."""
+    world = World(executors_min=2, executors_max=2)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"), fn("g"))
+    world.define("c1", dag("d", "fg", "fg"))
+    world.core.pool.is_silent = silent.__contains__
+    world.say("e1", Load(0, "f"))
+    assert world.lease("c1", "d", "dag").placement == [places, places]
+    assert world.lease("c1", "f").placement == [["e2"]]
 
 
 def test_callers_take_no_core_from_their_calls_that_wait_behind_long_ones() -> None:

@@ -38,6 +38,7 @@ PLANS = {
     "f": Plan(1, "f", [DagNode("f")], [1], [], retries=0),
     "again": Plan(3, "again", [DagNode("again")], [1], [], retries=1),
     "two": Plan(2, "two", [DagNode("f"), DagNode("g")], [1, 1], [(0, 1)]),
+    "fan": Plan(4, "fan", [DagNode(name) for name in "abcd"], [1] * 4, [(0, 1), (0, 2), (0, 3)]),
 }
 
 
@@ -101,7 +102,7 @@ class Client:
 
     def made(self, target: str = "f") -> OwnedCall:
         self.number += 1
-        kind = "dag" if target == "two" else "function"
+        kind = "dag" if len(PLANS[target].nodes) > 1 else "function"
         return OwnedCall(self.number, kind, target, {None: Args(encode(((1,), {})))}, plain=True)
 
     def call(self, target: str = "f") -> list[str]:

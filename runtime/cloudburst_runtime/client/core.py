@@ -655,6 +655,7 @@ class ClientCore:
         """Repeat unanswered requests and probe unanswered calls; sleep when there are none."""
         self._tick_armed = False
         self.windows.widen(now, self.permit.suspended > 0)
+        self.dispatcher.note_owing(now)
         effects = [*self.requests.overdue(now), *self.recovery.probes(now), *self._let_in(now)]
         if self.requests.unanswered.open or self.calls:
             effects += self._arm_tick(now)

@@ -63,6 +63,9 @@ SHORT_AFTER_LATE = 256
 """So many more of a function that has taken `LATE_MS`: it may have a long tail."""
 STUCK_MS = 20.0
 """Who has answered nothing for so long is of no crew."""
+LONG_MS = 200.0
+"""Who has answered nothing for so long, and for longer than a DAG has taken, gets its steps only if they have
+no other place. Should C code keep its interpreter, nobody could take them back (`relief`)."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
@@ -124,7 +127,7 @@ class Dispatcher:
         self._occupied: dict[PeerName, bool] = {}
         """Those that were sent other calls than brief ones since they last had none; True: long ones."""
         self._owes_since: dict[PeerName, Millis] = {}
-        """When each was sent the first call since one has run there."""
+        """When each was sent the first call since one has run there, or was first found to have one."""
         self._answered: dict[PeerName, None] = {}
         """Those that have run a call and have had others ever since; last, who did so last."""
         self.silence = Silence(self.load, has_read)
@@ -311,11 +314,24 @@ class Dispatcher:
             places = held.fusing.fused.executors
             if len(places) == len(loads):
                 return [least(places, self.load)] * len(lease.placement)
+        if self._owes_since and (long := self._in_long_calls(held, now)):
+            return assign(lease, held.topology, self.load | long, self._uniform, self._turn)
         differences = [load - lowest for load in loads] if lowest else loads
         if held.differences != differences:
             held.differences = differences
             held.schedule = assign(lease, held.topology, self.load, self._uniform, self._turn)
         return held.schedule
+
+    def _in_long_calls(self, held: Held, now: Millis) -> dict[PeerName, int]:
+        """The load, to a DAG, of those to whom `LONG_MS` applies; less than that of who is silent."""
+        before = now - max(LONG_MS, _took_ms(held))
+        long = [peer for peer, since in self._owes_since.items() if since < before and self.load.get(peer)]
+        return {peer: self.load[peer] + SILENT_LOAD // 2 for peer in long}
+
+    def note_owing(self, now: Millis) -> None:
+        """Now and then: the call after one that was answered may be a long one."""
+        owing = [peer for peer, tasks in self.load.items() if tasks > self.silence.doubted.get(peer, 0)]
+        self._owes_since = {peer: self._owes_since.get(peer, now) for peer in owing}
 
     def _in_the_way(self, now: Millis) -> dict[PeerName, int]:
         """The load, to a function that takes long to load: it does not go elsewhere for a moment's sake."""
@@ -572,7 +588,11 @@ def count_run(held: Held, short_ms: Millis) -> None:
 def expected_ms(call: OwnedCall) -> Millis:
     """How long the steps of a DAG that is not one task took the last time, with its hops; else 0."""
     held = call.held
-    return 0.0 if held is None or held.simple or not held.last else held.last[-1].ended - held.last[0].started
+    return 0.0 if held is None or held.simple else _took_ms(held)
+
+
+def _took_ms(held: Held) -> Millis:
+    return held.last[-1].ended - held.last[0].started if held.last else 0.0
 
 
 def is_serial(call: OwnedCall) -> bool:

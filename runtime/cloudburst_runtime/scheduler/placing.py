@@ -92,12 +92,20 @@ class Placing:
 
     def of_plan(self, planned: Planned) -> Placement:
         """The executors of each node of a plan."""
-        placement = [self.of_node(node) for node in planned.plan.nodes]
+        nodes = planned.plan.nodes
+        placement = [*map(self.of_node if len(nodes) == 1 or self._pool.is_calm() else self._of_step, nodes)]
         if planned.groups:
             hosts = {name: executor.host for name, executor in self._pool.executors.items()}
             for group in planned.groups:
                 placement = colocate(placement, group, hosts)
         return placement
+
+    def _of_step(self, node: DagNode) -> list[PeerName]:
+        """A step had better wait where it can be handed on, than go to one that is too silent to report."""
+        names, is_silent = self.of_node(node), self._pool.is_silent
+        if not all(map(is_silent, names)):
+            return names
+        return [name for name in self.of_node(node, avoiding=False) if not is_silent(name)] or names
 
     def toward(self, planned: Planned, placement: Placement, refs: Sequence[str]) -> Placement:
         """The placement, under locality with those executors of its sources first that hold references."""
