@@ -173,6 +173,10 @@ class Contender:
         """A map of `programs.fetch` over `programs.waits_of`, with the start of the workers that it needs."""
         return None
 
+    def waits_in_rounds(self, rounds: int, count: int, seconds: float) -> Probe | None:
+        """The same of so many short maps, each after the one before has ended."""
+        return None
+
     def behind_own(self, *seconds: float) -> Probe | None:
         """A no-op behind such calls of its own client, with what the system has to let it pass them."""
         return None

@@ -105,6 +105,14 @@ class Programs(Runtime):
         fetch, given = self._function("fetch", programs.fetch), programs.waits_of(count, every, seconds)
         return timed(lambda: self.cb.gather(fetch.map(given)), expect=given, before=self.restart)
 
+    def waits_in_rounds(self, rounds: int, count: int, seconds: float) -> Probe:
+        fetch, given = self._function("fetch", programs.fetch), [seconds] * count
+
+        def once() -> list[Any]:
+            return [self.cb.gather(fetch.map(given)) for _ in range(rounds)]
+
+        return timed(once, expect=[given] * rounds, before=self.restart)
+
     def behind_own(self, *seconds: float) -> Probe:
         compute = self._function("compute", work.compute)
         return programs.passing(

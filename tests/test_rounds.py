@@ -4,8 +4,9 @@ import pytest
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor.rounds import Tallied, Tally
-from cloudburst_runtime.messages import Load
+from cloudburst_runtime.messages import Load, Shed
 from tests.executor_bench import BATCH, JOIN, SINGLE, Bench, messages
+from tests.scheduling import World, fn, sent, spawned
 
 
 class Rounds(Bench):
@@ -49,6 +50,20 @@ class Rounds(Bench):
 def test_rounds_of_blocked_calls_ask_for_one_more_at_a_time(calls):
     asked = Rounds().play(calls=calls)
     assert {(load.worth, load.computing, load.places) for load in asked} == {(1, False, 7)}
+    assert all(load.in_rounds for load in asked)
+
+
+@pytest.mark.parametrize(
+    ("in_rounds", "running", "started"), [(True, ["e2"], ["e3"]), (True, [], []), (False, ["e2"], [])]
+)
+def test_who_is_at_a_call_of_the_round_is_not_free_for_another(in_rounds, running, started):
+    """So it seemed, and rounds took twice as long as their calls however often they were made."""
+    world = World(executors_min=2, executors_max=8)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"))
+    world.core.pool.is_running = running.__contains__
+    effects = world.say("e1", Load(1, "f", ["f"], 1, in_rounds=in_rounds))
+    assert (spawned(effects), sent(effects, Shed)) == (started, [] if started else [Shed(["e2"])])
 
 
 @pytest.mark.parametrize("pause_ms", [1, 30, 100])

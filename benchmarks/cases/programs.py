@@ -33,6 +33,7 @@ WAITS = (
     ("20,000 calls that wait for 0.5 ms", 20_000, 1, 0.0005),
     ("30,000 calls, of which a tenth wait for 5 ms", 30_000, 10, 0.005),
 )
+WAITING_ROUNDS, WAIT_SECONDS = 100, 0.02
 
 
 @cases_of
@@ -118,6 +119,16 @@ def _waits(effort: Effort, name: str, count: int, every: int, seconds: float) ->
     limit = ("sleeping", (count // every * seconds / programs.WAITING_MAX,))
     options = {**GROWING, "only_for": "downloads"}
     return Case(GROUP, name, "waits", (count, every, seconds), limit=limit, options=options, **_long(effort))
+
+
+@cases_of
+def waits_in_rounds(effort: Effort) -> list[Case]:
+    """As a program that asks several services at a time, and goes on when all have answered."""
+    name = f"{WAITING_ROUNDS} rounds of {ROUND_CALLS} calls that wait for {WAIT_SECONDS * 1e3:g} ms"
+    args, options = (WAITING_ROUNDS, ROUND_CALLS, WAIT_SECONDS), {**GROWING, "only_for": "downloads"}
+    limit = ("sleeping", (WAITING_ROUNDS * WAIT_SECONDS,))
+    case = Case(GROUP, name, "waits_in_rounds", args, limit=limit, options=options, **_long(effort))
+    return [] if effort.quick else [case]
 
 
 @cases_of

@@ -44,3 +44,12 @@ pool.shutdown()
                 return list(pool.map(programs.fetch, given, chunksize=chunk))
 
         return timed(once, expect=given)
+
+    def waits_in_rounds(self, rounds: int, count: int, seconds: float) -> Probe:
+        given = [seconds] * count
+
+        def once() -> list[list[float]]:
+            with ProcessPoolExecutor(count, multiprocessing.get_context("fork")) as pool:
+                return [list(pool.map(programs.fetch, given)) for _ in range(rounds)]
+
+        return timed(once, expect=[given] * rounds)

@@ -303,6 +303,12 @@ def test_short_rounds_of_calls_that_sleep_get_more_executors():
         eventually(has_grown)
 
 
+def test_until_each_of_a_round_has_one():
+    with runtime(executors_min=2, computing_growth_ms=1e9):
+        nap = cb.function(lambda _: time.sleep(0.02) or os.getpid(), name="nap")
+        eventually(lambda: any(len(set(cb.gather(nap.map(range(3)), timeout=LIMIT))) == 3 for _ in range(30)))
+
+
 def test_so_does_a_long_map_of_which_few_calls_sleep():
     """They are quick on average, and were taken to compute."""
     with runtime(cores=1, executors_min=1, computing_growth_ms=1e9) as client:

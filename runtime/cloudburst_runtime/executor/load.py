@@ -273,7 +273,7 @@ class LoadWatch:
         if not is_blocked or self._is_done_sooner(runner, ahead := _ahead(runner), now):
             return []
         load = self._press(runner, ahead, ahead.counts)
-        load.worth, load.places = 1, self.rounds.places
+        load.worth, load.places, load.in_rounds = 1, self.rounds.places, True
         load.cleared = list(self.loading.needs.of_tasks(runner.running))
         return [Send(NODE, load)]
 

@@ -61,6 +61,7 @@ class Load(Wire, tag=83):
     load quickly after all. ``ran``, looked at if it is ``calling``: how many runs have ended there.
     ``paced``: how many of these tasks another would soon be done with; 0: not known.
     ``loading``: it computes to import or build something. ``slept``: as ``computed``, if it did not.
+    ``in_rounds``: the tasks have not waited for long, but others have before (`executor.rounds`).
     """
 
     queued: int
@@ -84,6 +85,7 @@ class Load(Wire, tag=83):
     paced: int = 0
     loading: bool = False
     slept: str = ""
+    in_rounds: bool = False
 
 
 class Cleared(Wire, tag=181):

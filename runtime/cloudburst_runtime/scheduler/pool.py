@@ -141,6 +141,7 @@ class Executor(msgspec.Struct):
     paced: int = 0
     """How many of its own tasks may be given to another at once (`Load.paced`)."""
     loading: bool = False
+    in_rounds: bool = False
     """As of its latest `Load`."""
     takers: set[PeerName] = set()
     """Those that it was told to hand tasks to, since it last said itself that none wait in it."""
@@ -185,6 +186,8 @@ class Pool:
         """A hint whether what an executor runs has made calls: without a queue it reports nothing."""
         self.is_waiting: Callable[[PeerName], bool | None] = lambda executor: None
         """The same whether it waits for them just now; None: there is no hint."""
+        self.is_running: Callable[[PeerName], bool] = lambda executor: False
+        """A hint whether it runs user code just now: of a short call it says nothing."""
         self.is_silent: Callable[[PeerName], bool] = lambda executor: False
         """A hint whether it reads nothing: it cannot say so, and no client may have noticed."""
         self._count = 0
@@ -397,6 +400,7 @@ class Pool:
         executor.runs = message.runs or message.queued
         executor.asking, executor.paced, executor.loading = message.asking, message.paced, message.loading
         executor.load_ms, executor.places = message.load_ms, message.places
+        executor.in_rounds = message.in_rounds
         executor.avoided_until = now + self.config.avoid_busy_ms
         return [SetTimer("avoid", self._earliest_avoided())]
 

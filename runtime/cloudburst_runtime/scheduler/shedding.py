@@ -101,6 +101,8 @@ class Shedding:
         for executor in (ready := self._pool.ready()):
             if executor is free or not executor.queued:
                 continue
+            if executor.in_rounds and self._pool.is_running(free.name):  # they would wait as long there
+                continue
             if not free.gpus and any(name in gpu_only for name in executor.waiting):
                 continue
             kept = set(self._reserve.staying(executor, withheld))

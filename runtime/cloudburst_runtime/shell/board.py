@@ -1,5 +1,5 @@
 """Hints about executors, written where they and the scheduler can read them: whose function has made calls,
-and whose *heartbeat* is overdue, as when C code keeps the interpreter.
+who runs one at all, and whose *heartbeat* is overdue, as when C code keeps the interpreter.
 
 Law: the board is a hint. It may miss an executor whose place another has taken, or mistake the two, and name
 one that was killed; nobody waits for it, and nothing is locked.
@@ -60,8 +60,8 @@ class Board:
     >>> board.names("e1")
     False
     >>> board.enrol("e1").due[0] = now_ms() - 100
-    >>> board.is_silent("e1"), board.is_silent("e2")
-    (True, False)
+    >>> board.is_running("e1"), board.is_silent("e1"), board.is_running("e2")
+    (True, True, False)
     """
 
     def __init__(self) -> None:
@@ -80,12 +80,16 @@ class Board:
         self._dues[place], self._listeners[place], self._enrolled[place] = 0.0, 0, mark
         return Heartbeat(self._dues[place : place + 1], self._listeners[place : place + 1])
 
-    def is_silent(self, name: PeerName) -> bool:
-        """Whether the heartbeat of this executor is overdue."""
+    def is_running(self, name: PeerName) -> bool:
+        """Whether this executor runs user code."""
         mark = crc32(name.encode())
-        place = mark % PLACES
+        return self._enrolled[mark % PLACES] == mark and self._dues[mark % PLACES] > 0
+
+    def is_silent(self, name: PeerName) -> bool:
+        """Whether its heartbeat is overdue."""
+        place = crc32(name.encode()) % PLACES
         is_overdue = 0 < self._dues[place] < now_ms() - OVERDUE_MS
-        return is_overdue and not self._listeners[place] and self._enrolled[place] == mark
+        return is_overdue and not self._listeners[place] and self.is_running(name)
 
     def write(self, name: PeerName) -> None:
         """What the executor of this process runs has made a call."""

@@ -109,7 +109,8 @@ class NodeProcess(ServingProcess):
         mutant, uniform = world.mutant, world.random("node").random
         self.core = mutant.node(world.config, self.replica, uniform, found, mutant.store)
         if world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
-            self.core.scheduler.pool.is_silent = self._is_silent
+            pool = self.core.scheduler.pool
+            pool.is_running, pool.is_silent = lambda name: bool(self._slate(name)), self._is_silent
         self.carry[Spawn] = lambda effect: world.spawn(effect.name, effect.estates)
         self.carry[Kill] = self._kill
         self.carry[Peek] = lambda effect: world.after(PEEK_MS, self._peek, effect)
