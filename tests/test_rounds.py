@@ -66,6 +66,10 @@ def test_who_is_at_a_call_of_the_round_is_not_free_for_another(in_rounds, runnin
     assert (spawned(effects), sent(effects, Shed)) == (started, [] if started else [Shed(["e2"])])
 
 
+def test_so_they_do_if_their_caller_takes_longer_than_they():
+    assert Rounds().play(calls=2, pause_ms=60)
+
+
 @pytest.mark.parametrize("pause_ms", [1, 30, 100])
 def test_those_that_compute_do_not_though_the_executor_rests_in_between(pause_ms):
     assert not Rounds().play(share=0.6, pause_ms=pause_ms)

@@ -19,8 +19,8 @@ TIMER = "rounds"
 PERIODS = 2.5
 """So many times ``pressure_after_ms`` at least rounds are watched, and about so long what was found holds."""
 
-HELD_SHARE = 0.3
-"""Tasks have waited for this share of the time: two to a round make nearly a half."""
+HELD_SHARE = 0.15
+"""Tasks have waited for this share of the time: two to a round make a half, less for pauses between them."""
 
 
 class Tally(Record, frozen=True):
