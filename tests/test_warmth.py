@@ -132,6 +132,20 @@ def test_but_none_waits_for_an_executor_that_is_silent(target: str, options: dic
     assert serving.where(serving.begin(target, **options))["b"] == "e2"
 
 
+@pytest.mark.parametrize(
+    ("target", "late_ms", "place"),
+    [("p", LOAD_MS / 2, "e1"), ("p", 2 * LOAD_MS, "e2"), ("b", 2 * LOAD_MS, "e1")],
+)
+def test_nor_a_dag_for_one_that_is_late_for_longer_than_a_load(
+    target: str, late_ms: float, place: str
+) -> None:
+    serving = Serving("b")
+    serving.call(target)
+    assert serving.where(serving.begin("c")) == {"c": "e1"}
+    serving.bench.now += late_ms
+    assert serving.where(serving.begin(target))["b"] == place
+
+
 @pytest.mark.parametrize(("first", "then"), [("b", "p"), ("p", "b"), ("p", "wide")])
 @pytest.mark.parametrize("is_leased", [False, True])
 def test_what_one_call_has_loaded_is_known_to_all_with_that_function(

@@ -64,8 +64,8 @@ SHORT_AFTER_LATE = 256
 STUCK_MS = 20.0
 """Who has answered nothing for so long is of no crew."""
 LONG_MS = 200.0
-"""Who has answered nothing for so long, and for longer than a DAG has taken, gets its steps only if they have
-no other place. Should C code keep its interpreter, nobody could take them back (`relief`)."""
+"""Who has answered nothing for so long, and for longer than a DAG takes to run or a model of it to load, gets
+its steps only if they have no other place. Should C code keep it, nobody could take them back (`relief`)."""
 BUSY_CALLS = 2
 """Where each executor has so many calls' worth of tasks, a DAG is done no sooner if its branches go apart;
 and one executor would begin calls faster than the other ends them."""
@@ -303,7 +303,7 @@ class Dispatcher:
                 return [least(places, self.load)] * tasks
             return [warmths.whole.choose(places, self._in_the_way(now), tasks - len(warmths.light))] * tasks
         if warmths is not None and (held.simple or not warmths.are_everywhere(lease)):
-            return self._by_warmth(held, warmths, self._in_the_way(now))
+            return self._by_warmth(held, warmths, self._in_the_way(now) | self._shunned(held, now))
         if held.nearest is not None:
             return [least(self._crew(held, held.nearest, now), self.load)]
         if lease.policy != "locality":
@@ -314,19 +314,22 @@ class Dispatcher:
             places = held.fusing.fused.executors
             if len(places) == len(loads):
                 return [least(places, self.load)] * len(lease.placement)
-        if self._owes_since and (long := self._in_long_calls(held, now)):
-            return assign(lease, held.topology, self.load | long, self._uniform, self._turn)
+        if self._owes_since and (shunned := self._shunned(held, now)):
+            return assign(lease, held.topology, self.load | shunned, self._uniform, self._turn)
         differences = [load - lowest for load in loads] if lowest else loads
         if held.differences != differences:
             held.differences = differences
             held.schedule = assign(lease, held.topology, self.load, self._uniform, self._turn)
         return held.schedule
 
-    def _in_long_calls(self, held: Held, now: Millis) -> dict[PeerName, int]:
-        """The load, to a DAG, of those to whom `LONG_MS` applies; less than that of who is silent."""
-        before = now - max(LONG_MS, _took_ms(held))
-        long = [peer for peer, since in self._owes_since.items() if since < before and self.load.get(peer)]
-        return {peer: self.load[peer] + SILENT_LOAD // 2 for peer in long}
+    def _shunned(self, held: Held, now: Millis) -> dict[PeerName, int]:
+        """Those that a DAG is to go past (`LONG_MS`), with loads that see to it; the silent have more."""
+        if held.simple or min(self._owes_since.values(), default=now) >= now - LONG_MS:
+            return {}
+        models = () if held.warmths is None else held.warmths.nodes.values()
+        before = now - max(LONG_MS, _took_ms(held), *(model.load_ms for model in models))
+        late = [peer for peer, since in self._owes_since.items() if since < before and self.load.get(peer)]
+        return {peer: self.load[peer] + SILENT_LOAD // 2 for peer in late}
 
     def note_owing(self, now: Millis) -> None:
         """Now and then: the call after one that was answered may be a long one."""
