@@ -20,7 +20,7 @@ from cloudburst_runtime.executor.bounded import BoundedDict
 from cloudburst_runtime.executor.functions import functions_of, name_of, one_of_each, versions_of
 from cloudburst_runtime.executor.needs import Needs
 from cloudburst_runtime.executor.pace import FUNCTIONS_MAX, QUICK_MS
-from cloudburst_runtime.executor.rounds import HELD_SHARE, Tallied, Tally
+from cloudburst_runtime.executor.rounds import Tallied, Tally
 from cloudburst_runtime.executor.tasks import Outcome, Task
 from cloudburst_runtime.ids import NODE, Millis
 from cloudburst_runtime.messages import FunctionSpec, WantCopies
@@ -32,6 +32,8 @@ Keys = tuple[tuple[str, int], ...]
 
 AHEAD_MAX = 64
 """So many tasks that wait are looked at for how many copies they are worth."""
+HELD_SHARE = 0.3
+"""Copies are worth it where tasks have waited for this share of the time."""
 TOLD_MAX = 16
 """Of so many slow functions a thief says that it has them."""
 IMPORTS_MS_MIN = 1_000.0
