@@ -4,8 +4,8 @@ import pytest
 
 from cloudburst_runtime.effects import SetTimer, Timer
 from cloudburst_runtime.executor.rounds import Tallied, Tally
-from cloudburst_runtime.messages import Load, Shed
-from tests.executor_bench import BATCH, JOIN, SINGLE, Bench, messages
+from cloudburst_runtime.messages import FunctionSpec, Load, Pin, Shed
+from tests.executor_bench import BATCH, JOIN, SINGLE, Bench, messages, plan
 from tests.scheduling import World, fn, sent, spawned
 
 
@@ -84,6 +84,14 @@ def test_what_was_computed_before_only_puts_it_off():
     bench = Rounds()
     bench.spend(1_000, share=1.0)
     assert bench.play()
+
+
+def test_one_that_has_to_import_is_asked_for_each_time_that_as_long_was_waited():
+    """Rounds of 20 ms were held up by six imports of a second, one after the other."""
+    bench = Rounds()
+    bench.tell("node", Pin([FunctionSpec("fetch", 1, b"", libraries=["boto3"])], [plan(10, ["fetch"])]))
+    bench.core.load.loading.needs.took_ms = {"boto3": 900.0}.get
+    assert [len(bench.play(rounds=count, plan=10)) for count in (12, 12, 18)] == [0, 1, 1]
 
 
 def test_nor_any_where_the_number_of_executors_is_fixed():

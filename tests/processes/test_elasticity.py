@@ -306,7 +306,7 @@ def test_short_rounds_of_calls_that_sleep_get_more_executors():
 def test_until_each_of_a_round_has_one():
     with runtime(executors_min=2, computing_growth_ms=1e9):
         nap = cb.function(lambda _: time.sleep(0.02) or os.getpid(), name="nap")
-        eventually(lambda: any(len(set(cb.gather(nap.map(range(3)), timeout=LIMIT))) == 3 for _ in range(30)))
+        eventually(lambda: all(len(set(cb.gather(nap.map(range(8)), timeout=LIMIT))) == 8 for _ in range(3)))
 
 
 def test_so_does_a_long_map_of_which_few_calls_sleep():

@@ -268,10 +268,16 @@ class LoadWatch:
         return self._report_round(runner, now)
 
     def _report_round(self, runner: Runner, now: Millis) -> Effects:
-        """One more is asked for at a time: how many the next round has is not known."""
+        """One more is asked for at a time: how many the next round has is not known.
+
+        A whole round waits for what that imports: so not before as much time was lost for want of it.
+        """
         is_blocked = name_of_first(runner.running) in self.rounds.blocked
         if not is_blocked or self._is_done_sooner(runner, ahead := _ahead(runner), now):
             return []
+        if self.rounds.lost_ms < min(map(self.loading.first_call_ms, ahead.kinds)):
+            return []
+        self.rounds.lost_ms = 0.0
         load = self._press(runner, ahead, ahead.counts)
         load.worth, load.places, load.in_rounds = 1, self.rounds.places, True
         load.cleared = list(self.loading.needs.of_tasks(runner.running))

@@ -46,6 +46,8 @@ class Rounds:
         The functions that were found to be blocked while others waited.
     places
         For how many more executors there was memory then.
+    lost_ms
+        For how long blocked functions have held others up since an executor was last asked for.
     """
 
     def __init__(self, config: Config) -> None:
@@ -57,6 +59,7 @@ class Rounds:
         """For how long each function has held others up since then."""
         self.blocked: set[str] = set()
         self.places: int | None = None
+        self.lost_ms = 0.0
 
     def held(self, function: str, took_ms: Millis, now: Millis) -> None:
         """A run has ended that others have waited for. A long one was pressure, and is seen to."""
@@ -79,6 +82,8 @@ class Rounds:
 
     def judge(self, event: Tallied, share_max: float, now: Millis) -> None:
         """With more than this share of a processor those runs have computed. The watch begins anew."""
-        is_blocked = event.used_ms - self._used_ms < share_max * sum(self._held_ms.values())
+        held_ms = sum(self._held_ms.values())
+        is_blocked = event.used_ms - self._used_ms < share_max * held_ms
+        self.lost_ms = self.lost_ms + held_ms if is_blocked else 0.0
         self.blocked, self.places = set(self._held_ms) if is_blocked else set(), event.places
         self._since, self._used_ms, self._held_ms = now, event.used_ms, {}

@@ -142,7 +142,7 @@ class Executor(msgspec.Struct):
     """How many of its own tasks may be given to another at once (`Load.paced`)."""
     loading: bool = False
     in_rounds: bool = False
-    """As of its latest `Load`."""
+    """Both as of its latest `Load`."""
     takers: set[PeerName] = set()
     """Those that it was told to hand tasks to, since it last said itself that none wait in it."""
     doubt: str = ""

@@ -88,7 +88,7 @@ class Board:
     def is_silent(self, name: PeerName) -> bool:
         """Whether its heartbeat is overdue."""
         place = crc32(name.encode()) % PLACES
-        is_overdue = 0 < self._dues[place] < now_ms() - OVERDUE_MS
+        is_overdue = self._dues[place] < now_ms() - OVERDUE_MS
         return is_overdue and not self._listeners[place] and self.is_running(name)
 
     def write(self, name: PeerName) -> None:
