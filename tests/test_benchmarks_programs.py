@@ -23,6 +23,7 @@ SMALL = {
     "beside_server": (0.001, 0.001),
     "downloads": (2, 0.001, 0.001),
     "waits": (20, 2, 0.001),
+    "waits_in_rounds": (2, 2, 0.001),
     "behind_own": (0.001, 0.001),
     "beside_map": (10, 0.001),
 }
@@ -39,7 +40,7 @@ def test_whole_programs_run_against_a_real_runtime_and_a_pool() -> None:
         "limit ours ours peer",
         *["limit ours peer"] * 2,
         *["limit ours"] * 2,
-        *["limit ours peer"] * 2,
+        *["limit ours peer"] * 3,
         "ours peer",
         "ours",
     ]

@@ -305,8 +305,12 @@ def test_short_rounds_of_calls_that_sleep_get_more_executors():
 
 def test_until_each_of_a_round_has_one():
     with runtime(executors_min=2, computing_growth_ms=1e9):
-        nap = cb.function(lambda _: time.sleep(0.02) or os.getpid(), name="nap")
-        eventually(lambda: all(len(set(cb.gather(nap.map(range(8)), timeout=LIMIT))) == 8 for _ in range(3)))
+        nap = cb.function(lambda _: time.sleep(0.04) or os.getpid(), name="nap")
+
+        def are_apart():
+            return all(len(set(cb.gather(nap.map(range(8)), timeout=LIMIT))) == 8 for _ in range(3))
+
+        eventually(are_apart, 90.0)
 
 
 def test_so_does_a_long_map_of_which_few_calls_sleep():

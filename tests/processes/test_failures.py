@@ -253,7 +253,9 @@ def test_a_call_is_not_handed_to_an_executor_that_such_code_keeps(alone, tmp_pat
             fcntl.flock(lock, fcntl.LOCK_SH)
 
     once = cb.function(lambda: "soon", name="once", retries=0)
-    with cb.up(executors=(2, 3)), open(tmp_path / "lock", "w") as lock:
+    unprobed = runtime(executors_min=2, executors_max=3, resend_ms=1e6)
+    with unprobed as client, open(tmp_path / "lock", "w") as lock:
+        eventually(lambda: len(client.status().executors) == 2)  # the first gets the first and third call
         fcntl.flock(lock, fcntl.LOCK_EX)
         block(tmp_path)
         eventually((tmp_path / "blocks").exists)
