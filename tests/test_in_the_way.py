@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 import pytest
 
 from cloudburst_runtime.effects import Timer
@@ -9,6 +11,7 @@ from cloudburst_runtime.executor.load import HELD_UP_TIMER, MANY
 from cloudburst_runtime.executor.tasks import Measured
 from cloudburst_runtime.messages import A_DAG, Doing, Load, Shed, Unread
 from cloudburst_runtime.scheduler.awaited import COMPUTED_MS
+from cloudburst_runtime.scheduler.pool import OVERDUE_MS
 from cloudburst_runtime.scheduler.shedding import HALF_MAX
 from tests.executor_bench import BATCH, Bench, one
 from tests.scheduling import World, dag, fn, sent, spawned
@@ -183,9 +186,18 @@ def test_none_goes_to_one_whose_heartbeat_is_overdue(most: int, started: list[st
     world.hello("e1", "e2")
     world.register("c1", fn("f"))
     world.say("e2", Doing(doing))
-    world.core.pool.is_silent = "e2".__eq__
+    world.core.pool.beat_due = {"e2": -math.inf}.get
     effects = world.say("e1", Load(1, "f", ["f"], 1))
     assert (spawned(effects), sent(effects, Shed)) == (started, [])
+
+
+@pytest.mark.parametrize(("late_ms", "sheds"), [(OVERDUE_MS, [Shed(["e2"])]), (OVERDUE_MS + 1, [])])
+def test_it_may_be_a_little_late(late_ms: float, sheds: list[Shed]) -> None:
+    world = World(executors_min=2, executors_max=2)
+    world.hello("e1", "e2")
+    world.register("c1", fn("f"))
+    world.core.pool.beat_due = {"e2": world.now - late_ms}.get
+    assert sent(world.say("e1", Load(1, "f", ["f"], 1)), Shed) == sheds
 
 
 @pytest.mark.parametrize(("silent", "places"), [([], ["e2"]), (["e2"], ["e1"]), (["e1", "e2"], ["e2"])])
@@ -195,7 +207,7 @@ def test_nor_is_that_the_only_place_for_steps(silent: list[str], places: list[st
     world.hello("e1", "e2")
     world.register("c1", fn("f"), fn("g"))
     world.define("c1", dag("d", "fg", "fg"))
-    world.core.pool.is_silent = silent.__contains__
+    world.core.pool.beat_due = dict.fromkeys(silent, -math.inf).get
     world.say("e1", Load(0, "f"))
     assert world.lease("c1", "d", "dag").placement == [places, places]
     assert world.lease("c1", "f").placement == [["e2"]]

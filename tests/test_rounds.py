@@ -61,7 +61,7 @@ def test_who_is_at_a_call_of_the_round_is_not_free_for_another(in_rounds, runnin
     world = World(executors_min=2, executors_max=8)
     world.hello("e1", "e2")
     world.register("c1", fn("f"))
-    world.core.pool.is_running = running.__contains__
+    world.core.pool.beat_due = dict.fromkeys(running, world.now).get
     effects = world.say("e1", Load(1, "f", ["f"], 1, in_rounds=in_rounds))
     assert (spawned(effects), sent(effects, Shed)) == (started, [] if started else [Shed(["e2"])])
 

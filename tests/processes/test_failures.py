@@ -18,7 +18,7 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_nb.errors import ExecutorLost, RuntimeUnavailable
-from cloudburst_runtime.shell.board import OVERDUE_MS
+from cloudburst_runtime.scheduler.pool import OVERDUE_MS
 from cloudburst_runtime.shell.loop import REPORT_MS
 from tests.processes.watching import (
     PATIENCE,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 
@@ -9,7 +10,8 @@ import pytest
 
 import cloudburst_nb as cb
 from cloudburst_runtime import inplace
-from cloudburst_runtime.shell.board import OVERDUE_MS
+from cloudburst_runtime.scheduler.pool import OVERDUE_MS
+from cloudburst_runtime.shell.clock import now_ms
 from cloudburst_runtime.shell.loop import REPORT_MS
 from tests.processes.watching import eventually
 
@@ -21,7 +23,7 @@ def test_whatever_it_does(how, tmp_path):
     def look():
         board = inplace.is_calling.__self__
         time.sleep(2 * (REPORT_MS + OVERDUE_MS) / 1000)  # until one heartbeat alone would be overdue
-        while board.is_silent(inplace.executor):
+        while (board.beat_due(inplace.executor) or math.inf) < now_ms() - OVERDUE_MS:
             time.sleep(0.01)
         (tmp_path / "reads").touch()
 

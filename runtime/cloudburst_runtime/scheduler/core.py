@@ -299,7 +299,7 @@ class SchedulerCore:
             return effects
         planned = self.registry.plan("dag", name)
         try:
-            pins = self.placing.pin_plan(planned, self.placing.of_plan(planned))
+            pins = self.placing.pin_plan(planned, self.placing.of_plan(planned, now))
         except NoResources:  # said to whoever calls it, if there is no GPU then either
             pins = []
         written = self._persist(dag_place(name), message.dag, before)

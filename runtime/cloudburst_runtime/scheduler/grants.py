@@ -64,7 +64,7 @@ class Grants:
         """
         planned = self._registry.plan(message.kind, message.target, message.continuation)
         dropped = self.trim_plans(now)
-        basis = self._basis(planned)
+        basis = self._basis(planned, now)
         if not all(basis):
             return dropped + self._wait(client, message, now, deadline or now + WAIT_MS)
         self.waiting.pop((client, message.req), None)
@@ -82,7 +82,7 @@ class Grants:
         stale = {
             number: None
             for number, grant in self._leases.granted.items()
-            if self._present(self._registry.plans[number]) != grant.basis
+            if self._present(self._registry.plans[number], now) != grant.basis
         }
         effects = self._leases.revoke(stale.__contains__, now) if stale else []
         for (client, _), (message, deadline) in list(self.waiting.items()):
@@ -117,17 +117,17 @@ class Grants:
             return []
         return self._leases.revoke(plans.__contains__, now, among=plans) + self._retention.tidy(now)
 
-    def _basis(self, planned: Planned) -> Placement:
+    def _basis(self, planned: Planned, now: Millis) -> Placement:
         try:
-            return self._placing.of_plan(planned)
+            return self._placing.of_plan(planned, now)
         except NoResources:
             if self._config.gpus and self._pool.starting():
                 return [[]]
             raise
 
-    def _present(self, planned: Planned) -> Placement:
+    def _present(self, planned: Planned, now: Millis) -> Placement:
         try:
-            return self._placing.of_plan(planned)
+            return self._placing.of_plan(planned, now)
         except NoResources:
             return []
 

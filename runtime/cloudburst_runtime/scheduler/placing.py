@@ -15,7 +15,7 @@ from itertools import product
 from cloudburst_runtime.config import Config
 from cloudburst_runtime.effects import Send
 from cloudburst_runtime.errors import NoResources
-from cloudburst_runtime.ids import PeerName
+from cloudburst_runtime.ids import Millis, PeerName
 from cloudburst_runtime.messages import DagNode, Fetch, FunctionSpec, Pin, Plan, Unpin
 from cloudburst_runtime.scheduler.events import Effect
 from cloudburst_runtime.scheduler.leases import Placement
@@ -90,22 +90,26 @@ class Placing:
             return []
         return self._places(_node_of(self._registry.latest(name)), avoiding=False)
 
-    def of_plan(self, planned: Planned) -> Placement:
+    def of_plan(self, planned: Planned, now: Millis) -> Placement:
         """The executors of each node of a plan."""
         nodes = planned.plan.nodes
-        placement = [*map(self.of_node if len(nodes) == 1 or self._pool.is_calm() else self._of_step, nodes)]
+        if len(nodes) == 1 or self._pool.is_calm():
+            placement = [*map(self.of_node, nodes)]
+        else:
+            overdue = {name for name in self._pool.executors if self._pool.is_overdue(name, now)}
+            placement = [self._of_step(node, overdue) for node in nodes]
         if planned.groups:
             hosts = {name: executor.host for name, executor in self._pool.executors.items()}
             for group in planned.groups:
                 placement = colocate(placement, group, hosts)
         return placement
 
-    def _of_step(self, node: DagNode) -> list[PeerName]:
+    def _of_step(self, node: DagNode, overdue: set[PeerName]) -> list[PeerName]:
         """A step had better wait where it can be handed on, than go to one that is too silent to report."""
-        names, is_silent = self.of_node(node), self._pool.is_silent
-        if not all(map(is_silent, names)):
+        names = self.of_node(node)
+        if not overdue.issuperset(names):
             return names
-        return [name for name in self.of_node(node, avoiding=False) if not is_silent(name)] or names
+        return [name for name in self.of_node(node, avoiding=False) if name not in overdue] or names
 
     def toward(self, planned: Planned, placement: Placement, refs: Sequence[str]) -> Placement:
         """The placement, under locality with those executors of its sources first that hold references."""

@@ -59,6 +59,8 @@ START_MS = 30_000.0
 DOUBT_MS = 100.0
 SILENT_MS = 500.0
 """How long what a client says of a silent executor holds: it says so again and again."""
+OVERDUE_MS = 75.0
+"""A heartbeat may be so late: the thread that gives them takes up to two `background.AWAY_MS` to step in."""
 GONE_MAX = 1_000
 
 
@@ -186,10 +188,8 @@ class Pool:
         """A hint whether what an executor runs has made calls: without a queue it reports nothing."""
         self.is_waiting: Callable[[PeerName], bool | None] = lambda executor: None
         """The same whether it waits for them just now; None: there is no hint."""
-        self.is_running: Callable[[PeerName], bool] = lambda executor: False
-        """A hint whether it runs user code just now: of a short call it says nothing."""
-        self.is_silent: Callable[[PeerName], bool] = lambda executor: False
-        """A hint whether it reads nothing: it cannot say so, and no client may have noticed."""
+        self.beat_due: Callable[[PeerName], Millis | None] = lambda executor: None
+        """A hint when its next heartbeat is; None: it runs no user code, or there is no hint."""
         self._count = 0
         self.reserve = Reserve(self.maximum, config.cores)
         self.nesting = self.reserve.nesting
@@ -358,6 +358,15 @@ class Pool:
         """Whether the function that it runs does, as far as that is known."""
         hint = self.is_waiting(executor.name)
         return executor.waited_at is not None if hint is None else hint
+
+    def is_running(self, name: PeerName) -> bool:
+        """Whether it seems to run user code just now: of a short call it says nothing itself."""
+        return self.beat_due(name) is not None
+
+    def is_overdue(self, name: PeerName, now: Millis) -> bool:
+        """Whether its heartbeat is. Then it reads nothing, cannot say so, and no client may have noticed."""
+        due = self.beat_due(name)
+        return due is not None and due < now - OVERDUE_MS
 
     def is_calm(self) -> bool:
         """Whether nobody is avoided for its load."""

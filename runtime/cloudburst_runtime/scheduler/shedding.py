@@ -74,7 +74,7 @@ class Shedding:
             if bool(e.doing) == held
             if e.avoided_until is None and (e.given_at is None or now - e.given_at >= soon)
             if len(self._pool.executors) >= self._pool.maximum or not self._pool.is_calling(e.name)
-            if not self._pool.is_silent(e.name)
+            if not self._pool.is_overdue(e.name, now)
         ]
         return sorted(free, key=lambda e: (e.regular, e.given_at is not None))
 

@@ -1,5 +1,5 @@
 """Hints about executors, written where they and the scheduler can read them: whose function has made calls,
-who runs one at all, and whose *heartbeat* is overdue, as when C code keeps the interpreter.
+and when the next *heartbeat* of each is due: C code that keeps the interpreter lets it give none.
 
 Law: the board is a hint. It may miss an executor whose place another has taken, or mistake the two, and name
 one that was killed; nobody waits for it, and nothing is locked.
@@ -9,18 +9,15 @@ To tell each other by messages, all would have to wake all at the beginning and 
 
 from __future__ import annotations
 
+import math
 import mmap
 from typing import NamedTuple
 from zlib import crc32
 
-from cloudburst_runtime.ids import PeerName
-from cloudburst_runtime.shell.clock import now_ms
+from cloudburst_runtime.ids import Millis, PeerName
 
 PLACES = 4_096
 """An executor's place follows from its name. It writes a checksum of that, for names are never used again."""
-
-OVERDUE_MS = 75.0
-"""A heartbeat may be so late: the thread that gives them takes up to two `background.AWAY_MS` to step in."""
 
 _UNSEEN, _WAITS, _GOES_ON = range(3)
 
@@ -59,9 +56,13 @@ class Board:
     >>> board.wipe()
     >>> board.names("e1")
     False
-    >>> board.enrol("e1").due[0] = now_ms() - 100
-    >>> board.is_running("e1"), board.is_silent("e1"), board.is_running("e2")
-    (True, True, False)
+    >>> heartbeat = board.enrol("e1")
+    >>> heartbeat.due[0] = 100.0
+    >>> board.beat_due("e1"), board.beat_due("e2")
+    (100.0, None)
+    >>> heartbeat.listeners[0] += 1
+    >>> board.beat_due("e1")
+    inf
     """
 
     def __init__(self) -> None:
@@ -80,16 +81,14 @@ class Board:
         self._dues[place], self._listeners[place], self._enrolled[place] = 0.0, 0, mark
         return Heartbeat(self._dues[place : place + 1], self._listeners[place : place + 1])
 
-    def is_running(self, name: PeerName) -> bool:
-        """Whether this executor runs user code."""
+    def beat_due(self, name: PeerName) -> Millis | None:
+        """When the next heartbeat of this executor is; None if it runs no user code."""
         mark = crc32(name.encode())
-        return self._enrolled[mark % PLACES] == mark and self._dues[mark % PLACES] > 0
-
-    def is_silent(self, name: PeerName) -> bool:
-        """Whether its heartbeat is overdue."""
-        place = crc32(name.encode()) % PLACES
-        is_overdue = self._dues[place] < now_ms() - OVERDUE_MS
-        return is_overdue and not self._listeners[place] and self.is_running(name)
+        place = mark % PLACES
+        due = self._dues[place]
+        if not due or self._enrolled[place] != mark:
+            return None
+        return math.inf if self._listeners[place] else due
 
     def write(self, name: PeerName) -> None:
         """What the executor of this process runs has made a call."""

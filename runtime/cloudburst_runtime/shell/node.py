@@ -138,8 +138,7 @@ def run_node(
     node = NodeCore(config, replica, random.Random().random, found, partial(_own_store, hub))
     node.scheduler.pool.is_calling = board.names
     node.scheduler.pool.is_waiting = board.waits
-    node.scheduler.pool.is_running = board.is_running
-    node.scheduler.pool.is_silent = board.is_silent
+    node.scheduler.pool.beat_due = board.beat_due
     supervised = _Supervised(node, directory, heir, Payloads(directory, config))
     core = Journal(
         supervised,

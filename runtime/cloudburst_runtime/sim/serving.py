@@ -109,8 +109,7 @@ class NodeProcess(ServingProcess):
         mutant, uniform = world.mutant, world.random("node").random
         self.core = mutant.node(world.config, self.replica, uniform, found, mutant.store)
         if world.seed % 4 >= 2:  # the board is a hint: all must go on without it, too
-            pool = self.core.scheduler.pool
-            pool.is_running, pool.is_silent = lambda name: bool(self._slate(name)), self._is_silent
+            self.core.scheduler.pool.beat_due = self._beat_due
         self.carry[Spawn] = lambda effect: world.spawn(effect.name, effect.estates)
         self.carry[Kill] = self._kill
         self.carry[Peek] = lambda effect: world.after(PEEK_MS, self._peek, effect)
@@ -125,9 +124,11 @@ class NodeProcess(ServingProcess):
         """Let the core take an event, after all that was left before it."""
         self._take_all_left(TakeLeft(event))
 
-    def _is_silent(self, name: PeerName) -> bool:
+    def _beat_due(self, name: PeerName) -> Millis | None:
         process = self.world.processes.get(name)
-        return process is not None and process.silent_until > self.world.now
+        if process is None or not self._slate(name):
+            return None
+        return process.core.runner.since if process.silent_until > self.world.now else self.world.now
 
     def _slate(self, name: PeerName) -> tuple[TaskId, ...] | None:
         process = self.world.processes.get(name)
